@@ -84,7 +84,7 @@ it('a sweep of sessions on PostgreSQL does not scan the table, however many have
   const spy = vi.spyOn(pg.Client.prototype, 'query')
   onTestFinished(() => spy.mockRestore())
   await sessions.sweep()
-  const [sweep] = spy.mock.calls.find(([text]) => String(text).startsWith('delete from fenbu_session'))
+  const [sweep] = spy.mock.calls.find(([text]) => String(text).includes('delete from fenbu_session'))
   await query(`insert into fenbu_session select n, 'v', repeat('r', 200), null, n % 2 * 1e15 from generate_series(1, 60000) n;
     analyze fenbu_session`)
   expect(JSON.stringify(await query(`explain ${sweep}`))).not.toMatch(FULL_SCAN)

@@ -1,11 +1,15 @@
 // Rows in different partitions of a PostgreSQL table can have the same `ctid`.
 import { expect, it } from 'vitest'
+import { connect as connectSessions } from '../../src/session/index.ts'
 import { openOutbox } from '../../src/transaction/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { closing, recordingTopic } from '../platform/orm/databases.ts'
 import { openDatabase } from '../workflow/faults/databases.ts'
 
-const open = async () => closing(openDatabase((await sharedPostgres()).url, 3))
+async function open() {
+  const { url } = await sharedPostgres()
+  return { url, ...(await closing(openDatabase(url, 1))) }
+}
 
 /** Values of `column` that begin with "a" go to one partition, and later ones to another. */
 async function partition(query, table, column) {
@@ -32,4 +36,15 @@ it.each([
 
   await (await closing(openOutbox(client, { topics: [topic] }))).flush()
   expect([topic.events(), await query('table low'), await query('table high')]).toEqual([[1], [], others])
+})
+
+it('a sweep of sessions does not wait for a locked row of another partition', async () => {
+  const { url, query } = await open()
+  const sessions = await closing(connectSessions(url, { sweepIntervalMs: 0, timeoutMs: 30_000 }))
+  await sessions.sweep()
+  await partition(query, 'fenbu_session', 'id')
+  await query(`insert into fenbu_session values ('a', 'v', 'r', null, 1), ('b', 'v', 'r', null, 1)`)
+
+  await query('begin; table high for update')
+  expect(await sessions.sweep()).toBe(1)
 })

@@ -25,8 +25,11 @@ export async function openPostgresBackend(
     notOnStandby: `and ${POSTGRES_NOT_ON_STANDBY}`,
     onDuplicate: 'on conflict do nothing',
     // Without the order, `ctid` and the addition, the planner may read all rows or all expired ones for each batch.
-    sweep: `delete from fenbu_session where delete_at + 0 <= ${NOW_MS} and ctid = any(array(
-  select ctid from fenbu_session where delete_at <= ${NOW_MS} order by delete_at limit ${SWEEP_BATCH} for update skip locked))`,
+    // The id is compared too, because a `ctid` is unique only within a partition.
+    sweep: `with expired as (
+  select ctid, id from fenbu_session where delete_at <= ${NOW_MS} order by delete_at limit ${SWEEP_BATCH} for update skip locked
+) delete from fenbu_session
+where delete_at + 0 <= ${NOW_MS} and ctid = any(array(select ctid from expired)) and (id in (select id from expired)) is true`,
     async run(text, values) {
       const { rows, rowCount } = await pool.query(text, [...values])
       return { rows, count: rowCount ?? 0 }
