@@ -1,9 +1,7 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
 
 import Libsql from 'libsql'
-import pg from 'pg'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connect as connectSessions } from '../../src/session/index.ts'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { openSqlite } from '../../src/transaction/index.ts'
 import { PostgresDecisionLog } from '../../src/transaction/log/postgres/decision-log.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
@@ -76,18 +74,6 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     expect(plan).toMatch(/made_ms/)
     expect(plan).not.toMatch(FULL_SCAN)
   })
-})
-
-it('a sweep of sessions on PostgreSQL does not scan the table, however many have expired', async () => {
-  const { url, query } = await openDatabase('postgres')
-  const sessions = await closing(connectSessions(url, { sweepIntervalMs: 0 }))
-  const spy = vi.spyOn(pg.Client.prototype, 'query')
-  onTestFinished(() => spy.mockRestore())
-  await sessions.sweep()
-  const [sweep] = spy.mock.calls.find(([text]) => String(text).includes('delete from fenbu_session'))
-  await query(`insert into fenbu_session select n, 'v', repeat('r', 200), null, n % 2 * 1e15 from generate_series(1, 60000) n;
-    analyze fenbu_session`)
-  expect(JSON.stringify(await query(`explain ${sweep}`))).not.toMatch(FULL_SCAN)
 })
 
 it('a lease is renewed while completed decisions cannot be deleted, and then deletes them in batches', async () => {

@@ -51,6 +51,14 @@ async function openTable(dialect, statistics, definitions, { table, backlog, hea
   return (open, work) => COUNTERS[dialect]({ ...database, table }, open, work)
 }
 
+/** Keeps the vacuum from removing deleted rows, which changes the planner's estimates. */
+async function holdOldTransaction() {
+  const client = new pg.Client((await openDatabase('postgres')).url)
+  await client.connect()
+  onTestFinished(() => client.end())
+  await client.query('begin; select txid_current()')
+}
+
 function openDriver(dialect, url) {
   const client = {
     postgres: () => new pg.Pool({ connectionString: url }),
@@ -150,6 +158,7 @@ describe.each(STATISTICS)('with statistics: %s', (statistics) => {
   )
 
   it.each(['postgres', 'mysql', 'sqlite'])('expired sessions are swept on %s', async (dialect) => {
+    if (dialect === 'postgres') await holdOldTransaction()
     const rowsRead = await openTable(dialect, statistics, SESSION_TABLES, {
       table: 'fenbu_session',
       backlog: `n, 'v', '${'r'.repeat(100)}', null, case when n % 2 = 0 then ${FUTURE} else n end`,

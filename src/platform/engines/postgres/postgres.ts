@@ -60,7 +60,7 @@ export interface PostgresEngine extends Engine {
  * These settings end with the implicit transaction of their message, so they are safe behind a pooler. A disabled step that a
  * plan still needs inflates its cost, which would start the JIT compiler.
  */
-const BY_INDEX = ['enable_seqscan', 'enable_bitmapscan', 'enable_sort', 'jit']
+export const BY_INDEX: string = ['enable_seqscan', 'enable_bitmapscan', 'enable_sort', 'jit']
   .map((name) => `set local ${name} = off`)
   .join('; ')
 
