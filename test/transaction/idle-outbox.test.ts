@@ -50,4 +50,13 @@ describe('an idle outbox', () => {
     expect(sent).toEqual(['left'])
     expect(outbox.problems).toEqual([expect.stringContaining(other)])
   })
+
+  it('names the database as the source of an error of its driver', async () => {
+    const { db, outbox, advance } = await start()
+    db.prepare = () => {
+      throw new Error('connect ECONNREFUSED')
+    }
+    await advance(POLL_MS)
+    expect(outbox.problems).toEqual([expect.stringMatching(/the database failed.*ECONNREFUSED/)])
+  })
 })

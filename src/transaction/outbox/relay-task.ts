@@ -1,4 +1,4 @@
-import { abortable, assert, BackgroundTask } from '../../platform/base/index.ts'
+import { abortable, assert, BackgroundTask, isFenbuError, shownError } from '../../platform/base/index.ts'
 import { Relay, type Urgency, type Waiter } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
@@ -78,7 +78,15 @@ export class RelayTask<Event> {
 
   /** Error of the last batch if it failed, or of a database or broker that does not answer. */
   get problem(): unknown {
-    if (this.#relay.problem !== undefined) return this.#relay.problem
+    const { problem } = this.#relay
+    if (problem !== undefined) {
+      // Only the database fails the task. A driver's error, such as ECONNREFUSED, could be mistaken for one of the broker.
+      const isOfDriver = problem === this.#task.problem && !isFenbuError(problem)
+      if (!isOfDriver) return problem
+      return txError('TX_UNAVAILABLE', `a request to the database failed: ${shownError(problem)}`, {
+        cause: problem,
+      })
+    }
 
     const isStalled = (startedMs: number | undefined): boolean =>
       startedMs !== undefined && this.#world.clock.monotonicMs() - startedMs >= STALLED_MS
