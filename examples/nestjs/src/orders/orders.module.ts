@@ -6,6 +6,7 @@ import { DataSource } from 'typeorm'
 import { ORDER_PAID } from '../contract'
 import { databases } from '../databases'
 import { HealthController } from './health.controller'
+import { KeepAliveDrain } from './keep-alive-drain'
 import { LoginController } from './login.controller'
 import { OrdersController } from './orders.controller'
 import { OrdersService } from './orders.service'
@@ -44,6 +45,6 @@ import { ReportsService } from './reports.service'
     }),
   ],
   controllers: [HealthController, LoginController, OrdersController],
-  providers: [OrdersService, PaymentsService, ReportsService],
+  providers: [KeepAliveDrain, OrdersService, PaymentsService, ReportsService],
 })
 export class OrdersModule {}

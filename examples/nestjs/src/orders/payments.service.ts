@@ -1,12 +1,15 @@
 import { Injectable } from '@nestjs/common'
 import type { Topic } from 'fenbu/mq'
 import { InjectOutbox, InjectService, InjectTopic, InjectWorkflows } from 'fenbu/nestjs'
-import type { Client } from 'fenbu/rpc'
+import { type Client, defineError } from 'fenbu/rpc'
 import type { Outbox } from 'fenbu/transaction'
 import type { Flow, Workflow, Workflows } from 'fenbu/workflow'
 import { DataSource, type EntityManager } from 'typeorm'
 import { ORDER_PAID, type OrderPaid, type Stock } from '../contract'
 import { Order } from './order.entity'
+
+/** A declared error is an expected end of a run. Any other would appear in `workflows.problems`. */
+const Unpaid = defineError('SHOP_UNPAID')
 
 const PAYMENT_MS = 15 * 60_000
 /** After its last attempt, an operation fails the run, which would release a paid order. These attempts last for days. */
@@ -42,7 +45,7 @@ export class PaymentsService {
     await flow.step('hold stock', () => {}, { compensate: () => this.release(order), guarded: false })
 
     const paymentId = await flow.waitFor<string>('paid', { timeoutMs: PAYMENT_MS })
-    if (paymentId === undefined) throw new Error('the order was not paid in time')
+    if (paymentId === undefined) throw Unpaid('the order was not paid in time')
 
     await flow.transaction('confirm', (tx) => this.confirm(tx, order, paymentId), RETRY_FOR_DAYS)
   }
