@@ -46,6 +46,9 @@ export async function startFailoverPair(own, replication: 'synchronous' | 'async
         await until(primary.url, 'select count(*) = 0 from pg_stat_replication')
       }
     },
+    /** The address closes all connections, and each new one, until `reconnect`. */
+    disconnect: relay.refuseConnections,
+    reconnect: relay.acceptConnections,
     /** Kills the primary, and moves the address to the standby, which is still in recovery. */
     async failOver(): Promise<void> {
       relay.refuseConnections()

@@ -13,6 +13,10 @@ const START_TIMEOUT_MS = 180_000
 /** Erlang's schedulers otherwise spin while they are idle, and take a core from the tests. */
 const NO_BUSY_WAITING = '+sbwt none +sbwtdcpu none +sbwtdio none'
 
+/** The settings that the guide recommends for a cluster. RabbitMQ's own timeouts would make each failure take minutes. */
+export const RECOMMENDED_FLAGS =
+  '+S 1:1 -kernel net_ticktime 20 -rabbit dead_letter_worker_publisher_confirm_timeout 10000'
+
 /** Whether Debian's package `rabbitmq-server` is installed. */
 export const realRabbitMqInstalled: boolean = existsSync(PROGRAM)
 
@@ -20,6 +24,8 @@ export interface RealRabbitMq {
   readonly port: number
   /** Of the management plugin, if it was asked for. */
   readonly managementPort: number
+  /** Runs `rabbitmqctl`, and returns its output. */
+  control(...args: string[]): Promise<string>
   /** Puts queues, exchanges and bindings on its disk: it has been seen to lose a confirmed binding to a kill. */
   syncDefinitions(): Promise<void>
   /** Sets `consumer_timeout` for channels that are opened later, until the next start. */
@@ -108,25 +114,27 @@ export async function startRealRabbitMq(
   const mapper =
     hasMapper && launch(join(erlang, 'epmd'), ['-port', String(mapperPort), '-address', '127.0.0.1'], env)
   let running = await start(server, env)
+  const control = async (...args: string[]) =>
+    (await promisify(execFile)(join(scripts, 'rabbitmqctl'), args, { env })).stdout
   return {
     port,
     managementPort,
+    control,
     async syncDefinitions() {
       // RabbitMQ 4.2 keeps definitions in Khepri, which syncs before it answers, and does not run Mnesia.
       if (build === 'conda') return
-      await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['eval', 'ok = mnesia:sync_log().'], { env })
+      await control('eval', 'ok = mnesia:sync_log().')
     },
     async setConsumerTimeout(ms) {
       const settings = `application:set_env([{rabbit, [{consumer_timeout, ${ms}}, {channel_tick_interval, 100}]}]).`
-      await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['eval', settings], { env })
+      await control('eval', settings)
     },
     async setDiskFreeLimit(bytes) {
-      await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['set_disk_free_limit', `${bytes}`], { env })
+      await control('set_disk_free_limit', `${bytes}`)
     },
     async addUser(name, password, { configure, write, read }) {
-      const control = join(scripts, 'rabbitmqctl')
-      await promisify(execFile)(control, ['add_user', name, password], { env })
-      await promisify(execFile)(control, ['set_permissions', name, configure, write, read], { env })
+      await control('add_user', name, password)
+      await control('set_permissions', name, configure, write, read)
     },
     async setDrained(isDrained) {
       await promisify(execFile)(join(scripts, 'rabbitmq-upgrade'), [isDrained ? 'drain' : 'revive'], { env })

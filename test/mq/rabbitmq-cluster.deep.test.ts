@@ -2,10 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/mq/index.ts'
 import { FaultProxy } from '../../src/testing/index.ts'
-import { startRealRabbitMqCluster } from '../interop/real-rabbitmq.ts'
+import { RECOMMENDED_FLAGS, startRealRabbitMqCluster } from '../interop/real-rabbitmq.ts'
 
-/** The settings that the guide recommends. RabbitMQ's own timeouts would make each case take minutes. */
-const SETTINGS = '+S 1:1 -kernel net_ticktime 20 -rabbit dead_letter_worker_publisher_confirm_timeout 10000'
 const RESUMED = { timeout: 15_000, interval: 100 }
 const EVENTUALLY = { timeout: 120_000, interval: 200 }
 const REPLICATED = { replicated: true }
@@ -13,7 +11,7 @@ const CLASSIC_QUEUES = 6
 
 let nodes = []
 beforeAll(async () => {
-  nodes = await startRealRabbitMqCluster(SETTINGS)
+  nodes = await startRealRabbitMqCluster(RECOMMENDED_FLAGS)
 }, 300_000)
 afterAll(async () => {
   for (const node of nodes.toReversed()) await node.stop()

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { SpanKind } from '@opentelemetry/api'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import type { Day } from './day.ts'
+import { bulkProblems, overlapProblems } from './hosted/checks.ts'
 import { STOCK } from './visits.ts'
 import { paymentProblems, scheduleProblems } from './workflow-checks.ts'
 
@@ -40,12 +41,13 @@ export async function allProblems(day: Day): Promise<string[]> {
     ...(await backlogProblems(day)),
     ...(await queueProblems(day)),
     ...traceProblems(day),
+    ...(day.engines.hosting === 'hosted' ? [...overlapProblems(day), ...(await bulkProblems(day))] : []),
   ]
 }
 
 /** No request fails unless something has failed, no answer is wrong, and no worker crashes. Waiting cures none of these. */
 export function requestProblems({ journal, deployment }: Day): string[] {
-  const unexcused = journal.failures.filter(({ period }) => !period.isFailure)
+  const unexcused = journal.failures.filter(({ period }) => !period.mayFailRequests)
   return [
     ...unexcused.map(({ period, description }) => `a request failed during ${period.name}: ${description}`),
     ...journal.wrongAnswers.map((description) => `a wrong answer: ${description}`),
@@ -108,9 +110,11 @@ async function backlogProblems({ engines }: Day): Promise<string[]> {
 function queueProblems(day: Day): Promise<string[]> {
   return withChannel(day, async (channel) => {
     const problems: string[] = []
-    // A consumer declares its dead-letter queue only when it first needs it.
-    for (const name of QUEUES) await channel.assertQueue(`${name}.dead`, { durable: true })
-    for (const queue of QUEUES.flatMap((name) => [name, `${name}.dead`])) {
+    const isHosted = day.engines.hosting === 'hosted'
+    const names = isHosted ? [...QUEUES, 'price.changed:delivery'] : QUEUES
+    // Without an import, a consumer declares its dead-letter queue only when it first needs it.
+    if (!isHosted) for (const name of names) await channel.assertQueue(`${name}.dead`, { durable: true })
+    for (const queue of names.flatMap((name) => [name, `${name}.dead`])) {
       const { messageCount } = await channel.checkQueue(queue)
       if (messageCount > 0) problems.push(`the queue ${queue} holds ${messageCount} messages`)
     }
@@ -118,9 +122,9 @@ function queueProblems(day: Day): Promise<string[]> {
   })
 }
 
-export async function withChannel({ engines }: Day, use) {
+export async function withChannel({ engines }: Day, use, login = 'guest:guest') {
   const amqplib = await thirdPartyPackage('amqplib')
-  const connection = await amqplib.connect(engines.brokerUrl)
+  const connection = await amqplib.connect(`amqp://${login}@127.0.0.1:${engines.broker.nodes[0].port}`)
   try {
     // The call that made the broker close the channel rejects with the same error.
     return await use((await connection.createConfirmChannel()).on('error', () => {}))

@@ -1,13 +1,17 @@
 // The load: clients that log in as one customer after another, pause, and make a visit.
 import { setMaxListeners } from 'node:events'
+import { Agent } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { below, type RandomSource, seededRandom } from '../../sim/simulator/index.ts'
 import { Customer } from './customer.ts'
+import type { Hosting } from './engines.ts'
 import type { Journal } from './journal.ts'
 import { visit } from './visits.ts'
 
-/** Ten times the ten connections that a pool of `pg` has by default. */
-const CLIENTS = 100
+/** 100 is ten times the default size of a pool of `pg`. Hosted engines leave less CPU time for the application. */
+const CLIENTS = { local: 100, hosted: 30 }
+/** Clients close an idle connection after this time, before Node's server does so after 5 s. */
+const IDLE_MS = 2_000
 /** The pauses leave CPU time for the events, which start processes. */
 const PAUSE_MS_MAX = 60_000
 /**
@@ -20,24 +24,30 @@ const VISITS_MIN = 10
 export class Clients {
   readonly #port: number
   readonly #journal: Journal
+  readonly #count: number
+  /** On hosted engines, all customers share connections that stay open, as behind a load balancer. */
+  readonly #agent: Agent | false
   readonly #closed = new AbortController()
   /** For each client that pauses, the function that ends its pause. */
   readonly #pausing = new Set<() => void>()
   #running: Promise<unknown> = Promise.resolve()
   #isStopping = false
   #visits = 0
-  #visitsMax = CLIENTS
+  #visitsMax: number
   /** The highest number of concurrent visits so far. The caller may reset it. */
   peak = 0
 
-  constructor(port: number, journal: Journal) {
+  constructor(port: number, journal: Journal, hosting: Hosting) {
     this.#port = port
     this.#journal = journal
+    this.#count = CLIENTS[hosting]
+    this.#visitsMax = this.#count
+    this.#agent = hosting === 'hosted' && new Agent({ keepAlive: true, timeout: IDLE_MS })
     setMaxListeners(0, this.#closed.signal)
   }
 
   start(seed: number): void {
-    const runs = Array.from({ length: CLIENTS }, (_, client) =>
+    const runs = Array.from({ length: this.#count }, (_, client) =>
       this.#run(`client-${client}`, seed).catch((error) => {
         if (!this.#closed.signal.aborted) throw error
       }),
@@ -52,7 +62,7 @@ export class Clients {
   }
 
   customer(name: string): Customer {
-    return new Customer(name, this.#port, this.#journal, this.#closed.signal)
+    return new Customer(name, this.#port, this.#journal, this.#closed.signal, this.#agent)
   }
 
   /** Lets each client finish its visit. */
@@ -89,7 +99,7 @@ export class Clients {
     this.#visits--
 
     const change = performance.now() - start > SLOW_VISIT_MS ? -2 : 1
-    this.#visitsMax = Math.min(CLIENTS, Math.max(VISITS_MIN, this.#visitsMax + change))
+    this.#visitsMax = Math.min(this.#count, Math.max(VISITS_MIN, this.#visitsMax + change))
   }
 
   async #pause(ms: number): Promise<void> {

@@ -1,6 +1,6 @@
-// One customer's HTTP requests. Each has a connection of its own, as behind a proxy without keep-alive to its upstream.
+// One customer's HTTP requests. Without an agent, each has a connection of its own, as behind a proxy without keep-alive to its upstream.
 import { randomUUID } from 'node:crypto'
-import { request as httpRequest } from 'node:http'
+import { type Agent, request as httpRequest } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Journal } from './journal.ts'
@@ -24,12 +24,20 @@ export class Customer {
   readonly #port: number
   readonly #journal: Journal
   readonly #closed: AbortSignal
+  readonly #agent: Agent | false
 
-  constructor(name: string, port: number, journal: Journal, closed: AbortSignal) {
+  constructor(
+    name: string,
+    port: number,
+    journal: Journal,
+    closed: AbortSignal,
+    agent: Agent | false = false,
+  ) {
     this.#name = name
     this.#port = port
     this.#journal = journal
     this.#closed = closed
+    this.#agent = agent
   }
 
   async logIn(): Promise<void> {
@@ -87,7 +95,7 @@ export class Customer {
     const options = {
       host: '127.0.0.1',
       port: this.#port,
-      agent: false,
+      agent: this.#agent,
       signal: AbortSignal.timeout(timeoutMs),
     }
     const response = await new Promise((resolve, reject) => {

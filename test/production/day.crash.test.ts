@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { firstSeed } from '../effort.ts'
-import { defaultBuild } from '../interop/conda.ts'
 import { allProblems, withChannel } from './checks.ts'
 import { Customer } from './customer.ts'
 import { DAY_MS, type Day, operate, recovery, startDay } from './day.ts'
@@ -19,7 +18,7 @@ const stops = []
 let day: Day
 
 beforeAll(async () => {
-  day = await startDay('short', await buildReleases(folder), defaultBuild, 'PostgreSQL', (stop) =>
+  day = await startDay('short', await buildReleases(folder, 'local'), 'local', 'PostgreSQL', (stop) =>
     stops.push(stop),
   )
 }, DAY_MS)

@@ -1,4 +1,4 @@
-// The long form: every event, in an order that the seed chooses, on RabbitMQ 4 and with each store. FENBU_SEEDS=10 runs ten seeds in a row.
+// The long form: every event, in an order that the seed chooses, on hosted engines and with each store. FENBU_SEEDS=10 runs ten seeds in a row.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import { afterAll, beforeAll, it } from 'vitest'
 import { seededRandom } from '../../sim/simulator/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { DAY_MS, operate, startDay } from './day.ts'
-import { allEvents } from './events.ts'
+import { allEvents } from './hosted/events.ts'
 import { buildReleases, type Releases } from './releases.ts'
 
 const SEEDS = Array.from({ length: Math.ceil(effort) }, (_, index) => firstSeed + index)
@@ -14,7 +14,7 @@ const folder = mkdtempSync(join(tmpdir(), 'fenbu-production-'))
 let releases: Releases
 
 beforeAll(async () => {
-  releases = await buildReleases(folder)
+  releases = await buildReleases(folder, 'hosted')
 })
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
@@ -28,7 +28,7 @@ it.for(SEEDS.flatMap((seed) => STORES.map((store) => [seed, store] as const)))(
     const day = await startDay(
       `seed-${seed}-${STORES.indexOf(store)}`,
       releases,
-      'conda',
+      'hosted',
       store,
       onTestFinished,
     )

@@ -1,21 +1,21 @@
 // A day in production: examples/nestjs under load, through planned events and failures. See docs/internals/verification.md.
 import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { mkdirSync, rmSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'vitest'
 import { seededRandom } from '../../sim/simulator/index.ts'
 import { freePort } from '../free-port.ts'
-import type { EngineBuild } from '../interop/conda.ts'
 import { allProblems, requestProblems, TRACE, traceProblems } from './checks.ts'
 import { Clients } from './clients.ts'
 import { Deployment, REPLICAS } from './deployment.ts'
-import { type Engines, type Store, startEngines } from './engines.ts'
-import { type DayEvent, DEPLOY, FAILOVER } from './events.ts'
+import { type Engines, type Hosting, type Store, startEngines } from './engines.ts'
+import { type DayEvent, DEPLOY } from './events.ts'
+import { provision } from './hosted/provision.ts'
 import { Journal } from './journal.ts'
 import { type OpenOrder, placeOpenOrder } from './open-orders.ts'
-import { NEXT_MIGRATION, type Releases } from './releases.ts'
+import { NEXT_MIGRATION, type Releases, runFenbu } from './releases.ts'
 import { neverPays, paysLate, STOCK } from './visits.ts'
 import { WAIT_MS, waitFor } from './wait-for.ts'
 
@@ -31,7 +31,10 @@ export interface Day {
   readonly clients: Clients
   readonly journal: Journal
   readonly openOrders: OpenOrder[]
+  /** The directory of the logs. */
+  readonly output: string
   readonly spansFile: string
+  readonly ticksFile: string
 }
 
 /**
@@ -41,7 +44,7 @@ export interface Day {
 export async function startDay(
   name: string,
   releases: Releases,
-  brokerBuild: EngineBuild,
+  hosting: Hosting,
   store: Store,
   onEnd,
 ): Promise<Day> {
@@ -53,20 +56,38 @@ export async function startDay(
   rmSync(output, { recursive: true, force: true })
   mkdirSync(output, { recursive: true })
 
-  const engines = await startEngines(own, brokerBuild, store)
+  const engines = await startEngines(own, hosting, store)
   const port = await freePort()
   const spansFile = join(output, 'spans.jsonl')
-  const env = { ...engines.env, PORT: String(port), SPANS_FILE: spansFile }
-  await promisify(execFile)(process.execPath, [join(releases.current, 'create-tables.js')], { env })
+  const ticksFile = join(output, 'ticks.jsonl')
+  writeFileSync(ticksFile, '')
+  const env = { ...engines.env, PORT: String(port), SPANS_FILE: spansFile, TICKS_FILE: ticksFile }
+  const envOf = (service: string) => ({ ...env, FENBU_MQ_URL: engines.broker.urls[service] })
+
+  await promisify(execFile)(process.execPath, [join(releases.current, 'create-tables.js')], {
+    env: engines.ownerEnv,
+  })
   await engines.sql('orders', NEXT_MIGRATION)
   await engines.sql('stock', 'truncate items')
   await engines.sql('stock', 'insert into items select key, value::int from json_each_text($1)', [STOCK])
 
   const journal = new Journal()
-  const clients = own(new Clients(port, journal))
-  const deployment = own(new Deployment(releases.current, env, join(output, 'workers.log')))
+  const clients = own(new Clients(port, journal, hosting))
+  const deployment = own(new Deployment(releases.current, envOf, join(output, 'workers.log')))
+  const day = {
+    releases,
+    engines,
+    deployment,
+    clients,
+    journal,
+    openOrders: [],
+    output,
+    spansFile,
+    ticksFile,
+  }
+  if (hosting === 'hosted') await provision(day)
   await Promise.all(REPLICAS.map((replica) => deployment.start(replica)))
-  return { releases, engines, deployment, clients, journal, openOrders: [], spansFile }
+  return day
 }
 
 /** Runs the events under load, lets the application finish its work, stops it, and expects that every check passes. */
@@ -114,7 +135,7 @@ async function expectEveryCase({ engines, journal }: Day): Promise<void> {
   const cases = await engines.sql(
     'orders',
     `select name || ' ' || version || ' ' || case when id = any($1) then 'paid late' else outcome end as name, count(*)
-     from fenbu_workflow where state = 'done' group by 1`,
+     from fenbu_workflow where state = 'done' and name in ('payment', 'report') group by 1`,
     [[...journal.paidLate]],
   )
   console.log(
@@ -144,8 +165,8 @@ async function goThrough(day: Day, event: DayEvent, random): Promise<string> {
   await event.run(day, random)
   const end = performance.now()
   await Promise.all([recovery(day), event === DEPLOY && leaveUnpaid(day, random)])
-  if (event === FAILOVER) journal.outage = { startMs, endMs: Date.now() }
-  journal.period = { name: `the time after ${event.name}`, isFailure: false }
+  if (event.stopsDatabase) journal.outages.push({ startMs, endMs: Date.now() })
+  journal.period = { name: `the time after ${event.name}`, mayFailRequests: false }
 
   const failures = journal.failures.length - earlierFailures
   const failed =
@@ -154,6 +175,8 @@ async function goThrough(day: Day, event: DayEvent, random): Promise<string> {
       : `${failures} requests failed, the last after ${secondsUntil(journal.lastFailureAt)}`
   const line = `${event.name}: over after ${secondsUntil(end)}, recovered after ${secondsUntil(performance.now())}; up to ${clients.peak} clients at once; ${failed}`
   deployment.log(`== ${line}`)
+  expect(requestProblems(day)).toEqual([])
+  await event.afterRecovery?.(day)
   return line
 }
 
@@ -171,7 +194,6 @@ export function recovery({ clients, journal }: Day, timeoutMs = WAIT_MS): Promis
 
 /** The stock service refuses a caller without the token, which finds it in the registry as the orders service does. */
 async function expectGuard({ engines, releases }: Day): Promise<void> {
-  const command = join(releases.current, '../node_modules/.bin/fenbu')
   const call = [
     'call',
     'stock',
@@ -180,9 +202,7 @@ async function expectGuard({ engines, releases }: Day): Promise<void> {
     '--url',
     engines.env.FENBU_URL,
   ]
-  await expect(promisify(execFile)(command, [...call, '--timeout-ms', String(WAIT_MS)])).rejects.toThrow(
-    'Forbidden',
-  )
+  await expect(runFenbu(releases, ...call, '--timeout-ms', String(WAIT_MS))).rejects.toThrow('Forbidden')
 }
 
 /** Waits for the spans too, because those of a worker that is killed would be lost. */

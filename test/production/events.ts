@@ -1,23 +1,25 @@
 // The events of the day. Each process is stopped during a rush, in which every client has a request in flight.
-import { execFile } from 'node:child_process'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { expect } from 'vitest'
 import { below, pick, type RandomSource } from '../../sim/simulator/index.ts'
 import type { Day } from './day.ts'
 import { REPLICAS } from './deployment.ts'
-import type { Store } from './engines.ts'
 import type { Period } from './journal.ts'
 import { placeOpenOrder, waitingVersions } from './open-orders.ts'
+import { runFenbu } from './releases.ts'
 import { waitFor } from './wait-for.ts'
 
 export interface DayEvent extends Period {
+  /** True if ticks may be missed until the recovery. */
+  readonly stopsDatabase?: boolean
   run(day: Day, random: RandomSource): Promise<void>
+  /** Runs when requests succeed again. */
+  afterRecovery?(day: Day): Promise<void>
 }
 
 export const DEPLOY: DayEvent = {
   name: 'a rolling deploy that adds a step and a version',
-  isFailure: false,
+  mayFailRequests: false,
   async run(day, random) {
     expect(await waitingVersions(day)).toEqual([1])
     await rollOut(day, day.releases.next, random)
@@ -25,9 +27,9 @@ export const DEPLOY: DayEvent = {
   },
 }
 
-const ROLLBACK: DayEvent = {
+export const ROLLBACK: DayEvent = {
   name: 'the rollback of that deploy',
-  isFailure: false,
+  mayFailRequests: false,
   async run(day, random) {
     // As the saga guide requires: only the next release can finish the sagas with its step that a failure has left.
     const sagas = async () =>
@@ -45,9 +47,9 @@ const ROLLBACK: DayEvent = {
   },
 }
 
-const CLUSTER_RESTART: DayEvent = {
+export const CLUSTER_RESTART: DayEvent = {
   name: 'a rolling restart of the fenbu cluster',
-  isFailure: false,
+  mayFailRequests: false,
   async run(day, random) {
     const { cluster } = day.engines
     for (const member of shuffled([0, 1, 2], random)) {
@@ -60,20 +62,10 @@ const CLUSTER_RESTART: DayEvent = {
   },
 }
 
-const BROKER_RESTART: DayEvent = {
-  name: 'kill -9 and a restart of the broker',
-  isFailure: true,
-  async run(day, random) {
-    await day.engines.broker.syncDefinitions()
-    await rush(day, random)
-    await day.engines.broker.kill()
-    await day.engines.broker.start()
-  },
-}
-
 export const FAILOVER: DayEvent = {
   name: 'a failover of PostgreSQL',
-  isFailure: true,
+  mayFailRequests: true,
+  stopsDatabase: true,
   async run(day, random) {
     await rush(day, random)
     await day.engines.postgres.failOver()
@@ -81,9 +73,9 @@ export const FAILOVER: DayEvent = {
   },
 }
 
-const WORKER_KILL: DayEvent = {
+export const WORKER_KILL: DayEvent = {
   name: 'kill -9 of one worker of each service',
-  isFailure: true,
+  mayFailRequests: true,
   async run(day, random) {
     const replica = pick(random, REPLICAS)
     await rush(day, random)
@@ -96,15 +88,8 @@ const WORKER_KILL: DayEvent = {
   },
 }
 
-/** All events in a random order, in which the deploy precedes its rollback. */
-export function allEvents(random: RandomSource, store: Store): DayEvent[] {
-  const ofCluster = store === 'PostgreSQL' ? [] : [CLUSTER_RESTART]
-  const events = shuffled([DEPLOY, DEPLOY, ...ofCluster, BROKER_RESTART, FAILOVER, WORKER_KILL], random)
-  return events.with(events.lastIndexOf(DEPLOY), ROLLBACK)
-}
-
 /** Replaces one replica after the other. The new workers are ready before the old ones get SIGTERM. */
-async function rollOut(day: Day, release: string, random: RandomSource): Promise<void> {
+export async function rollOut(day: Day, release: string, random: RandomSource): Promise<void> {
   day.deployment.use(release)
   for (const replica of REPLICAS) {
     const replaced = await day.deployment.start(replica)
@@ -114,7 +99,7 @@ async function rollOut(day: Day, release: string, random: RandomSource): Promise
 }
 
 /** Starts a rush, and resolves after its first orders, when the others are at all stages of their sagas. */
-async function rush({ clients, journal }: Day, random: RandomSource): Promise<void> {
+export async function rush({ clients, journal }: Day, random: RandomSource): Promise<void> {
   const count = journal.acknowledged.size + 1 + below(random, 20)
   clients.rush()
   await waitFor('the first orders of a rush', () => journal.acknowledged.size >= count)
@@ -123,15 +108,14 @@ async function rush({ clients, journal }: Day, random: RandomSource): Promise<vo
 /** Runs the command that the cluster's manual prescribes before a member is stopped. */
 function mayStop({ engines, releases }: Day, member: number): Promise<boolean> {
   const { places, folder } = engines.cluster
-  const command = join(releases.current, '../node_modules/.bin/fenbu')
   const target = ['--url', engines.env.FENBU_URL, '--cluster-secret-file', join(folder, 'secret')]
-  return promisify(execFile)(command, ['cluster', 'check-stop', places.addresses[member], ...target]).then(
+  return runFenbu(releases, 'cluster', 'check-stop', places.addresses[member], ...target).then(
     () => true,
     (error) => (error.code === 1 ? false : Promise.reject(error)),
   )
 }
 
-function shuffled<Item>(items: readonly Item[], random: RandomSource): Item[] {
+export function shuffled<Item>(items: readonly Item[], random: RandomSource): Item[] {
   const result: Item[] = []
   for (const item of items) result.splice(below(random, result.length + 1), 0, item)
   return result

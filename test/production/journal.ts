@@ -1,9 +1,9 @@
 import type { ClientRequest } from 'node:http'
 
-/** A part of the day. Requests may fail only from the start of a failure until the application has recovered from it. */
+/** A part of the day. Requests may fail only from the start of a failure of PostgreSQL or a worker until the application has recovered from it. */
 export interface Period {
   readonly name: string
-  readonly isFailure: boolean
+  readonly mayFailRequests: boolean
 }
 
 /** Times of `Date.now()`, for comparison with ticks. */
@@ -14,7 +14,7 @@ interface Interval {
 
 /** Everything that the clients have seen, for the checks. The times of requests are those of `performance.now()`. */
 export class Journal {
-  period: Period = { name: 'the start', isFailure: false }
+  period: Period = { name: 'the start', mayFailRequests: false }
   /** Each order that was answered with 201, by its id, with the time at which its request was first sent. */
   readonly acknowledged = new Map<
     string,
@@ -26,8 +26,10 @@ export class Journal {
   readonly paidLate = new Set<string>()
   /** The time in which the clients were active. */
   readonly load: Interval = { startMs: 0, endMs: 0 }
-  /** The time from the failure of PostgreSQL until the application's recovery. */
-  outage: Interval | undefined
+  /** The times from each failure of PostgreSQL until the application's recovery. */
+  readonly outages: Interval[] = []
+  /** The number of events that bulk jobs have stored. */
+  bulkEvents = 0
   /** The customers who have left before an answer, and so may have an order that they do not know of. */
   readonly abandoned = new Set<string>()
   /** The requests that are in flight, or wait for their retry. */

@@ -48,8 +48,9 @@ export async function scheduleProblems({ engines, journal }: Day): Promise<strin
 
   for (let tickMs = Math.ceil(startMs / TICK_MS) * TICK_MS; tickMs <= endMs; tickMs += TICK_MS) {
     // After an outage, a schedule starts only its latest tick.
-    const { outage } = journal
-    const mayBeMissed = outage && outage.startMs < tickMs + TICK_MS && tickMs + TICK_MS <= outage.endMs
+    const mayBeMissed = journal.outages.some(
+      (outage) => outage.startMs < tickMs + TICK_MS && tickMs + TICK_MS <= outage.endMs,
+    )
     if (!mayBeMissed && !rows.some(({ at, hasRun }) => hasRun && at.getTime() === tickMs))
       problems.push(`the tick ${new Date(tickMs).toISOString()} has no run`)
   }
