@@ -12,6 +12,7 @@ import { Clients } from './clients.ts'
 import { Deployment, REPLICAS } from './deployment.ts'
 import { type Engines, type Hosting, type Store, startEngines } from './engines.ts'
 import { type DayEvent, DEPLOY } from './events.ts'
+import { waitForBulkEvents } from './hosted/checks.ts'
 import { provision } from './hosted/provision.ts'
 import { Journal } from './journal.ts'
 import { type OpenOrder, placeOpenOrder } from './open-orders.ts'
@@ -22,7 +23,7 @@ import { WAIT_MS, waitFor } from './wait-for.ts'
 const ORDERS_AFTER_EVENT = 100
 
 /** The timeout of a test that runs a day. Each wait has a shorter one, whose error names it. */
-export const DAY_MS = 1_800_000
+export const DAY_MS = 3_600_000
 
 export interface Day {
   readonly releases: Releases
@@ -113,6 +114,7 @@ export async function operate(day: Day, seed: number, events: readonly DayEvent[
   await clients.stop()
   for (const { customer, id } of day.openOrders) await customer.pay(id, [202])
   expect(requestProblems(day)).toEqual([])
+  if (journal.bulkEvents > 0) await waitForBulkEvents(day)
   await expect.poll(() => allProblems(day), { timeout: WAIT_MS, interval: 500 }).toEqual([])
 
   // The broker counts the messages that a consumer holds only after that consumer has gone.

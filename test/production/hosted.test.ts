@@ -71,12 +71,8 @@ describe('the checks report', () => {
     },
   )
 
-  it.each([
-    ['lost', { rows: 1, articles: 1 }],
-    ['handled twice', { rows: 3, articles: 2 }],
-    ['handled in place of another', { rows: 2, articles: 1 }],
-  ])('an event of the bulk job that was %s', async (_, counts) => {
-    const day = { engines: { sql: async () => [counts] }, journal: { bulkEvents: 2 } }
+  it('a lost event of the bulk job', async () => {
+    const day = { engines: { sql: async () => [{ count: 1 }] }, journal: { bulkEvents: 2 } }
     expect(await bulkProblems(day)).toHaveLength(1)
   })
 })

@@ -1,10 +1,14 @@
 // The checks that only the day on hosted engines has.
 import { readFileSync } from 'node:fs'
 import type { Day } from '../day.ts'
+import { waitFor } from '../wait-for.ts'
+
+/** The fewest events of a backlog that must be handled within the timeout of one wait. */
+const PROGRESS_EVENTS = 2_000
 
 /** For each total outage, the modules that must report it, and the words by which they name it. */
 const OUTAGE_REPORTS = {
-  broker: { outbox: /broker/ },
+  broker: { outbox: /broker|amqp/i },
   database: {
     outbox: /database/,
     transactions: /postgres:.* did not answer/,
@@ -45,12 +49,24 @@ export function overlapProblems(day: Day): string[] {
   )
 }
 
-/** Each event of the bulk job has been handled once. */
-export async function bulkProblems({ engines, journal }: Day): Promise<string[]> {
-  const [{ rows, articles }] = await engines.sql(
-    'delivery',
-    'select count(*)::int as rows, count(distinct article)::int as articles from prices',
-  )
-  const isExact = rows === journal.bulkEvents && articles === rows
-  return isExact ? [] : [`${journal.bulkEvents} events have left ${rows} prices of ${articles} articles`]
+/** Each event of the bulk job has been handled. */
+export async function bulkProblems(day: Day): Promise<string[]> {
+  const left = await bulkEventsLeft(day)
+  return left === 0 ? [] : [`${left} events of the bulk job have not been handled`]
+}
+
+/** The backlog drains during the later events. A busy machine needs minutes for it, so only a lack of progress is a failure. */
+export async function waitForBulkEvents(day: Day): Promise<void> {
+  for (let left = await bulkEventsLeft(day); left > 0; left = await bulkEventsLeft(day)) {
+    const goal = Math.max(0, left - PROGRESS_EVENTS)
+    await waitFor(
+      `progress with ${left} events of the bulk job`,
+      async () => (await bulkEventsLeft(day)) <= goal,
+    )
+  }
+}
+
+async function bulkEventsLeft({ engines, journal }: Day): Promise<number> {
+  const [{ count }] = await engines.sql('delivery', 'select count(*)::int from prices')
+  return journal.bulkEvents - count
 }

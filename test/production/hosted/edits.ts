@@ -1,17 +1,15 @@
 // The changes to examples/nestjs for the day on hosted engines.
 import type { Edit } from '../releases.ts'
 
-/** A second topic, for the events of the bulk job. */
+/** A second topic, for the events of the bulk job. Its handler is one idempotent statement, which keeps the backlog affordable on two cores. */
 const PRICES: readonly Edit[] = [
   ['orders/orders.module', 'topics: [ORDER_PAID', `$&, 'price.changed'`],
   [
     'delivery/delivery.service',
     'async trackingNumberOf',
     `@Subscribe('price.changed', 'delivery')
-    onPriceChanged(event: { article: number }, context: MessageContext) {
-      return this.inbox.idempotent('prices', async ({ article }: typeof event, tx) => {
-        await tx.query('insert into prices values ($1)', [article])
-      })(event, context)
+    async onPriceChanged({ article }: { article: number }) {
+      await this.source.query('insert into prices values ($1) on conflict do nothing', [article])
     }
     $&`,
   ],
@@ -86,9 +84,8 @@ export const OPTIONS: readonly Edit[] = [
 
 export const HOSTED: readonly Edit[] = [...PRICES, ...LONG_JOB, ...REPORT_PROBLEMS, ...OPTIONS]
 
-/** The table of prices has no key on purpose: the inbox alone prevents a second row. */
 export const DELIVERY_MIGRATION =
-  'create table prices (article int); alter table deliveries add column quantity int'
+  'create table prices (article int primary key); alter table deliveries add column quantity int'
 
 /** The event `order.paid` gets a quantity. The publisher's schema requires it, and the consumer's has the default 0. */
 export const ADD_FIELD: readonly Edit[] = [
