@@ -38,7 +38,7 @@ export function foreignKeyError(
     )
 
   const mapsKey = targets[columns.indexOf(child.key)] === parent.key
-  return mapsKey ? undefined : refusal(`let it map ${child.key} to ${parent.key}`)
+  return mapsKey ? undefined : refusal(`let it map ${child.key} to ${parent.key}, or drop it`)
 }
 
 /** A primary key or unique index must include the shard key. */
@@ -68,7 +68,7 @@ export function withinShardError({ name }: ShardedTable, guarantee: string, advi
 }
 
 export function keyChangeError({ name, key }: ShardedTable): Error {
-  const message = `${name}.${key} is the shard key and cannot be computed, renamed, retyped or dropped; copy the rows to a new table`
+  const message = `${name}.${key} is the shard key and cannot be computed, renamed or dropped, and its type can change only from one integer type to another, without a USING clause; copy the rows to a new table`
   return dalError('DAL_KEY_UPDATE', message)
 }
 
