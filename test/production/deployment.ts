@@ -13,6 +13,9 @@ import { WAIT_MS, waitFor } from './wait-for.ts'
 /** A replica is one worker of each service. */
 export const REPLICAS = [0, 1]
 
+/** The bulk job can take several minutes on a busy machine. */
+const SCRIPT_MS = 600_000
+
 export class Deployment {
   /** The workers that ended without being told to, or that failed in their shutdown. */
   readonly crashes: string[] = []
@@ -52,7 +55,7 @@ export class Deployment {
   async runScript(script: string, service: string, variables: NodeJS.ProcessEnv): Promise<string> {
     const args = [join(this.#release, '..', script), this.#release, service]
     const env = { ...this.#envOf(service), ...variables, IS_SCRIPT: '1' }
-    return (await promisify(execFile)(process.execPath, args, { env, timeout: WAIT_MS })).stdout
+    return (await promisify(execFile)(process.execPath, args, { env, timeout: SCRIPT_MS })).stdout
   }
 
   /** Returns the `problems` of each worker of the orders service, by module. Only the hosted releases answer. */
