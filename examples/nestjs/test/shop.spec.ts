@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { Agent } from 'node:http'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type { INestApplication, INestApplicationContext } from '@nestjs/common'
 import { Test } from '@nestjs/testing'
 import type { App } from 'fenbu'
@@ -10,6 +11,7 @@ import { DataSource } from 'typeorm'
 import type { Stock } from '../src/contract'
 import { DeliveryModule } from '../src/delivery/delivery.module'
 import { configure } from '../src/orders/configure'
+import { KeepAliveDrain } from '../src/orders/keep-alive-drain'
 import { OrdersModule } from '../src/orders/orders.module'
 import { Report } from '../src/orders/report.entity'
 import { Item } from '../src/stock/item.entity'
@@ -94,6 +96,20 @@ test('the guard of the stock service refuses a caller without the token', async 
     code: 'RPC_HTTP_EXCEPTION',
     details: { status: 403 },
   })
+})
+
+test('a keep-alive connection gets one more response during the shutdown', async () => {
+  const module = await Test.createTestingModule({ providers: [KeepAliveDrain] }).compile()
+  const app = module.createNestApplication()
+  await app.listen(0, '127.0.0.1')
+  const client = request(await app.getUrl())
+  const agent = new Agent({ keepAlive: true })
+  await client.get('/').agent(agent).expect('Connection', 'keep-alive')
+
+  const closed = app.close()
+  await nextTurn()
+  await client.get('/').agent(agent).expect('Connection', 'close')
+  await closed
 })
 
 test('the service is ready', () => ada.get('/ready').expect(200))
