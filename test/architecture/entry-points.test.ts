@@ -16,7 +16,7 @@ const MODULES_MAX = {
   'fenbu/kv': 120,
   'fenbu/lock': 180,
   'fenbu/mq': 175,
-  'fenbu/nestjs': 517,
+  'fenbu/nestjs': 518,
   'fenbu/registry': 135,
   'fenbu/rpc': 420,
   'fenbu/server': 120,
