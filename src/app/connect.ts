@@ -1,5 +1,5 @@
 import type { FencedLease, Lease, Locks, LocksTarget } from '../lock/index.ts'
-import type { MqClientOptions } from '../mq/client/index.ts'
+import type { MqClientOptions } from '../mq/index.ts'
 import { isFenbuError, withoutCredentials } from '../platform/base/index.ts'
 import { openCoordinationEngine, openMqEngine, type TlsOptions } from '../platform/engines/index.ts'
 import { causesOf } from '../platform/host/index.ts'

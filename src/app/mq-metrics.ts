@@ -1,4 +1,4 @@
-import type { MqClientStatus } from '../mq/client/index.ts'
+import type { MqClientStatus } from '../mq/index.ts'
 import type { MetricFamily, MetricSample } from '../rpc/index.ts'
 
 /** Metrics of the messages that an application publishes and consumes. */

@@ -1,5 +1,5 @@
 import type { LimitStoreOptions, RuleSource } from '../governance/index.ts'
-import type { MqClientOptions } from '../mq/client/index.ts'
+import type { MqClientOptions } from '../mq/index.ts'
 import {
   booleanOption,
   checkKnownOptions,

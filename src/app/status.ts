@@ -1,6 +1,6 @@
 import type { CoordinationClient } from '../coordination/client/index.ts'
 import type { LimitStore, RuleSource } from '../governance/index.ts'
-import type { MqClientStatus } from '../mq/client/index.ts'
+import type { MqClientStatus } from '../mq/index.ts'
 import type { RegistryStatus } from '../registry/index.ts'
 import type { MethodGovernance, ProvidedMethodStatus } from '../rpc/index.ts'
 

@@ -1,4 +1,4 @@
-import type { MqClient, Topic, TopicOptions } from '../mq/client/index.ts'
+import type { MqClient, Topic, TopicOptions } from '../mq/index.ts'
 import { invalidOption } from '../platform/base/index.ts'
 import type { Transactions, TransactionsOptions } from '../transaction/index.ts'
 import { appError } from './errors.ts'

@@ -1,4 +1,4 @@
-import type { ConsumeOptions, SubscribeOptions } from '../mq/client/index.ts'
+import type { ConsumeOptions, SubscribeOptions } from '../mq/index.ts'
 import type { AnyServiceDefinition, DefinedProvideOptions, ProvideOptions } from '../rpc/index.ts'
 import type { Wrapper } from './listed-handles.ts'
 import { type FenbuOptionsFactory, resolveDecoratorOptions } from './options-factory.ts'

@@ -1,6 +1,6 @@
 import type { FactoryProvider, InjectionToken, ModuleMetadata, Provider, Type } from '@nestjs/common'
 import type { App } from '../app/index.ts'
-import type { QueueOptions, Topic, TopicOptions } from '../mq/client/index.ts'
+import type { QueueOptions, Topic, TopicOptions } from '../mq/index.ts'
 import { checkKnownOptions, invalidOption, optionError } from '../platform/base/index.ts'
 import type { AnyServiceDefinition, ServiceOptions } from '../rpc/index.ts'
 import type { InboxOptions, OutboxOptions, StepFunctions, Transactions } from '../transaction/index.ts'

@@ -1,4 +1,4 @@
-import type { MessageHandler } from '../mq/client/index.ts'
+import type { MessageHandler } from '../mq/index.ts'
 import { ambientCall } from '../rpc/internal.ts'
 import { type Declaration, methodsOf } from './decorators.ts'
 import type { Wrapper } from './listed-handles.ts'

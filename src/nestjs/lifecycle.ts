@@ -6,7 +6,7 @@ import type {
 } from '@nestjs/common'
 import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
 import type { App } from '../app/index.ts'
-import type { Queue, Topic } from '../mq/client/index.ts'
+import type { Queue, Topic } from '../mq/index.ts'
 import { type AsyncClosable, optionError } from '../platform/base/index.ts'
 import { identityOf, isSameObject } from '../platform/frameworks/index.ts'
 import { warn } from '../platform/telemetry/index.ts'

@@ -30,7 +30,7 @@ const MODULES_MAX = {
 
 /** A module without which the client of each engine cannot work. */
 const CLIENTS = {
-  amqp: 'mq/client/index.js',
+  amqp: 'mq/index.js',
   consul: 'platform/engines/consul/consul.js',
   etcd: 'platform/engines/etcd/etcd.js',
   eureka: 'platform/engines/eureka/eureka.js',

@@ -220,7 +220,7 @@ export class Execution {
 
     // Another attempt would be refused too, so the message goes to the dead-letter queue. The import is dynamic, so that
     // an application without messages does not load their client.
-    const { nonRetryable } = await import('../../mq/client/index.ts')
+    const { nonRetryable } = await import('../../mq/index.ts')
     return nonRetryable(error)
   }
 

@@ -1,5 +1,5 @@
 import type { ApplicationConfig } from '@nestjs/core'
-import type { MessageHandler } from '../../mq/client/index.ts'
+import type { MessageHandler } from '../../mq/index.ts'
 import { withTimeout } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'

@@ -1,5 +1,5 @@
 import type { ExecutionContext, Type } from '@nestjs/common'
-import type { MessageContext } from '../../mq/client/index.ts'
+import type { MessageContext } from '../../mq/index.ts'
 import type { CurrentCall } from '../../rpc/index.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { connect, type MqClient, type MqClientOptions } from '../../mq/client/index.ts'
+import { connect, type MqClient, type MqClientOptions } from '../../mq/index.ts'
 import { reasonOf } from '../host/index.ts'
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
 import { engineError } from './errors.ts'

@@ -1,5 +1,5 @@
 import type { CoordinationClientOptions } from '../../coordination/client/index.ts'
-import type { MqClientOptions } from '../../mq/client/index.ts'
+import type { MqClientOptions } from '../../mq/index.ts'
 import type { BrokerEngine } from './broker.ts'
 import { engineError } from './errors.ts'
 import { schemeOf } from './schemes.ts'

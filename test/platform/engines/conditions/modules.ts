@@ -13,7 +13,7 @@ import { govern, openLimitStore, openRuleStore, rulesFromUrl } from '../../../..
 import { connect as connectIds } from '../../../../src/id/index.ts'
 import { connectDataSets } from '../../../../src/kv/index.ts'
 import { connect as connectLocks } from '../../../../src/lock/index.ts'
-import { connect as connectQueues } from '../../../../src/mq/client/index.ts'
+import { connect as connectQueues } from '../../../../src/mq/index.ts'
 import { isFenbuError } from '../../../../src/platform/base/index.ts'
 import { openRedis, redisScript } from '../../../../src/platform/engines/redis/index.ts'
 import { openRegistry } from '../../../../src/registry/index.ts'
