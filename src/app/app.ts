@@ -1,4 +1,4 @@
-import type { CoordinationClient } from '../coordination/client/index.ts'
+import type { CoordinationClient } from '../coordination/internal.ts'
 import type { LimitStore } from '../governance/index.ts'
 import type { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'

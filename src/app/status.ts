@@ -1,4 +1,4 @@
-import type { CoordinationClient } from '../coordination/client/index.ts'
+import type { CoordinationClient } from '../coordination/internal.ts'
 import type { LimitStore, RuleSource } from '../governance/index.ts'
 import type { MqClientStatus } from '../mq/index.ts'
 import type { RegistryStatus } from '../registry/index.ts'

@@ -6,4 +6,4 @@ export {
   completeCoordinationUrl,
   /** @deprecated Internal. */
   OPERATION_METHODS,
-} from './client/index.ts'
+} from './internal.ts'

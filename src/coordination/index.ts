@@ -1,4 +1,5 @@
 export { isFenbuError } from '../platform/base/index.ts'
+export * from './deprecated.ts'
 export {
   type Acl,
   acl,
@@ -30,5 +31,4 @@ export {
   type WatchEvent,
   type WatchListener,
   type WatchOptions,
-} from './client/index.ts'
-export * from './deprecated.ts'
+} from './internal.ts'

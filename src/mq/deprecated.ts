@@ -2,4 +2,4 @@
 export {
   /** @deprecated Internal. */
   mqClientError,
-} from './client/internal.ts'
+} from './internal.ts'

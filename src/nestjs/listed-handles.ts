@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DiscoveryService } from '@nestjs/core'
 import type { App } from '../app/index.ts'
-import { TOPIC_CHECK, type TopicCheck } from '../mq/client/shared.ts'
+import { TOPIC_CHECK, type TopicCheck } from '../mq/shared.ts'
 import { optionError } from '../platform/base/index.ts'
 import { identityOf } from '../platform/frameworks/index.ts'
 import { warn } from '../platform/telemetry/index.ts'

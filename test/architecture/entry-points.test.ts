@@ -37,7 +37,7 @@ const CLIENTS = {
   mysql: 'platform/engines/mysql/mysql.js',
   postgres: 'platform/engines/postgres/postgres.js',
   redis: 'platform/engines/redis/redis.js',
-  zookeeper: 'coordination/client/index.js',
+  zookeeper: 'coordination/internal.js',
 }
 
 /** The entry points that are themselves the client of an engine. */

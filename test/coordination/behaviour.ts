@@ -10,7 +10,7 @@ import {
   type MultiError,
   operations,
   type WatchEvent,
-} from '../../src/coordination/client/index.ts'
+} from '../../src/coordination/internal.ts'
 import { isFenbuError } from '../../src/platform/base/index.ts'
 
 /** A server of one engine, for the behaviour that all engines share. */

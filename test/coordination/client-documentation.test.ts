@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, it, onTestFinished } from 'vitest'
-import { OPERATION_METHODS } from '../../src/coordination/client/index.ts'
+import { OPERATION_METHODS } from '../../src/coordination/internal.ts'
 
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
 const COMPILER = join(dirname(createRequire(import.meta.url).resolve('typescript/package.json')), 'bin/tsc')

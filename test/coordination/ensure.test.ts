@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ensureNode } from '../../src/coordination/client/ensure.ts'
+import { ensureNode } from '../../src/coordination/ensure.ts'
 import { coordinationError } from '../../src/protocols/zookeeper/index.ts'
 
 /** A tree in which `/a` is deleted just before `/a/b` is created, the first `times` times. */

@@ -8,8 +8,8 @@ import {
   type CoordinationClient,
   connect,
   type WatchEvent,
-} from '../../src/coordination/client/index.ts'
-import { parseCoordinationUrl } from '../../src/coordination/client/url.ts'
+} from '../../src/coordination/internal.ts'
+import { parseCoordinationUrl } from '../../src/coordination/url.ts'
 import { type EmbeddedEngine, startEmbedded } from './embedded-engine.ts'
 
 const EMPTY = new Uint8Array(0)

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { readLinearizably } from '../../src/coordination/client/linearizable-read.ts'
-import type { Request } from '../../src/coordination/client/request.ts'
+import { readLinearizably } from '../../src/coordination/linearizable-read.ts'
+import type { Request } from '../../src/coordination/request.ts'
 import { ByteReader } from '../../src/platform/bytes/index.ts'
 import { operations, syncReply } from '../../src/protocols/zookeeper/index.ts'
 import { encoded } from '../server/coordination/memory-coordinator.ts'

@@ -3,7 +3,7 @@ import {
   type SessionIdentity,
   SessionMachine,
   type SessionOutput,
-} from '../../src/coordination/client/session/session-machine.ts'
+} from '../../src/coordination/session/session-machine.ts'
 
 const TIMEOUT_MS = 9_000
 const first: SessionIdentity = { id: 1n, password: new Uint8Array(16), timeoutMs: TIMEOUT_MS }

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { acl, connect, type WatchEvent } from '../../src/coordination/client/index.ts'
+import { acl, connect, type WatchEvent } from '../../src/coordination/internal.ts'
 import { Listener, type Service } from '../../src/platform/host/index.ts'
 import {
   ERROR_CODE,

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { inspect, promisify } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { acl, connect } from '../../src/coordination/client/index.ts'
+import { acl, connect } from '../../src/coordination/internal.ts'
 import { objectNode } from '../../src/dubbo/hessian/value.ts'
 import { createDubboClient, createDubboServer, openDubboRegistry } from '../../src/dubbo/index.ts'
 import { currentCall } from '../../src/rpc/index.ts'

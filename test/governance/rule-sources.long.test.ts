@@ -2,7 +2,7 @@ import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { type CoordinationClient, connect } from '../../src/coordination/client/index.ts'
+import { type CoordinationClient, connect } from '../../src/coordination/internal.ts'
 import {
   RULE_HISTORY_MAX,
   type RuleDocument,

@@ -27,7 +27,7 @@ export async function sharedRedis(build: EngineBuild = defaultBuild): Promise<Sh
 /** A new, empty chroot on ZooKeeper. `host` and `port` reach the whole tree. */
 export async function sharedZooKeeper(): Promise<SharedEngine & { host: string; port: number }> {
   const { url, port, serial } = await request('zookeeper')
-  const { connect } = await import('../../src/coordination/client/index.ts')
+  const { connect } = await import('../../src/coordination/internal.ts')
   const client = await connect(url)
   await client.create(`/test-${serial}`, new Uint8Array()).finally(() => client.close())
   return { url: `${url}/test-${serial}`, host: '127.0.0.1', port, stop }

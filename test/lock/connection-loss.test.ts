@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { connect as connectCoordination } from '../../src/coordination/client/index.ts'
+import { connect as connectCoordination } from '../../src/coordination/internal.ts'
 import { connect, type Locks } from '../../src/lock/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { failure } from './contract.ts'

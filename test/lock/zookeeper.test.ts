@@ -1,6 +1,6 @@
 import { connect as connectTcp, createServer, type Socket } from 'node:net'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { connect as connectCoordination } from '../../src/coordination/client/index.ts'
+import { connect as connectCoordination } from '../../src/coordination/internal.ts'
 import { fenceHeader, readFenceHeader } from '../../src/lock/core/index.ts'
 import { NodeWatches } from '../../src/lock/engines/zookeeper/node-watches.ts'
 import { ZooKeeperLocks } from '../../src/lock/engines/zookeeper/zookeeper-locks.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { Channel } from '../../src/mq/client/channel.ts'
+import { Channel } from '../../src/mq/connection/channel.ts'
 import { nonRetryable, retryAfter } from '../../src/mq/index.ts'
 import { virtualScene } from './virtual-scene.ts'
 

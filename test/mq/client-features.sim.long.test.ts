@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { below, seededRandom } from '../../sim/simulator/index.ts'
-import { partitionOf } from '../../src/mq/client/partitions.ts'
 import { connect, type MessageContext } from '../../src/mq/index.ts'
+import { partitionOf } from '../../src/mq/topology/partitions.ts'
 import { effort } from '../effort.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { Channel } from '../../src/mq/client/channel.ts'
+import { Channel } from '../../src/mq/connection/channel.ts'
 import { scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 import { virtualScene } from './virtual-scene.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { SeenMessages } from '../../src/mq/client/seen-messages.ts'
+import { SeenMessages } from '../../src/mq/consuming/seen-messages.ts'
 
 const MESSAGE = { messageId: 'ab', type: 'cd', routingKey: 'ef', key: 'gh', bodyCrc: 0 }
 

@@ -1,4 +1,4 @@
-import { writeHeader } from '../../src/mq/client/content.ts'
+import { writeHeader } from '../../src/mq/connection/content.ts'
 import type { Connection, Service } from '../../src/platform/host/index.ts'
 import {
   type AnyMethod,

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { BrokerLink } from '../../src/mq/client/broker-link.ts'
+import { BrokerLink } from '../../src/mq/connection/broker-link.ts'
 import { emittedWarnings } from './emitted-warnings.ts'
 import { scriptedBroker } from './scripted-broker.ts'
 import { VirtualBroker } from './virtual-broker.ts'

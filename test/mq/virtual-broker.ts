@@ -5,7 +5,7 @@ import {
   type VirtualLink,
   VirtualNetwork,
 } from '../../sim/simulator/index.ts'
-import { connectIn } from '../../src/mq/client/connect.ts'
+import { connectIn } from '../../src/mq/connect.ts'
 import type { MqClient, MqClientOptions } from '../../src/mq/index.ts'
 import { Connection, type Service } from '../../src/platform/host/index.ts'
 import { SimulatedServer } from '../server/broker/simulated-server.ts'

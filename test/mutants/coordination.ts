@@ -122,7 +122,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'call forgotten when a server answers another',
-    file: 'src/coordination/client/session/client-session.ts',
+    file: 'src/coordination/session/client-session.ts',
     find: 'const call = this.#calls.nextSent',
     replace: 'const call = this.#calls.nextSent\n    this.#calls.shiftSent()',
     why: 'A call would end neither with an answer nor with an error nor with its time.',
@@ -202,7 +202,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'coordination: a burial counts as having seen everything',
-    file: 'src/coordination/client/session/server-link.ts',
+    file: 'src/coordination/session/server-link.ts',
     find: ' && xid !== this.#closeXid',
     replace: '',
     why: 'Watches would never report the changes made while the session was being lost.',
@@ -238,7 +238,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lease counted from the answer',
-    file: 'src/coordination/client/session/session-machine.ts',
+    file: 'src/coordination/session/session-machine.ts',
     find: 'this.#leaseEndsMs = Math.max(this.#leaseEndsMs, sentMs + timeoutMs)',
     replace: 'this.#leaseEndsMs = Math.max(this.#leaseEndsMs, this.#lastReceivedMs + timeoutMs)',
     why: 'A client would believe that it holds locks that the server has given to another client.',
@@ -246,7 +246,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lost session used again',
-    file: 'src/coordination/client/session/session-machine.ts',
+    file: 'src/coordination/session/session-machine.ts',
     find: 'if (this.#lost && former?.id === session.id) {',
     replace: 'if (this.#lost && former === undefined) {',
     why: 'An application that had released its resources would own them again, beside those who took over.',
@@ -254,7 +254,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'watches not set again',
-    file: 'src/coordination/client/session/client-session.ts',
+    file: 'src/coordination/session/client-session.ts',
     find: '    this.#setWatches()\n',
     replace: '',
     why: 'After a reconnection a registry would go on for ever with the list it had.',
@@ -273,7 +273,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'call of a lost session sent in the next',
-    file: 'src/coordination/client/session/client-session.ts',
+    file: 'src/coordination/session/client-session.ts',
     find: "if (state === 'lost')",
     replace: "if (state === 'connecting')",
     why: 'An ephemeral node that was meant to end with one session would live on with another.',
@@ -318,7 +318,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'write asked again',
-    file: 'src/coordination/client/session/client-session.ts',
+    file: 'src/coordination/session/client-session.ts',
     find: 'if (call.readOnly && call.attempts < READ_ATTEMPTS_MAX)',
     replace: 'if (call.attempts < READ_ATTEMPTS_MAX)',
     why: 'A write whose reply was lost would be done twice.',
@@ -351,7 +351,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'persistent watches not set again',
-    file: 'src/coordination/client/watch/watches.ts',
+    file: 'src/coordination/watch/watches.ts',
     find: 'for (const watches of [this.#oneShot, this.#persistent])',
     replace: 'for (const watches of [this.#oneShot])',
     why: 'After a reconnect, persistent watches would never fire again.',
@@ -360,7 +360,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'missed changes kept quiet',
-    file: 'src/coordination/client/watch/watches.ts',
+    file: 'src/coordination/watch/watches.ts',
     find: 'if (zxid !== seen) this.#persistent.missed(batch)',
     replace: '',
     why: 'What changed while the connection was away would never be read by those who wait for changes.',
@@ -377,7 +377,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'one-shot watch lost in the shadow of another',
-    file: 'src/coordination/client/session/client-session.ts',
+    file: 'src/coordination/session/client-session.ts',
     find: 'if (this.watches.covers(watch) !== wasCovered) this.#setWatches(watch.path)',
     replace: '',
     why: 'A watch that no server was asked for would never fire once the other one is closed.',
@@ -386,7 +386,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction seen with its first event',
-    file: 'src/coordination/client/session/server-link.ts',
+    file: 'src/coordination/session/server-link.ts',
     find: 'this.#out.event(watcherEvent.read(reader))',
     replace: 'this.#out.applied(zxid)\n      this.#out.event(watcherEvent.read(reader))',
     why: 'The other events of a multi would be lost if the connection ended between them.',
@@ -394,7 +394,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'credentials not proved again',
-    file: 'src/coordination/client/session/authentication.ts',
+    file: 'src/coordination/session/authentication.ts',
     find: 'for (const entry of this.#entries) this.#send(entry, link)',
     replace: 'for (const entry of this.#entries) if (entry.answered) this.#send(entry, link)',
     why: 'After a reconnect the application would lose access to its own nodes.',
@@ -403,7 +403,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'requests sent before the server knows who asks',
-    file: 'src/coordination/client/session/session-machine.ts',
+    file: 'src/coordination/session/session-machine.ts',
     find: "    this.#phase = 'authenticating'\n    out.authenticate()",
     replace: "    this.#phase = 'authenticating'\n    out.authenticate()\n    this.authenticated(0, out)",
     why: 'A client whose credentials are refused would continue unauthenticated, and reconnect without backoff.',
@@ -411,7 +411,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'session believed in while the server asks who this is',
-    file: 'src/coordination/client/session/session-machine.ts',
+    file: 'src/coordination/session/session-machine.ts',
     find: "const JOINED: readonly Phase[] = ['authenticating', 'connected']",
     replace: "const JOINED: readonly Phase[] = ['connected']",
     why: 'A session called lost would be used again, with locks that others have by now.',
@@ -419,7 +419,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'linearizable read answered by another server than its sync',
-    file: 'src/coordination/client/linearizable-read.ts',
+    file: 'src/coordination/linearizable-read.ts',
     find: 'syncedOver === session.connections ?',
     replace: 'syncedOver !== undefined ?',
     why: 'A reconnection to a server that lags would show the past to someone who asked for the present.',

@@ -11,7 +11,7 @@ const HOSTILE = ['test/mq/client.hostile.test.ts']
 export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq client waits behind a stalled declaration',
-    file: 'src/mq/client/declaration-channels.ts',
+    file: 'src/mq/topology/declaration-channels.ts',
     find: 'const CHANNELS_PER_STALL = 2',
     replace: 'const CHANNELS_PER_STALL = 0',
     why: 'One dead node stalls the replicated queues.',
@@ -20,7 +20,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client keeps a stalled reply queue',
-    file: 'src/mq/client/reply-queue.ts',
+    file: 'src/mq/publishing/reply-queue.ts',
     find: 'this.takesRequests = false',
     replace: 'this.takesRequests = true',
     why: 'No request gets a reply while one node is down.',
@@ -29,7 +29,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client reports a delivered event as not executed',
-    file: 'src/mq/client/rejection.ts',
+    file: 'src/mq/publishing/rejection.ts',
     find: "destination.exchange !== '' ||",
     replace: '',
     why: 'The publisher repeats an event that subscribers have.',
@@ -38,7 +38,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client lets a message overtake one whose schema is running',
-    file: 'src/mq/client/held-messages.ts',
+    file: 'src/mq/publishing/held-messages.ts',
     find: 'if (!held.isReady && !held.message.isSettled) break',
     replace: 'if (!held.isReady && !held.message.isSettled) continue',
     why: 'The messages of a key are queued in the order in which their checks end.',
@@ -47,7 +47,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client does not flag an original that follows its resend',
-    file: 'src/mq/client/seen-messages.ts',
+    file: 'src/mq/consuming/seen-messages.ts',
     find: ' || this.#copies.has(message)',
     replace: '',
     why: 'A handler takes an old message for the newest of its key.',
@@ -56,7 +56,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client flags a message because another one has its hash',
-    file: 'src/mq/client/seen-messages.ts',
+    file: 'src/mq/consuming/seen-messages.ts',
     find: ' && isSameMessage(this.#identities[this.#indexes[slot]!]!, identity)',
     replace: '',
     why: 'A handler takes a new message for a repeat.',
@@ -65,7 +65,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client takes a refused resend for a message that did not arrive',
-    file: 'src/mq/client/publisher.ts',
+    file: 'src/mq/publishing/publisher.ts',
     find: 'message.mayHaveArrived ||= isUnrelated || link.isClosed',
     replace: 'message.mayHaveArrived = false',
     why: 'The sender is told that a message was not stored, and a consumer handles it.',
@@ -74,7 +74,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client opens a channel on a lost connection',
-    file: 'src/mq/client/broker-link.ts',
+    file: 'src/mq/connection/broker-link.ts',
     find: 'if (this.#lost) throw this.#lost',
     replace: '',
     why: 'A declaration that was waiting for its turn never ends.',
@@ -83,7 +83,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client trusts input that follows a silence',
-    file: 'src/mq/client/liveness.ts',
+    file: 'src/mq/connection/liveness.ts',
     find: 'lastReceivedMs - this.#frameMs > DOUBT_MS',
     replace: 'false',
     why: 'A consumer starts messages that a proxy has held back while its successor finished them.',
@@ -92,7 +92,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client trusts a late reply to its probe',
-    file: 'src/mq/client/liveness.ts',
+    file: 'src/mq/connection/liveness.ts',
     find: 'roundTripMs > this.#roundTripMs + DOUBT_MS',
     replace: 'false',
     why: 'A consumer starts prefetched messages after the broker has closed its connection.',
@@ -101,7 +101,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client starts prefetched messages on a silent connection',
-    file: 'src/mq/client/liveness.ts',
+    file: 'src/mq/connection/liveness.ts',
     find: ' && nowMs - this.#frameMs <= DOUBT_MS',
     replace: '',
     why: 'A consumer repeats messages that its successor has finished, without the flag.',
@@ -110,7 +110,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client sends the headers of an earlier delivery',
-    file: 'src/mq/client/message-headers.ts',
+    file: 'src/mq/messages/message-headers.ts',
     find: 'isDeliveryHeader(name) || ',
     replace: '',
     why: 'A new message starts with used attempts and an old expiry.',
@@ -119,7 +119,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client forgets what was not confirmed',
-    file: 'src/mq/client/publisher.ts',
+    file: 'src/mq/publishing/publisher.ts',
     find: '[lost, ...this.#undeclared.values()]',
     replace: '[...this.#undeclared.values()]',
     why: 'A connection that breaks takes messages with it, and their senders wait for nothing.',
@@ -138,7 +138,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client sends headers that fit into no frame',
-    file: 'src/mq/client/content.ts',
+    file: 'src/mq/connection/content.ts',
     find: 'if (bytes > frameBytesMax)',
     replace: 'if (bytes < 0)',
     why: 'The broker closes the connection for one message, again and again, and all others wait.',
@@ -147,7 +147,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client keeps abandoned messages',
-    file: 'src/mq/client/publisher.ts',
+    file: 'src/mq/publishing/publisher.ts',
     find: 'this.#waiting = this.#waiting.slice(this.#next).filter((message) => !message.isSettled)',
     replace: 'this.#waiting = this.#waiting.slice(this.#next)',
     why: 'While a broker is away for long, its senders run out of memory.',
@@ -156,7 +156,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client does not mark what it sends again',
-    file: 'src/mq/client/outgoing-message.ts',
+    file: 'src/mq/publishing/outgoing-message.ts',
     find: 'return this.wasWritten ? withHeaders(properties, [[HEADER.RESENT, true]]) : properties',
     replace: 'return this.wasWritten ? withHeaders(properties, []) : properties',
     why: 'A consumer that looks for duplicates where they are announced does something twice.',
@@ -165,7 +165,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client takes a returned message for a safe one',
-    file: 'src/mq/client/publisher.ts',
+    file: 'src/mq/publishing/publisher.ts',
     find: 'if (message.returned) message.settle(message.returned)',
     replace: 'if (message.returned) message.settle()',
     why: 'A message that reached no queue is gone, and its sender believes that it is safe.',
@@ -174,7 +174,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client takes a refusal for a confirm',
-    file: 'src/mq/client/publisher.ts',
+    file: 'src/mq/publishing/publisher.ts',
     find: 'else if (isAck) message.settle()',
     replace: 'else if (isAck || !message.returned) message.settle()',
     why: 'A full queue loses messages in silence.',
@@ -183,7 +183,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client sends to a broker that is blocked',
-    file: 'src/mq/client/publisher.ts',
+    file: 'src/mq/publishing/publisher.ts',
     find: "while (link && state === 'connected' && this.#channel?.isOpen) {",
     replace: "while (link && state !== 'closed' && this.#channel?.isOpen) {",
     why: 'A broker that is short of memory gets more of what it has too much of.',
@@ -192,7 +192,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client blames everybody for one message',
-    file: 'src/mq/client/publisher.ts',
+    file: 'src/mq/publishing/publisher.ts',
     find: 'else if (!isUnrelated) this.#suspects = lost.length',
     replace: 'else if (!isUnrelated) for (const message of lost) message.settle(reason)',
     why: 'One message that is too large fails all those beside it.',
@@ -201,7 +201,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client acknowledges before the copy is safe',
-    file: 'src/mq/client/failed-messages.ts',
+    file: 'src/mq/failures/failed-messages.ts',
     find: 'try {\n      await this.#publisher.send(message)',
     replace: 'try {\n      void this.#publisher.send(message)',
     why: 'A message that waits for its next attempt is in no queue if the process ends now.',
@@ -210,7 +210,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client republishes a refused copy without backoff',
-    file: 'src/mq/client/failed-messages.ts',
+    file: 'src/mq/failures/failed-messages.ts',
     find: 'await sleep(this.#timers, delayMs, ',
     replace: 'await sleep(this.#timers, 100, ',
     why: 'Held messages flood a broker that refuses their copies.',
@@ -219,7 +219,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client does not count crashes',
-    file: 'src/mq/client/crash-marker.ts',
+    file: 'src/mq/failures/crash-marker.ts',
     find: "runs.includes('isolated') ? unfinished : 0",
     replace: '0',
     why: 'A message that crashes its consumer blocks the queue for ever.',
@@ -228,7 +228,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client charges a crash to every running handler',
-    file: 'src/mq/client/crash-marker.ts',
+    file: 'src/mq/failures/crash-marker.ts',
     find: "runs.includes('isolated') ? unfinished : 0",
     replace: 'unfinished',
     why: 'Healthy messages are dead-lettered together with a poison message.',
@@ -237,7 +237,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client takes a lost connection for a crash',
-    file: 'src/mq/client/crash-marker.ts',
+    file: 'src/mq/failures/crash-marker.ts',
     find: 'this.#isRecorded ? this.remove() : this.release()',
     replace: 'this.release()',
     why: 'After a rolling restart of the broker, a healthy consumer runs one message at a time.',
@@ -247,7 +247,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client withdraws a run that has blocked its event loop',
-    file: 'src/mq/client/liveness.ts',
+    file: 'src/mq/connection/liveness.ts',
     find: 'return this.#blockedMs >= sinceMs',
     replace: 'return this.#blockedMs > Number.MAX_VALUE - sinceMs',
     why: 'A job that loses its connection in every run is repeated for ever.',
@@ -256,7 +256,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client handles a message that has expired in its buffer',
-    file: 'src/mq/client/expiry.ts',
+    file: 'src/mq/failures/expiry.ts',
     find: 'return hasExpiredHere || waitedMs',
     replace: 'return hasExpiredHere && waitedMs',
     why: 'A command is carried out after its sender has given it up.',
@@ -265,7 +265,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client releases a key while its handler runs',
-    file: 'src/mq/client/handler-timeout.ts',
+    file: 'src/mq/failures/handler-timeout.ts',
     find: 'if (this.#isOrdered) await this.#waitFor',
     replace: 'if (this.#isOrdered) void this.#waitFor',
     why: 'A handler that has timed out overwrites the result of the next message of its key.',
@@ -274,7 +274,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client dead-letters a whole batch for one message',
-    file: 'src/mq/client/batcher.ts',
+    file: 'src/mq/consuming/batcher.ts',
     find: 'batch.length === 1)',
     replace: 'batch.length >= 1)',
     why: 'Healthy messages are dead-lettered without a retry.',
@@ -283,7 +283,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client retries an expired message',
-    file: 'src/mq/client/expiry.ts',
+    file: 'src/mq/failures/expiry.ts',
     find: 'if (hasOwnExpiry) return true',
     replace: 'if (hasOwnExpiry) return false',
     why: 'A handler acts on a message that its sender declared obsolete.',
@@ -292,7 +292,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client acknowledges a running message with later ones',
-    file: 'src/mq/client/acknowledgements.ts',
+    file: 'src/mq/consuming/acknowledgements.ts',
     find: 'this.#unsettled.first ?? Number.POSITIVE_INFINITY',
     replace: 'Number.POSITIVE_INFINITY',
     why: 'A message whose handler is still running is lost if the process dies.',
@@ -301,7 +301,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client handles again what was only not acknowledged',
-    file: 'src/mq/client/delivery-processor.ts',
+    file: 'src/mq/consuming/delivery-processor.ts',
     find: 'if (delivery.identity) this.#attempts.finished(delivery.identity)',
     replace: '',
     why: 'Whenever a connection breaks, work that was done is done again.',
@@ -310,7 +310,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client copies messages to everybody',
-    file: 'src/mq/client/message-headers.ts',
+    file: 'src/mq/messages/message-headers.ts',
     find: '/^(?:B?CC|',
     replace: '/^(?:',
     why: 'The next attempt of one subscriber is a new message for all the others.',
@@ -319,7 +319,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client lets its flushes use up a delivery limit',
-    file: 'src/mq/client/queue-consumer.ts',
+    file: 'src/mq/consuming/queue-consumer.ts',
     find: 'this.#flushed = delivery',
     replace: 'this.#flushed = undefined',
     why: 'The broker drops a waiting message when many consumers close.',
@@ -328,7 +328,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client takes as many messages as it is sent',
-    file: 'src/mq/client/queue-consumer.ts',
+    file: 'src/mq/consuming/queue-consumer.ts',
     find: 'if (this.#ready.length >= this.#allowance)',
     replace: 'if (this.#ready.length > 1_000_000)',
     why: 'A broker that lies fills the memory of its clients.',
@@ -337,7 +337,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client connects again without a pause',
-    file: 'src/mq/client/recovering-connection.ts',
+    file: 'src/mq/connection/recovering-connection.ts',
     find: 'if (wasOpen && lastedMs > this.#setup.reconnectDelayMsMax) this.#failures = 0',
     replace: 'if (wasOpen) this.#failures = 0',
     why: 'Clients flood a broker that ends every connection.',
@@ -346,7 +346,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client forgets which trace a message belongs to',
-    file: 'src/mq/client/message-spans.ts',
+    file: 'src/mq/messages/message-spans.ts',
     find: '...Object.entries(carried), ',
     replace: '',
     why: 'What a message sets off cannot be found from the request that sent it.',
@@ -355,7 +355,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client ends under its handlers',
-    file: 'src/mq/client/base-consumer.ts',
+    file: 'src/mq/consuming/base-consumer.ts',
     find: 'await this.#drain(timeoutMs)',
     replace: '',
     why: 'Every deployment repeats the messages in flight.',
@@ -365,7 +365,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client does not verify the lower delay queues',
-    file: 'src/mq/client/publisher.ts',
+    file: 'src/mq/publishing/publisher.ts',
     find: 'if (downstream) link',
     replace: 'if (false as boolean) link',
     why: 'After the deletion of a delay queue, confirmed messages are lost until the sender reconnects.',
@@ -375,7 +375,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client rounds a delay down',
-    file: 'src/mq/client/delay-ladder.ts',
+    file: 'src/mq/topology/delay-ladder.ts',
     find: 'Math.ceil(delayMs / 1_000)',
     replace: 'Math.floor(delayMs / 1_000)',
     why: 'A delayed message arrives early.',
@@ -384,7 +384,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client leaves the expiration on a delayed message',
-    file: 'src/mq/client/message-format.ts',
+    file: 'src/mq/messages/message-format.ts',
     find: 'expiration: _expiration, ',
     replace: '',
     why: 'The broker ends the first wait at the expiry.',
@@ -393,7 +393,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client starts a second message of a key',
-    file: 'src/mq/client/key-queues.ts',
+    file: 'src/mq/consuming/key-queues.ts',
     find: "if (queue.state === 'idle') this.#advance(queue)",
     replace: 'this.#advance(queue)',
     why: 'Two handlers run for one key.',
@@ -402,7 +402,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client keeps all partitions',
-    file: 'src/mq/client/ordered-consumer.ts',
+    file: 'src/mq/consuming/ordered-consumer.ts',
     find: 'busiestFirst.slice(share)',
     replace: 'busiestFirst.slice(64)',
     why: 'Further processes stay idle.',
@@ -429,7 +429,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client re-encodes the headers of a retry',
-    file: 'src/mq/client/retry-policy.ts',
+    file: 'src/mq/failures/retry-policy.ts',
     find: '[...withWireTypes(headers)]',
     replace: '[...headers]',
     why: 'An Integer header becomes a Long, and a Java consumer fails to cast it.',
@@ -438,7 +438,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq client runs a message before its time',
-    file: 'src/mq/client/delivery-processor.ts',
+    file: 'src/mq/consuming/delivery-processor.ts',
     find: 'if (earlyMs > 0) {',
     replace: 'if (false) {',
     why: 'A message-ttl policy shortens every delay.',

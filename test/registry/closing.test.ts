@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { connect } from '../../src/coordination/client/index.ts'
+import { connect } from '../../src/coordination/internal.ts'
 import { openRegistry, type Registry } from '../../src/registry/index.ts'
 import { refusedAddress } from '../free-port.ts'
 

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { type CoordinationClient, connect } from '../../src/coordination/client/index.ts'
+import { type CoordinationClient, connect } from '../../src/coordination/internal.ts'
 import { parseHosts } from '../../src/platform/engines/index.ts'
 import {
   type InstanceList,

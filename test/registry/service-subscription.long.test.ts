@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { type CoordinationClient, connect } from '../../src/coordination/client/index.ts'
+import { type CoordinationClient, connect } from '../../src/coordination/internal.ts'
 import { coordinationError } from '../../src/protocols/zookeeper/index.ts'
 import {
   type InstanceList,

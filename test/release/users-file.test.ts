@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { startServer } from '../../src/server/index.ts'
-import { withUsers } from '../../src/tools/cli/server-users.ts'
+import { withUsers } from '../../src/tools/cli/server/server-users.ts'
 import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { manage } from './feature-state.js'
 import { unpack } from './fixture-directory.ts'

@@ -5,7 +5,7 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { connect } from '../../src/coordination/client/index.ts'
+import { connect } from '../../src/coordination/internal.ts'
 
 const MAIN = new URL('../../dist/cli/main.js', import.meta.url).pathname
 const DESCRIPTORS = 120

@@ -5,7 +5,7 @@ import { connect as connectTcp, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connect } from '../../src/coordination/client/index.ts'
+import { connect } from '../../src/coordination/internal.ts'
 import { type FenbuServer, type ServerOptions, startEmbedded, startServer } from '../../src/server/index.ts'
 
 /** Length, protocol version, zxid, time-out of 40 s, no session yet, a password of 16 bytes, not read-only. */

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { type CoordinationClient, connect } from '../../src/coordination/client/index.ts'
+import { type CoordinationClient, connect } from '../../src/coordination/internal.ts'
 import { startServer, type TestServer, type TestServerOptions } from '../../src/testing/index.ts'
 import { Client } from '../server/broker/client.ts'
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
-import { mqClientError } from '../../src/mq/client/errors.ts'
+import { mqClientError } from '../../src/mq/errors.ts'
 import { nodeClock, nodeUnrefTimers } from '../../src/platform/engines/index.ts'
 import { connect, openInbox, stepHandler } from '../../src/transaction/index.ts'
 import { ApplicationPool } from '../../src/transaction/resource/application-pool.ts'

@@ -1,4 +1,4 @@
-import type { CoordinationClient } from '../../coordination/client/index.ts'
+import type { CoordinationClient } from '../../coordination/internal.ts'
 import { invalidOption, stringOption } from '../../platform/base/index.ts'
 
 /** Top-level znode, the same as the registry's. */

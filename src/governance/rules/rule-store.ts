@@ -1,4 +1,4 @@
-import type { CoordinationClient } from '../../coordination/client/index.ts'
+import type { CoordinationClient } from '../../coordination/internal.ts'
 import { checkKnownOptions, type FenbuError, wholeNumberOption } from '../../platform/base/index.ts'
 import { governanceError, RuleBook, type RuleDocument } from '../core/index.ts'
 import type { RuleBackend } from './backends/rule-backend.ts'

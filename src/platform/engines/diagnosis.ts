@@ -143,7 +143,7 @@ async function checkLogin(read: Promise<unknown>): Promise<void> {
 async function examineBroker(url: string, options: DiagnosisOptions, tls?: TlsOptions): Promise<Report> {
   const engine = await openMqEngine(url, tls && { tls })
   try {
-    const { tlsTargetsOf } = await import('../../mq/client/internal.ts')
+    const { tlsTargetsOf } = await import('../../mq/internal.ts')
     const version = await unlessTlsRefused(
       tlsTargetsOf(url, tls),
       'ENGINE_UNREACHABLE',

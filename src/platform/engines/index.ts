@@ -1,5 +1,5 @@
 // The parts that the engines share, and helpers that need no client. A client is exported by the `index.ts` of its directory.
-export type { CoordinationClient, CoordinationClientOptions } from '../../coordination/client/index.ts'
+export type { CoordinationClient, CoordinationClientOptions } from '../../coordination/internal.ts'
 export {
   checkClientTls,
   keepAlive,

@@ -1,4 +1,4 @@
-import type { CoordinationClientOptions } from '../../coordination/client/index.ts'
+import type { CoordinationClientOptions } from '../../coordination/internal.ts'
 import type { MqClientOptions } from '../../mq/index.ts'
 import type { BrokerEngine } from './broker.ts'
 import { engineError } from './errors.ts'

@@ -1,4 +1,4 @@
-export { escapeControls } from './escape.ts'
 export { EXIT } from './exit.ts'
-export { outputError, printMessage } from './output.ts'
+export { escapeControls } from './output/escape.ts'
+export { outputError, printMessage } from './output/output.ts'
 export { run } from './run.ts'

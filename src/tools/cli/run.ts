@@ -2,7 +2,7 @@ import { Command, CommanderError } from 'commander'
 import { isFenbuError, withoutCredentials } from '../../platform/base/index.ts'
 import { PACKAGE_VERSION } from '../../platform/installation/index.ts'
 import { EXIT, type ExitCode, ExitWith } from './exit.ts'
-import { printMessage } from './output.ts'
+import { printMessage } from './output/output.ts'
 import { VERBS } from './verbs.ts'
 
 const EXAMPLES = `
@@ -56,7 +56,7 @@ async function exitCodeOf(error: unknown, flags: object | undefined): Promise<Ex
   if (error instanceof ExitWith) return error.exitCode
   // Commander has already printed the error.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.OK : EXIT.USAGE
-  const { explain } = await import('./explain.ts')
+  const { explain } = await import('./output/explain.ts')
   printMessage(...(await explain(error, flags)).split('\n'))
   return isFenbuError(error) && USAGE_CODES.test(error.code) ? EXIT.USAGE : EXIT.FAILED
 }

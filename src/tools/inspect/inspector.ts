@@ -1,7 +1,7 @@
 import { openRuleStore, type Rule, type RuleStore, ruleStore } from '../../governance/index.ts'
 import { selects } from '../../governance/internal.ts'
-import { parseMqUrl } from '../../mq/client/internal.ts'
 import type { MqClient } from '../../mq/index.ts'
+import { parseMqUrl } from '../../mq/internal.ts'
 import { unlessCode } from '../../platform/base/index.ts'
 import type { CoordinationClient } from '../../platform/engines/index.ts'
 import type { Registry } from '../../registry/index.ts'

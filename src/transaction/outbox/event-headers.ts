@@ -1,6 +1,6 @@
 // The headers of an outbox event.
 
-import { resolveHeaders } from '../../mq/client/shared.ts'
+import { resolveHeaders } from '../../mq/shared.ts'
 import { invalidOption } from '../../platform/base/index.ts'
 
 /** Headers are stored as JSON, so only the values that JSON keeps are allowed. */

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { IS_VALIDATED } from '../../mq/client/shared.ts'
+import { IS_VALIDATED } from '../../mq/shared.ts'
 import { isFenbuError, optionError, shown } from '../../platform/base/index.ts'
 import { callerOf } from '../remote/protocol.ts'
 import type { EventRow } from '../resource/tables.ts'

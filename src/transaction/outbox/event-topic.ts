@@ -1,4 +1,4 @@
-import { TOPIC_CHECK, type TopicCheck } from '../../mq/client/shared.ts'
+import { TOPIC_CHECK, type TopicCheck } from '../../mq/shared.ts'
 import type { StoredHeaders } from './event-headers.ts'
 
 /** The members that fenbu uses of a topic of `fenbu/mq`. */

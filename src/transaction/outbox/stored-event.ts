@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from '../../mq/client/shared.ts'
 import type { SendOptions } from '../../mq/index.ts'
+import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from '../../mq/shared.ts'
 import { checkKnownOptions, shown } from '../../platform/base/index.ts'
 import { isConflict, txError } from '../errors.ts'
 import { withSession } from '../resource/operations.ts'

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { sentBodyOf } from '../../mq/client/shared.ts'
+import { sentBodyOf } from '../../mq/shared.ts'
 import { invalidOption, type TaskReporter, type TaskWorld } from '../../platform/base/index.ts'
 import { messageOpsOf, messageVerdict, type StepOperation, wasSentAs } from '../core/index.ts'
 import { txError } from '../errors.ts'

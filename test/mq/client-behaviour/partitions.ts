@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { partitionOf } from '../../../src/mq/client/internal.ts'
+import { partitionOf } from '../../../src/mq/internal.ts'
 import { findQueue, measureQueue } from '../../../src/tools/inspect/queues/find.ts'
 import type { ClientScene } from './scene.ts'
 

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { connect } from '../../../src/coordination/client/index.ts'
+import { connect } from '../../../src/coordination/internal.ts'
 import { isDurableBeforeReply, readCalls, STRACE, straced } from '../storage/system-calls.ts'
 import { startServerProcess } from './server-process.ts'
 

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { type CoordinationClient, connect } from '../../../src/coordination/client/index.ts'
+import { type CoordinationClient, connect } from '../../../src/coordination/internal.ts'
 import { isFenbuError } from '../../../src/platform/base/index.ts'
 import { effort, firstSeed } from '../../effort.ts'
 import { type ServerProcess, startServerProcess } from './server-process.ts'

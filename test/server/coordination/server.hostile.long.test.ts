@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest'
-import { connect } from '../../../src/coordination/client/index.ts'
+import { connect } from '../../../src/coordination/internal.ts'
 import { ByteWriter } from '../../../src/platform/bytes/index.ts'
 import { Listener } from '../../../src/platform/host/index.ts'
 import { startEmbedded } from '../../coordination/embedded-engine.ts'

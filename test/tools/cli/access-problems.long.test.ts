@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { checkTls } from '../../../src/platform/engines/index.ts'
 import { startServer } from '../../../src/server/index.ts'
-import { withUsers } from '../../../src/tools/cli/server-users.ts'
+import { withUsers } from '../../../src/tools/cli/server/server-users.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
 const fileOf = (name) => `test/platform/host/certificates/${name}`

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { FenbuError } from '../../../src/platform/base/index.ts'
-import { explain } from '../../../src/tools/cli/explain.ts'
+import { explain } from '../../../src/tools/cli/output/explain.ts'
 
 /** Errors that no command can raise: those of history checks and of the commit protocols. */
 const OF_NO_COMMAND = /^(HISTORY|COMMIT)_/

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { FileWatch } from '../../../src/tools/cli/file-watch.ts'
+import { FileWatch } from '../../../src/tools/cli/server/file-watch.ts'
 
 function newFolder() {
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-watch-'))

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 /** Runs in a child process with a fake clock. V8 does not expose its flags, only a hash of them all. */
 const PROGRAM = `
 import { cachedDataVersionTag } from 'node:v8'
-import { tuneHeapGrowth } from '${new URL('../../../dist/tools/cli/heap-growth.js', import.meta.url)}'
+import { tuneHeapGrowth } from '${new URL('../../../dist/tools/cli/server/heap-growth.js', import.meta.url)}'
 let lastTimer = () => {}
 const timers = { after: (_ms, action) => ((lastTimer = action), { cancel() {} }) }
 const poll = () => new Promise(setImmediate).then(() => lastTimer())

@@ -65,5 +65,5 @@ it('no command writes past output.ts', () => {
   const writers = files.filter((file) =>
     /std(out|err)\.write|console\.(?!ts\b)\w/.test(readFileSync(`src/tools/cli/${file}`, 'utf8')),
   )
-  expect(writers.sort()).toEqual(['output.ts', 'progress.ts'])
+  expect(writers.sort()).toEqual(['output/output.ts', 'output/progress.ts'])
 })

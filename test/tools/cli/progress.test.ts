@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { Progress } from '../../../src/tools/cli/progress.ts'
+import { Progress } from '../../../src/tools/cli/output/progress.ts'
 
 const { isTTY } = process.stderr
 afterEach(() => {

@@ -1,4 +1,4 @@
-import type { CoordinationClient, MultiOperation } from '../../../coordination/client/index.ts'
+import type { CoordinationClient, MultiOperation } from '../../../coordination/internal.ts'
 import { FenbuError, unlessCode } from '../../../platform/base/index.ts'
 import { type RulePaths, versionsOf } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'

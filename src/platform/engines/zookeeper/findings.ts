@@ -1,4 +1,4 @@
-import { askServerMonitors, type CoordinationClient } from '../../../coordination/client/index.ts'
+import { askServerMonitors, type CoordinationClient } from '../../../coordination/internal.ts'
 import { isFenbuError } from '../../base/index.ts'
 import type { TlsOptions } from '../../host/index.ts'
 import type { EngineCallOptions } from '../engine.ts'

@@ -1,4 +1,4 @@
 export {
   completeCoordinationUrl,
   operations as coordinationOperations,
-} from '../../../coordination/client/index.ts'
+} from '../../../coordination/internal.ts'

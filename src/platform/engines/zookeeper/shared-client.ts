@@ -4,7 +4,7 @@ import {
   type CoordinationClient,
   OPERATION_METHODS,
   type OperationMethods,
-} from '../../../coordination/client/index.ts'
+} from '../../../coordination/internal.ts'
 import { checkFunction } from '../../base/index.ts'
 import { engineError } from '../errors.ts'
 

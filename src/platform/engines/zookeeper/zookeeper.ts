@@ -3,7 +3,7 @@ import {
   type CoordinationClientOptions,
   completeCoordinationUrl,
   connect,
-} from '../../../coordination/client/index.ts'
+} from '../../../coordination/internal.ts'
 import { isFenbuError, withoutCredentials } from '../../base/index.ts'
 import { checkClientTls, reasonOf, tlsFaultOf } from '../../host/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'

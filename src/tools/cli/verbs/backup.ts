@@ -1,13 +1,13 @@
 import { Command, Option } from 'commander'
-import { type CredentialFlags, readCredentials, withCredentialFlags } from '../admin-credentials.ts'
-import { printBackup, printWarnings, withBackupProgress } from '../backup-progress.ts'
+import { type CredentialFlags, readCredentials, withCredentialFlags } from '../clients/admin-credentials.ts'
 import { cliError } from '../errors.ts'
-import { printJson } from '../output.ts'
-import { withHome } from '../paths.ts'
-import { duration } from '../quantities.ts'
-import { readSecret } from '../secret.ts'
-import { serverAddresses } from '../server-addresses.ts'
-import { withUrlFlag } from '../url-flag.ts'
+import { withHome } from '../input/paths.ts'
+import { duration } from '../input/quantities.ts'
+import { readSecret } from '../input/secret.ts'
+import { withUrlFlag } from '../input/url-flag.ts'
+import { printBackup, printWarnings, withBackupProgress } from '../output/backup-progress.ts'
+import { printJson } from '../output/output.ts'
+import { serverAddresses } from '../server/server-addresses.ts'
 
 interface BackupFlags extends CredentialFlags {
   readonly url?: string

@@ -7,12 +7,12 @@ import { JSON_BYTES_MAX, tooLarge } from '../../../platform/config/index.ts'
 import type { Registry } from '../../../registry/index.ts'
 import { readable } from '../../inspect/internal.ts'
 import { createCaller } from '../../inspect/services/index.ts'
+import { withRegistry, withRegistryFlags } from '../clients/with-registry.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { printText } from '../output.ts'
-import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../provider-flags.ts'
-import { readTls, type TlsFlags } from '../tls.ts'
-import { withRegistry, withRegistryFlags } from '../with-registry.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../input/provider-flags.ts'
+import { readTls, type TlsFlags } from '../input/tls.ts'
+import { printText } from '../output/output.ts'
 
 interface CallFlags extends TlsFlags, ProviderFlags {
   readonly url: string

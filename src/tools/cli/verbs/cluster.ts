@@ -8,14 +8,14 @@ import type {
   NodeReport,
   RemainingQuorum,
 } from '../../../server/cluster/peers/index.ts'
-import { type CredentialFlags, readCredentials, withCredentialFlags } from '../admin-credentials.ts'
+import { type CredentialFlags, readCredentials, withCredentialFlags } from '../clients/admin-credentials.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { printJson, printMessage, printTable } from '../output.ts'
-import { withHome } from '../paths.ts'
-import { serverAddresses } from '../server-addresses.ts'
-import { startCommand } from '../start-command.ts'
-import { withUrlFlag } from '../url-flag.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { withHome } from '../input/paths.ts'
+import { withUrlFlag } from '../input/url-flag.ts'
+import { printJson, printMessage, printTable } from '../output/output.ts'
+import { serverAddresses } from '../server/server-addresses.ts'
+import { startCommand } from '../server/start-command.ts'
 
 interface ClusterFlags extends CredentialFlags {
   readonly url: string

@@ -9,18 +9,18 @@ import {
   parseDatabases,
   parseDatabaseTarget,
 } from '../../inspect/transactions/index.ts'
-import { type CredentialFlags, readCredentials, withCredentialFlags } from '../admin-credentials.ts'
-import type { EngineFlags } from '../engine-urls.ts'
+import { type CredentialFlags, readCredentials, withCredentialFlags } from '../clients/admin-credentials.ts'
+import type { EngineFlags } from '../clients/engine-urls.ts'
+import { type AccessFlags, readDigest, withCredentialsFileFlag } from '../clients/with-coordination.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print, printMessage } from '../output.ts'
-import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../provider-flags.ts'
-import { duration } from '../quantities.ts'
-import { serverAddresses } from '../server-addresses.ts'
-import { listenForSignals } from '../server-signals.ts'
-import { emptyVariableWarnings, mergedOptions, withSettings } from '../settings.ts'
-import { readTls } from '../tls.ts'
-import { type AccessFlags, readDigest, withCredentialsFileFlag } from '../with-coordination.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../input/provider-flags.ts'
+import { duration } from '../input/quantities.ts'
+import { emptyVariableWarnings, mergedOptions, withSettings } from '../input/settings.ts'
+import { readTls } from '../input/tls.ts'
+import { print, printMessage } from '../output/output.ts'
+import { serverAddresses } from '../server/server-addresses.ts'
+import { listenForSignals } from '../server/server-signals.ts'
 
 interface ConsoleFlags extends EngineFlags, CredentialFlags, AccessFlags, ProviderFlags {
   readonly management?: string
@@ -147,7 +147,7 @@ async function settingsOf(flags: ConsoleFlags): Promise<InspectSettings> {
     flags.outbox ??
     flags.workflows
   )
-  const { rules, ...urls } = (await import('../engine-urls.ts')).engineUrls(flags, hasDefault)
+  const { rules, ...urls } = (await import('../clients/engine-urls.ts')).engineUrls(flags, hasDefault)
   const { schema, timeoutMs } = flags
   const [log, databases] = [flags.log && normalizeUrl(flags.log), parseDatabases(flags.database ?? [])]
   const outboxes = furtherDatabases('--outbox', flags.outbox ?? [], databases)

@@ -6,10 +6,10 @@ import type { ShardedOptions } from '../../../dal/index.ts'
 import type { AdoptOptions, AdoptResult, CommandOptions, RebalanceProgress } from '../../../dal/internal.ts'
 import { isFenbuError, shown, shownError } from '../../../platform/base/index.ts'
 import { cliError } from '../errors.ts'
-import { readJsonFile } from '../json-file.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print, printJson, printMessage } from '../output.ts'
-import { showStatusLine } from '../progress.ts'
+import { readJsonFile } from '../input/json-file.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { print, printJson, printMessage } from '../output/output.ts'
+import { showStatusLine } from '../output/progress.ts'
 
 interface Flags {
   readonly config: string

@@ -2,12 +2,12 @@ import { Command } from 'commander'
 import type { Instance } from '../../../registry/index.ts'
 import type { MethodDescription, ServiceDescription } from '../../../rpc/index.ts'
 import { fetchDescription, instancesOf, methodRow } from '../../inspect/services/index.ts'
+import { withRegistry, withRegistryFlags } from '../clients/with-registry.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print, printJson, printTable } from '../output.ts'
-import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../provider-flags.ts'
-import { readTls, type TlsFlags } from '../tls.ts'
-import { withRegistry, withRegistryFlags } from '../with-registry.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../input/provider-flags.ts'
+import { readTls, type TlsFlags } from '../input/tls.ts'
+import { print, printJson, printTable } from '../output/output.ts'
 
 interface DescribeFlags extends TlsFlags, ProviderFlags {
   readonly url: string

@@ -1,6 +1,6 @@
 import { shownError } from '../../../platform/base/index.ts'
 import type { Finding } from '../../../platform/engines/index.ts'
-import { fetchList, type ManagementFlags } from '../management.ts'
+import { fetchList, type ManagementFlags } from '../clients/management.ts'
 
 /** A policy or operator policy, as RabbitMQ's management API lists it. */
 interface Policy {

@@ -2,12 +2,12 @@ import { Command } from 'commander'
 import { normalizeUrl } from '../../../platform/base/index.ts'
 import type { Finding } from '../../../platform/engines/index.ts'
 import type { Diagnosis } from '../../../platform/engines/internal.ts'
-import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../database-tls.ts'
+import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
 import { cliError } from '../errors.ts'
-import { readJsonFile } from '../json-file.ts'
-import { print, printJson } from '../output.ts'
-import { duration } from '../quantities.ts'
-import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
+import { readJsonFile } from '../input/json-file.ts'
+import { duration } from '../input/quantities.ts'
+import { readTls, type TlsFlags, withTlsFlags } from '../input/tls.ts'
+import { print, printJson } from '../output/output.ts'
 import { POLICIES_UNCHECKED, policyFindings } from './doctor-policies.ts'
 
 interface Flags extends TlsFlags {
@@ -113,7 +113,7 @@ async function examineOne(url: string, flags: Flags): Promise<Diagnosis> {
 /** AMQP does not reveal policies, and a fenbu broker has none. */
 async function withPolicies(url: string, diagnosis: Diagnosis, flags: Flags): Promise<Diagnosis> {
   if (!AMQP.test(url) || !diagnosis.version?.startsWith('RabbitMQ')) return diagnosis
-  const { parseMqUrl } = await import('../../../mq/client/internal.ts')
+  const { parseMqUrl } = await import('../../../mq/internal.ts')
   const more =
     flags.management === undefined
       ? [POLICIES_UNCHECKED]

@@ -1,11 +1,11 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
 import type { IdForm, SnowflakeLayout } from '../../../id/index.ts'
-import { isDatabaseServer, withDatabaseTls } from '../database-tls.ts'
+import { isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print, printJson } from '../output.ts'
-import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
-import { withUrlFlag } from '../url-flag.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { readTls, type TlsFlags, withTlsFlags } from '../input/tls.ts'
+import { withUrlFlag } from '../input/url-flag.ts'
+import { print, printJson } from '../output/output.ts'
 
 interface LayoutFlags {
   readonly layout?: Partial<SnowflakeLayout>

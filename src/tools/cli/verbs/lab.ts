@@ -4,9 +4,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { extname } from 'node:path'
 import { Command, Option } from 'commander'
 import { labFile } from '../../../platform/installation/index.ts'
+import { wholeNumber } from '../input/numbers.ts'
 import { writeLabFiles } from '../lab-files.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print } from '../output.ts'
+import { print } from '../output/output.ts'
 
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',

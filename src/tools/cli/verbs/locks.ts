@@ -1,10 +1,10 @@
 import { Command } from 'commander'
 import type { LockEntry, LockRow } from '../../inspect/index.ts'
+import { type CoordinationFlags, readDigest, withCoordinationFlags } from '../clients/with-coordination.ts'
 import { cliError } from '../errors.ts'
-import { printJson, printMessage, printTable } from '../output.ts'
-import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'
-import { readTls } from '../tls.ts'
-import { type CoordinationFlags, readDigest, withCoordinationFlags } from '../with-coordination.ts'
+import { readTls } from '../input/tls.ts'
+import { printJson, printMessage, printTable } from '../output/output.ts'
+import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../output/paging.ts'
 
 interface LocksFlags extends CoordinationFlags, PageFlags {
   readonly json?: true
@@ -35,7 +35,7 @@ export function locksCommand(): Command {
 async function list(text: string | undefined, flags: LocksFlags): Promise<void> {
   const [{ Inspector, tlsFor }, { engineUrls }, { unlessTlsRefused }] = await Promise.all([
     import('../../inspect/index.ts'),
-    import('../engine-urls.ts'),
+    import('../clients/engine-urls.ts'),
     import('../../../platform/engines/index.ts'),
   ])
   const { lock } = engineUrls(flags.url === undefined ? {} : { lock: flags.url })

@@ -1,12 +1,12 @@
 import { Command } from 'commander'
 import { DEFAULT_URLS } from '../../inspect/queues/index.ts'
+import { fetchDefaultList, fetchList, type ManagementFlags, virtualHostOf } from '../clients/management.ts'
 import { cliError } from '../errors.ts'
-import { fetchDefaultList, fetchList, type ManagementFlags, virtualHostOf } from '../management.ts'
-import { wholeNumber } from '../numbers.ts'
-import { printJson, printTable } from '../output.ts'
-import { type Page, type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'
-import { readTls, withTlsFlags } from '../tls.ts'
-import { withUrlFlag } from '../url-flag.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { readTls, withTlsFlags } from '../input/tls.ts'
+import { withUrlFlag } from '../input/url-flag.ts'
+import { printJson, printTable } from '../output/output.ts'
+import { type Page, type PageFlags, printNextPage, selectPage, withPageFlags } from '../output/paging.ts'
 
 /** An item of a management API list, from fenbu or RabbitMQ. */
 interface Item {

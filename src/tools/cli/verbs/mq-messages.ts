@@ -1,14 +1,14 @@
 import { Command } from 'commander'
-import { tlsTargetsOf } from '../../../mq/client/internal.ts'
 import { connect, type MqClient } from '../../../mq/index.ts'
+import { tlsTargetsOf } from '../../../mq/internal.ts'
 import { isFenbuError } from '../../../platform/base/index.ts'
 import { unlessTlsRefused } from '../../../platform/engines/index.ts'
 import { mqError } from '../../../protocols/amqp/index.ts'
 import { errorTextOf, getMessages, partitionsOf, type Read } from '../../inspect/queues/index.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print, printData, printMessage, printRow } from '../output.ts'
-import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { readTls, type TlsFlags, withTlsFlags } from '../input/tls.ts'
+import { print, printData, printMessage, printRow } from '../output/output.ts'
 
 const PERSISTENT = 2
 

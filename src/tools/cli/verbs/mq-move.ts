@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { HEADER, isDeadLetter, ORDERED_DEFAULTS, partitionOf } from '../../../mq/client/internal.ts'
 import type { MessageProperties, MqClient } from '../../../mq/index.ts'
+import { HEADER, isDeadLetter, ORDERED_DEFAULTS, partitionOf } from '../../../mq/internal.ts'
 import {
   copiedProperties,
   countDelayed,
@@ -21,11 +21,11 @@ import {
   type TransferPlan,
   type TransferRoute,
 } from '../../inspect/queues/index.ts'
+import { fetchList } from '../clients/management.ts'
 import { cliError } from '../errors.ts'
-import { fetchList } from '../management.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print, printJson, printMessage } from '../output.ts'
-import { showStatusLine } from '../progress.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { print, printJson, printMessage } from '../output/output.ts'
+import { showStatusLine } from '../output/progress.ts'
 import { type MessageFlags, messageCommand, withClient } from './mq-messages.ts'
 
 interface TransferFlags extends MessageFlags, MessageFilter {

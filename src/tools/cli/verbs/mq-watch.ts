@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
-import { parseMqUrl } from '../../../mq/client/internal.ts'
+import { parseMqUrl } from '../../../mq/internal.ts'
 import { isFenbuError, sleep } from '../../../platform/base/index.ts'
 import { nodeTimers } from '../../../platform/host/index.ts'
 import { type FoundQueue, findQueue, measureQueue, type Sample, trendOf } from '../../inspect/queues/index.ts'
-import { fetchList } from '../management.ts'
-import { wholeNumber } from '../numbers.ts'
-import { printJson, printMessage, printRow } from '../output.ts'
+import { fetchList } from '../clients/management.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { printJson, printMessage, printRow } from '../output/output.ts'
 import { type MessageFlags, messageCommand, withClient } from './mq-messages.ts'
 
 interface WatchFlags extends MessageFlags {

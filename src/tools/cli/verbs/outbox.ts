@@ -1,12 +1,12 @@
 import { Command } from 'commander'
 import type { WaitingEvent } from '../../../transaction/internal.ts'
 import { retryEvents } from '../../inspect/transactions/index.ts'
+import type { NamedOutbox } from '../clients/with-outboxes.ts'
 import { cliError } from '../errors.ts'
-import { print, printJson, printMessage, printTable, saveJsonLine } from '../output.ts'
-import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'
-import { type TlsFlags, withTlsFlags } from '../tls.ts'
-import { withUrlFlag } from '../url-flag.ts'
-import type { NamedOutbox } from '../with-outboxes.ts'
+import { type TlsFlags, withTlsFlags } from '../input/tls.ts'
+import { withUrlFlag } from '../input/url-flag.ts'
+import { print, printJson, printMessage, printTable, saveJsonLine } from '../output/output.ts'
+import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../output/paging.ts'
 
 interface Flags extends TlsFlags {
   readonly url: readonly string[]
@@ -84,7 +84,7 @@ async function withSelections(
   { url, schema, topic, failed, ...tls }: Flags,
   action: (all: readonly Selection[]) => Promise<void>,
 ): Promise<void> {
-  const { withOutboxes } = await import('../with-outboxes.ts')
+  const { withOutboxes } = await import('../clients/with-outboxes.ts')
   await withOutboxes(url, schema, tls, async (outboxes) => {
     const all: Selection[] = []
     for (const outbox of outboxes) {

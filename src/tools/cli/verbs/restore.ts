@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs'
 import { Command, Option } from 'commander'
 import type { ConsensusName, RestoreResult } from '../../../server/index.ts'
-import { printBackup, printWarnings, withBackupProgress } from '../backup-progress.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print, printJson } from '../output.ts'
-import { withHome } from '../paths.ts'
-import { startCommand } from '../start-command.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { withHome } from '../input/paths.ts'
+import { printBackup, printWarnings, withBackupProgress } from '../output/backup-progress.ts'
+import { print, printJson } from '../output/output.ts'
+import { startCommand } from '../server/start-command.ts'
 
 interface RestoreFlags {
   readonly data: string

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { RuleDocument, RuleStore } from '../../../governance/index.ts'
-import { print, printMessage } from '../output.ts'
-import { activeRules, type RulesFlags, readRules, withRules, withRulesFlags } from '../with-rules.ts'
+import { activeRules, type RulesFlags, readRules, withRules, withRulesFlags } from '../clients/with-rules.ts'
+import { print, printMessage } from '../output/output.ts'
 
 interface DiffFlags extends RulesFlags {
   readonly force?: true

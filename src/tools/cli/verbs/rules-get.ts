@@ -1,8 +1,8 @@
 import { Command } from 'commander'
 import type { RuleStore } from '../../../governance/index.ts'
-import { wholeNumber } from '../numbers.ts'
-import { printJson, printTable } from '../output.ts'
-import { activeRules, type RulesFlags, withRules, withRulesFlags } from '../with-rules.ts'
+import { activeRules, type RulesFlags, withRules, withRulesFlags } from '../clients/with-rules.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { printJson, printTable } from '../output/output.ts'
 
 interface GetFlags extends RulesFlags {
   readonly list?: true

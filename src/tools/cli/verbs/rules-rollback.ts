@@ -1,7 +1,7 @@
 import { Command } from 'commander'
-import { wholeNumber } from '../numbers.ts'
-import { print } from '../output.ts'
-import { type RulesFlags, withRules, withRulesFlags } from '../with-rules.ts'
+import { type RulesFlags, withRules, withRulesFlags } from '../clients/with-rules.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { print } from '../output/output.ts'
 
 export function rulesRollbackCommand(): Command {
   const verb = new Command('rollback')

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
-import { wholeNumber } from '../numbers.ts'
-import { print } from '../output.ts'
-import { activeRules, type RulesFlags, readRules, withRules, withRulesFlags } from '../with-rules.ts'
+import { activeRules, type RulesFlags, readRules, withRules, withRulesFlags } from '../clients/with-rules.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { print } from '../output/output.ts'
 
 interface SetFlags extends RulesFlags {
   readonly force?: true

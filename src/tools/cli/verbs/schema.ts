@@ -1,12 +1,12 @@
 import { Command } from 'commander'
 import { shown } from '../../../platform/base/index.ts'
 import type { ModuleTables, SqlDialect, TableDefinition } from '../../../platform/engines/index.ts'
-import { withDatabaseTls } from '../database-tls.ts'
+import { withDatabaseTls } from '../clients/database-tls.ts'
+import type { SchemaDatabase, TableStatus } from '../clients/schema-database.ts'
 import { cliError } from '../errors.ts'
-import { print, printJson, printTable, printText } from '../output.ts'
-import type { SchemaDatabase, TableStatus } from '../schema-database.ts'
-import { type TlsFlags, withTlsFlags } from '../tls.ts'
-import { oneUrl } from '../url-flag.ts'
+import { type TlsFlags, withTlsFlags } from '../input/tls.ts'
+import { oneUrl } from '../input/url-flag.ts'
+import { print, printJson, printTable, printText } from '../output/output.ts'
 
 interface Flags extends TlsFlags {
   readonly url?: string
@@ -140,7 +140,7 @@ async function forEachTable(
       `${shown(url)} is no URL; write for example postgres://localhost/shop`,
     )
   const tables = await tablesOf(dialect, flags)
-  const { SchemaDatabase } = await import('../schema-database.ts')
+  const { SchemaDatabase } = await import('../clients/schema-database.ts')
   const database = await SchemaDatabase.open(dialect, withDatabaseTls(url, flags), flags.schema)
   try {
     const found: TableStatus[] = []

@@ -5,18 +5,18 @@ import { nodeUnrefTimers } from '../../../platform/host/internal.ts'
 import { log } from '../../../platform/telemetry/index.ts'
 import type { CoordinationServerOptions } from '../../../server/coordination/index.ts'
 import type { ClusterOptions, ServerOptions } from '../../../server/index.ts'
-import { brokerOptionsOf, connectionLimitsOf } from '../broker-options.ts'
 import { cliError, withFileName } from '../errors.ts'
 import { EXIT } from '../exit.ts'
-import { tuneHeapGrowth } from '../heap-growth.ts'
-import { print } from '../output.ts'
-import { readSecret } from '../secret.ts'
-import { type ServerFlags, withServerFlags } from '../server-flags.ts'
-import { startServerLog } from '../server-log.ts'
-import type { ServerReload } from '../server-reload.ts'
-import { listenForSignals } from '../server-signals.ts'
-import { emptyVariableWarnings, mergedOptions, nameOf } from '../settings.ts'
-import { readTls } from '../tls.ts'
+import { readSecret } from '../input/secret.ts'
+import { emptyVariableWarnings, mergedOptions, nameOf } from '../input/settings.ts'
+import { readTls } from '../input/tls.ts'
+import { print } from '../output/output.ts'
+import { brokerOptionsOf, connectionLimitsOf } from '../server/broker-options.ts'
+import { tuneHeapGrowth } from '../server/heap-growth.ts'
+import { type ServerFlags, withServerFlags } from '../server/server-flags.ts'
+import { startServerLog } from '../server/server-log.ts'
+import type { ServerReload } from '../server/server-reload.ts'
+import { listenForSignals } from '../server/server-signals.ts'
 
 export function serverCommand(): Command {
   return withServerFlags(new Command('server'))
@@ -30,7 +30,7 @@ export function serverCommand(): Command {
       try {
         if (flags.tlsCert !== undefined) signals.onHangUp(() => reload?.reloadAll())
         if ((flags.tlsCert ?? flags.users ?? flags.amqpUsers) !== undefined)
-          reload = await (await import('../server-reload.ts')).ServerReload.start(flags)
+          reload = await (await import('../server/server-reload.ts')).ServerReload.start(flags)
         await serve(flags, signals.stopping, reload)
       } finally {
         reload?.stop()
@@ -152,7 +152,7 @@ function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
 
 /** The server validates the definitions. */
 async function readDefinitions(file: string): Promise<object> {
-  const { readJsonFile } = await import('../json-file.ts')
+  const { readJsonFile } = await import('../input/json-file.ts')
   return (await readJsonFile('--definitions', file, { hasBigints: true })) as object
 }
 

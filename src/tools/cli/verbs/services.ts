@@ -3,12 +3,12 @@ import { commandHint } from '../../../platform/base/internal.ts'
 import { formatAddress } from '../../../platform/host/index.ts'
 import type { Instance, Registry } from '../../../registry/index.ts'
 import { instancesOf } from '../../inspect/services/index.ts'
+import { withRegistry, withRegistryFlags } from '../clients/with-registry.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { printJson, printMessage, printTable } from '../output.ts'
-import { duration } from '../quantities.ts'
-import type { TlsFlags } from '../tls.ts'
-import { withRegistry, withRegistryFlags } from '../with-registry.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { duration } from '../input/quantities.ts'
+import type { TlsFlags } from '../input/tls.ts'
+import { printJson, printMessage, printTable } from '../output/output.ts'
 
 interface ServicesFlags extends TlsFlags {
   readonly url: string

@@ -14,13 +14,13 @@ import {
   type Targets,
   waitsForSteps,
 } from '../../inspect/transactions/index.ts'
-import { withDatabaseTls } from '../database-tls.ts'
+import { withDatabaseTls } from '../clients/database-tls.ts'
+import { type AccessFlags, withAccessFlags, withCoordination } from '../clients/with-coordination.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print, printJson, printMessage, printTable } from '../output.ts'
-import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'
-import { withUrlFlag } from '../url-flag.ts'
-import { type AccessFlags, withAccessFlags, withCoordination } from '../with-coordination.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { withUrlFlag } from '../input/url-flag.ts'
+import { print, printJson, printMessage, printTable } from '../output/output.ts'
+import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../output/paging.ts'
 
 interface Flags extends AccessFlags {
   readonly url: string

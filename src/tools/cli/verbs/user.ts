@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs'
 import { Command } from 'commander'
 import { cliError } from '../errors.ts'
-import { printMessage, printTable } from '../output.ts'
-import { readNewPassword } from '../password-input.ts'
-import { withHome } from '../paths.ts'
-import { startCommand } from '../start-command.ts'
-import { changeUsers, type FileUser, isUserName, readUsersFile } from '../users-file.ts'
+import { readNewPassword } from '../input/password-input.ts'
+import { withHome } from '../input/paths.ts'
+import { printMessage, printTable } from '../output/output.ts'
+import { startCommand } from '../server/start-command.ts'
+import { changeUsers, type FileUser, isUserName, readUsersFile } from '../server/users-file.ts'
 
 interface Flags {
   readonly users: string

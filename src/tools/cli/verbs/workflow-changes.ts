@@ -2,9 +2,9 @@
 import { parseExactJson, shown, TIMER_MS_MAX } from '../../../platform/base/index.ts'
 import { type RepairReport, runLabel, workflowError } from '../../../workflow/internal.ts'
 import { commandOf, errorText, jsonOf } from '../../inspect/workflows/index.ts'
+import { type WorkflowFlags, withRun, withWorkflows } from '../clients/with-workflows.ts'
 import { cliError } from '../errors.ts'
-import { print } from '../output.ts'
-import { type WorkflowFlags, withRun, withWorkflows } from '../with-workflows.ts'
+import { print } from '../output/output.ts'
 import { printRun } from './workflow-reads.ts'
 
 interface ConfirmedFlags extends WorkflowFlags {

@@ -4,8 +4,8 @@ import type { ErrorTable } from '../../../platform/base/index.ts'
 import { type OperationStatus, WORKFLOW_ERRORS } from '../../../workflow/index.ts'
 import type { RunAction, RunFilter, RunReport, RunSummary, VersionCount } from '../../../workflow/internal.ts'
 import { commandOf, errorText, jsonOf } from '../../inspect/workflows/index.ts'
-import { print, printMessage, printTable, printText } from '../output.ts'
-import { type WorkflowFlags, withRun, withWorkflows } from '../with-workflows.ts'
+import { type WorkflowFlags, withRun, withWorkflows } from '../clients/with-workflows.ts'
+import { print, printMessage, printTable, printText } from '../output/output.ts'
 
 interface ReadFlags extends WorkflowFlags {
   readonly json?: true

@@ -1,8 +1,8 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
 import type { RunFilter } from '../../../workflow/internal.ts'
 import { cliError } from '../errors.ts'
-import { wholeNumber } from '../numbers.ts'
-import { withTlsFlags } from '../tls.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { withTlsFlags } from '../input/tls.ts'
 
 const STATES = [
   'stuck',

@@ -1,9 +1,13 @@
 import { Command, Option } from 'commander'
 import type { CreateMode } from '../../../coordination/index.ts'
-import { dataArgument } from '../data-argument.ts'
-import { wholeNumber } from '../numbers.ts'
-import { print } from '../output.ts'
-import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
+import {
+  type CoordinationFlags,
+  withCoordination,
+  withCoordinationFlags,
+} from '../clients/with-coordination.ts'
+import { dataArgument } from '../input/data-argument.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { print } from '../output/output.ts'
 
 interface CreateFlags extends CoordinationFlags {
   readonly mode: CreateMode

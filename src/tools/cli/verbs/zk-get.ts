@@ -1,7 +1,11 @@
 import { Command } from 'commander'
-import { statForJson } from '../node-stat.ts'
-import { printData, printJson } from '../output.ts'
-import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
+import {
+  type CoordinationFlags,
+  withCoordination,
+  withCoordinationFlags,
+} from '../clients/with-coordination.ts'
+import { statForJson } from '../output/node-stat.ts'
+import { printData, printJson } from '../output/output.ts'
 
 interface GetFlags extends CoordinationFlags {
   readonly json?: true

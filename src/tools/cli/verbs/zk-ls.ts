@@ -1,9 +1,13 @@
 import { Command } from 'commander'
-import { print, printJson } from '../output.ts'
-import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../paging.ts'
-import { Progress } from '../progress.ts'
-import { nodesBelow } from '../tree-walk.ts'
-import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
+import { nodesBelow } from '../clients/tree-walk.ts'
+import {
+  type CoordinationFlags,
+  withCoordination,
+  withCoordinationFlags,
+} from '../clients/with-coordination.ts'
+import { print, printJson } from '../output/output.ts'
+import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../output/paging.ts'
+import { Progress } from '../output/progress.ts'
 
 interface LsFlags extends CoordinationFlags, PageFlags {
   readonly recursive?: true

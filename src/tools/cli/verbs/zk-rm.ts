@@ -1,11 +1,15 @@
 import { Command } from 'commander'
 import type { CoordinationClient } from '../../../coordination/index.ts'
 import { isFenbuError } from '../../../platform/base/index.ts'
+import { nodesBelow } from '../clients/tree-walk.ts'
+import {
+  type CoordinationFlags,
+  withCoordination,
+  withCoordinationFlags,
+} from '../clients/with-coordination.ts'
 import { cliError } from '../errors.ts'
-import { printMessage } from '../output.ts'
-import { Progress } from '../progress.ts'
-import { nodesBelow } from '../tree-walk.ts'
-import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
+import { printMessage } from '../output/output.ts'
+import { Progress } from '../output/progress.ts'
 
 interface RmFlags extends CoordinationFlags {
   readonly recursive?: true

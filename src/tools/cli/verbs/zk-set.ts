@@ -1,8 +1,12 @@
 import { Command } from 'commander'
-import { dataArgument } from '../data-argument.ts'
-import { wholeNumber } from '../numbers.ts'
-import { printMessage } from '../output.ts'
-import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
+import {
+  type CoordinationFlags,
+  withCoordination,
+  withCoordinationFlags,
+} from '../clients/with-coordination.ts'
+import { dataArgument } from '../input/data-argument.ts'
+import { wholeNumber } from '../input/numbers.ts'
+import { printMessage } from '../output/output.ts'
 
 interface SetFlags extends CoordinationFlags {
   readonly expect?: number

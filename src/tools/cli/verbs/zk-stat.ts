@@ -1,9 +1,13 @@
 import { Command } from 'commander'
 import type { Acl, CoordinationClient, Stat } from '../../../coordination/index.ts'
 import { isFenbuError } from '../../../platform/base/index.ts'
-import { aclEntry, hexadecimal, statForJson } from '../node-stat.ts'
-import { print, printJson } from '../output.ts'
-import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
+import {
+  type CoordinationFlags,
+  withCoordination,
+  withCoordinationFlags,
+} from '../clients/with-coordination.ts'
+import { aclEntry, hexadecimal, statForJson } from '../output/node-stat.ts'
+import { print, printJson } from '../output/output.ts'
 
 interface StatFlags extends CoordinationFlags {
   readonly json?: true

@@ -1,6 +1,10 @@
 import { Command } from 'commander'
-import { printJson, printMessage, printRow } from '../output.ts'
-import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
+import {
+  type CoordinationFlags,
+  withCoordination,
+  withCoordinationFlags,
+} from '../clients/with-coordination.ts'
+import { printJson, printMessage, printRow } from '../output/output.ts'
 
 interface WatchFlags extends CoordinationFlags {
   readonly recursive?: true

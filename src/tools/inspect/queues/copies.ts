@@ -1,5 +1,5 @@
-import { mqClientError } from '../../../mq/client/internal.ts'
 import type { Channel, MessageProperties, MqClient } from '../../../mq/index.ts'
+import { mqClientError } from '../../../mq/internal.ts'
 import { type FenbuError, isFenbuError, shownError } from '../../../platform/base/index.ts'
 import { mqError } from '../../../protocols/amqp/index.ts'
 

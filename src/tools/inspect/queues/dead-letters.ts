@@ -1,5 +1,5 @@
-import { HEADER, ORDERED_DEFAULTS } from '../../../mq/client/internal.ts'
 import type { MqClient } from '../../../mq/index.ts'
+import { HEADER, ORDERED_DEFAULTS } from '../../../mq/internal.ts'
 import { FenbuError, isFenbuError, onAbort } from '../../../platform/base/index.ts'
 import { cliError } from '../cli-errors.ts'
 import type { DeadLetter, DeadLetterGroup, DeadLetters, ReplayRequest, ReplayResult } from '../types.ts'

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import type { MqClient, ReceivedMessage } from '../../../mq/index.ts'
 import {
   delayQueueName,
   HEADER,
@@ -8,8 +9,7 @@ import {
   RETRY_DELAYS_MS_DEFAULT,
   retryQueueName,
   temporaryRetryQueueName,
-} from '../../../mq/client/internal.ts'
-import type { MqClient, ReceivedMessage } from '../../../mq/index.ts'
+} from '../../../mq/internal.ts'
 import { isFenbuError } from '../../../platform/base/index.ts'
 import { mqError } from '../../../protocols/amqp/index.ts'
 

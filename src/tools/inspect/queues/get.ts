@@ -1,5 +1,5 @@
-import { originHeaders, UNBUFFERED_ACKS_MAX } from '../../../mq/client/internal.ts'
 import type { Channel, FieldValue, MessageProperties, MqClient, ReceivedMessage } from '../../../mq/index.ts'
+import { originHeaders, UNBUFFERED_ACKS_MAX } from '../../../mq/internal.ts'
 import { isFenbuError, shownError, sleep, withTimeout } from '../../../platform/base/index.ts'
 import { nodeTimers } from '../../../platform/host/index.ts'
 import { EMPTY_TABLE, mqError, withWireTypes } from '../../../protocols/amqp/index.ts'

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { get as httpGet, type IncomingMessage } from 'node:http'
 import { get as httpsGet } from 'node:https'
 import { text } from 'node:stream/consumers'
-import { parseMqUrl } from '../../../mq/client/internal.ts'
+import { parseMqUrl } from '../../../mq/internal.ts'
 import {
   isFenbuError,
   parseExactJson,

@@ -1,6 +1,7 @@
 // The causes of dead letters, and the selection of messages by them.
-import { brokerDeathOf, HEADER } from '../../../mq/client/internal.ts'
+
 import type { FieldValue } from '../../../mq/index.ts'
+import { brokerDeathOf, HEADER } from '../../../mq/internal.ts'
 import type { DeadLetterGroup } from '../types.ts'
 import { shortText } from '../values.ts'
 import type { Read } from './get.ts'

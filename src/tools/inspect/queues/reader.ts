@@ -1,5 +1,5 @@
-import { flushAcks, UNBUFFERED_ACKS_MAX } from '../../../mq/client/internal.ts'
 import type { Channel, MqClient, ReceivedMessage } from '../../../mq/index.ts'
+import { flushAcks, UNBUFFERED_ACKS_MAX } from '../../../mq/internal.ts'
 import { assert } from '../../../platform/base/index.ts'
 import { mqError } from '../../../protocols/amqp/index.ts'
 import { keyOf } from './find.ts'

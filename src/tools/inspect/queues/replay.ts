@@ -1,3 +1,4 @@
+import type { MessageProperties, MqClient } from '../../../mq/index.ts'
 import {
   ATTEMPT_HEADERS,
   BROKER_HEADERS,
@@ -5,8 +6,7 @@ import {
   mqClientError,
   originHeaders,
   partitionOf,
-} from '../../../mq/client/internal.ts'
-import type { MessageProperties, MqClient } from '../../../mq/index.ts'
+} from '../../../mq/internal.ts'
 import { EMPTY_TABLE, withWireTypes } from '../../../protocols/amqp/index.ts'
 import { exists, type FoundQueue, findOrigin, findQueue, keyOf } from './find.ts'
 import { DEAD, deathOf } from './message-filter.ts'

@@ -1,5 +1,5 @@
-import { BROKER_HEADERS } from '../../../mq/client/internal.ts'
 import type { MqClient } from '../../../mq/index.ts'
+import { BROKER_HEADERS } from '../../../mq/internal.ts'
 import { withTimeout } from '../../../platform/base/index.ts'
 import { ByteWriter } from '../../../platform/bytes/index.ts'
 import { nodeTimers } from '../../../platform/host/index.ts'

@@ -1,5 +1,5 @@
-import { BROKER_HEADERS, brokerDeathOf, HEADER } from '../../../../mq/client/internal.ts'
 import type { MessageProperties } from '../../../../mq/index.ts'
+import { BROKER_HEADERS, brokerDeathOf, HEADER } from '../../../../mq/internal.ts'
 import { type FenbuError, isFenbuError, sleep } from '../../../../platform/base/index.ts'
 import { nodeTimers } from '../../../../platform/host/index.ts'
 import { keyOf } from '../find.ts'

@@ -1,4 +1,4 @@
-import { mqClientError } from '../../../../mq/client/internal.ts'
+import { mqClientError } from '../../../../mq/internal.ts'
 import { type FenbuError, withTimeout } from '../../../../platform/base/index.ts'
 import { nodeTimers } from '../../../../platform/host/index.ts'
 import type { Copies } from '../copies.ts'

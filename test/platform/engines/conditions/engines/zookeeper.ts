@@ -1,4 +1,4 @@
-import { acl, connect } from '../../../../../src/coordination/client/index.ts'
+import { acl, connect } from '../../../../../src/coordination/internal.ts'
 import { startRealZooKeeper } from '../../../../interop/real-zookeeper.ts'
 import { rightsOf } from '../rights.ts'
 import { behindTlsProxy, commonConditions, type EngineTable } from '../suite.ts'

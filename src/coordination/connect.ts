@@ -1,0 +1,199 @@
+import { checkFunction, checkWaitOptions, invalidOption } from '../platform/base/index.ts'
+import { ByteReader } from '../platform/bytes/index.ts'
+import { type Address, nodeClock } from '../platform/host/index.ts'
+import {
+  type CallOptions,
+  type ClientCall,
+  ERROR_CODE,
+  type Operation,
+  type OperationMethods,
+} from '../protocols/zookeeper/index.ts'
+import { Chroot } from './chroot.ts'
+import type { CallableOperation, CallContext, CoordinationClient, Session } from './client.ts'
+import { type Credential, checkedCredential } from './credentials.ts'
+import { ensureNode } from './ensure.ts'
+import { readLinearizably } from './linearizable-read.ts'
+import { operationMethods } from './operation-methods.ts'
+import {
+  type CoordinationClientOptions,
+  type ResolvedClientOptions,
+  resolveCallTimeout,
+  resolveClientOptions,
+} from './options.ts'
+import { replyBody } from './request.ts'
+import { askServerVersion } from './server-version.ts'
+import { ClientSession } from './session/client-session.ts'
+import type { ClientState } from './session/session-machine.ts'
+import { parseCoordinationUrl } from './url.ts'
+
+/** Error codes that only mean that the node or watch does not exist. */
+const ABSENT: readonly number[] = [ERROR_CODE.NO_NODE, ERROR_CODE.NO_WATCHER]
+const CALLABLE: readonly string[] = ['read', 'watch', 'write', 'sync']
+
+/**
+ * Creates a client for `zookeeper://h1:2181,h2:2181/chroot` or `fenbu://user:password@host:port`. It returns at once
+ * and connects in the background; `ready()` waits for the session. A missing chroot is created.
+ *
+ * ```ts
+ * const client = connect('zookeeper://localhost:2181/shop')
+ * await client.create('/greeting', new TextEncoder().encode('hello'), { mode: 'ephemeral' })
+ * await client.close()
+ * ```
+ */
+export function connect(url: string | URL, options: CoordinationClientOptions = {}): CoordinationClient {
+  const parsed = parseCoordinationUrl(url)
+  const resolved = resolveClientOptions(options)
+  const chroot = new Chroot(parsed.chroot, resolved.acl)
+  const session = new ClientSession(parsed, chroot, resolved)
+  session.start()
+  return Client.open({ hosts: parsed.hosts, chroot, options: resolved, session }, () => undefined)
+}
+
+/** The state that all handles of one client share. */
+interface ClientParts {
+  readonly hosts: readonly Address[]
+  readonly chroot: Chroot
+  readonly options: ResolvedClientOptions
+  readonly session: ClientSession
+}
+
+/** The client's general methods. Those for single operations are generated from the operation table. */
+class Client implements Omit<CoordinationClient, keyof OperationMethods> {
+  readonly #parts: ClientParts
+  readonly #options: ResolvedClientOptions
+  readonly #session: ClientSession
+  readonly #context: () => CallContext | undefined
+  readonly #methods: OperationMethods
+
+  static open(parts: ClientParts, context: () => CallContext | undefined): CoordinationClient {
+    const client = new Client(parts, context)
+    return Object.assign(client, client.#methods)
+  }
+
+  private constructor(parts: ClientParts, context: () => CallContext | undefined) {
+    this.#parts = parts
+    this.#options = parts.options
+    this.#session = parts.session
+    this.#context = context
+    this.#methods = operationMethods(parts.chroot, (operation, call) => this.#make(operation, call))
+  }
+
+  get state(): ClientState {
+    return this.#session.state
+  }
+
+  get session(): Session | undefined {
+    const session = this.#session.identity
+    return session && { id: session.id, timeoutMs: session.timeoutMs, count: this.#session.count }
+  }
+
+  onState(listener: (state: ClientState) => void): () => void {
+    checkFunction('onState', 'listener', listener)
+    return this.#session.onState(listener)
+  }
+
+  async ready(options: CallOptions = {}): Promise<void> {
+    checkWaitOptions('ready', options)
+    await this.#session.ready(this.#limited(options))
+  }
+
+  async addAuth(credential: Credential, options: CallOptions = {}): Promise<void> {
+    checkWaitOptions('addAuth', options)
+    await this.#session.addAuth(checkedCredential('addAuth', credential), this.#limited(options))
+  }
+
+  within(context: () => CallContext | undefined): CoordinationClient {
+    return Client.open(this.#parts, context)
+  }
+
+  /** Limits a call's options to the deadline and signal of the context. */
+  #limited(options: CallOptions = {}): CallOptions {
+    const context = this.#context()
+    if (context === undefined) return options
+    const ownMs = resolveCallTimeout(options.timeoutMs, this.#options.callTimeoutMs)
+    return {
+      ...options,
+      timeoutMs: Math.max(1, Math.min(ownMs, Math.ceil(context.remainingMs()))),
+      signal: options.signal ? AbortSignal.any([options.signal, context.signal]) : context.signal,
+    }
+  }
+
+  /** Sends one request. Its reply is processed, and its watch registered, before any later frame is read. */
+  #make<Fields, Reply, Result>(
+    operation: Operation<Fields, Reply>,
+    call: ClientCall<Fields, Reply, Result>,
+  ): Promise<Result> {
+    const { what, as = operation, request, options, watch, persistent, unwatched } = call
+    const session = this.#session
+    const isCovered = watch !== undefined && session.watches.covers(watch)
+    const fields = isCovered ? Object.assign({}, request, { watch: false }) : request
+    const unwatch = (): void => persistent && session.unwatch(persistent)
+    const result = (error: number, reader: ByteReader): Result => {
+      const nodeExists = !ABSENT.includes(error) || call.absent === undefined
+      const answer = nodeExists
+        ? call.result(replyBody(what, error, reader, as.reply), unwatch)
+        : call.absent!()
+      if (watch) session.watchOnce(watch, nodeExists, isCovered)
+      if (persistent) session.watch(persistent, options?.signal)
+      if (unwatched !== undefined) session.watches.forget(unwatched)
+      return answer
+    }
+    const made = { what, operation: as, fields, result }
+    return options?.linearizable
+      ? readLinearizably(session, made, this.#timeLeft(options))
+      : session.call(made, this.#limited(options))
+  }
+
+  /** Returns a source of options for several calls that share one deadline. */
+  #timeLeft(options: CallOptions): () => CallOptions {
+    const { signal, timeoutMs } = this.#limited(options)
+    const endsMs = nodeClock.monotonicMs() + resolveCallTimeout(timeoutMs, this.#options.callTimeoutMs)
+    return () => ({
+      timeoutMs: Math.max(1, Math.ceil(endsMs - nodeClock.monotonicMs())),
+      ...(signal && { signal }),
+    })
+  }
+
+  async ensure(path: string, data?: Uint8Array, options: CallOptions = {}): Promise<boolean> {
+    checkWaitOptions(`ensure ${path}`, options)
+    return await ensureNode(this.#methods, path, data, this.#timeLeft(options))
+  }
+
+  async call<Request, Reply>(
+    operation: CallableOperation<Request, Reply>,
+    request: Request,
+    options: CallOptions = {},
+  ): Promise<Reply> {
+    if (typeof operation?.name !== 'string')
+      throw invalidOption('call', 'operation', operation, 'one of operations, such as operations.getAcl')
+    const { name: what, kind, reply } = operation
+    checkWaitOptions(what, options)
+    if (!CALLABLE.includes(kind)) throw invalidOption(what, 'kind', kind, CALLABLE.join(', '))
+    return await this.#session.call(
+      {
+        what,
+        operation,
+        fields: request,
+        // The body is copied because the connection reuses its read buffer.
+        result: (error, reader) =>
+          replyBody(what, error, new ByteReader(new Uint8Array(reader.bytes(reader.remaining))), reply),
+      },
+      this.#limited(options),
+    )
+  }
+
+  async serverVersion(options: CallOptions = {}): Promise<string> {
+    checkWaitOptions('serverVersion', options)
+    const limited = this.#limited(options)
+    const timeoutMs = resolveCallTimeout(limited.timeoutMs, this.#options.callTimeoutMs)
+    return await askServerVersion(this.#parts.hosts, this.#options, timeoutMs, limited.signal)
+  }
+
+  close(): Promise<void> {
+    return this.#session.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}

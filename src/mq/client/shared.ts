@@ -1,5 +1,0 @@
-// The checks of a message, for the outbox and the inbox of `fenbu/transaction`. Loads no part of the connection.
-export { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from './key-and-delay.ts'
-export { resolveHeaders } from './message-headers.ts'
-export { sentBodyOf } from './sent-bodies.ts'
-export { IS_VALIDATED, TOPIC_CHECK, type TopicCheck } from './topic-check.ts'

@@ -1,0 +1,19 @@
+// Exports for other modules of fenbu; not part of the public API.
+
+export { tlsTargetsOf } from './connection/tls-targets.ts'
+export { parseMqUrl } from './connection/url.ts'
+export { flushAcks, UNBUFFERED_ACKS_MAX } from './consuming/acknowledgements.ts'
+export { mqClientError } from './errors.ts'
+export { POSTPONE_DELAYS_MS, retryQueueName } from './failures/retry-policy.ts'
+export {
+  ATTEMPT_HEADERS,
+  BROKER_HEADERS,
+  brokerDeathOf,
+  HEADER,
+  isDeadLetter,
+  originHeaders,
+} from './messages/message-headers.ts'
+export { ORDERED_DEFAULTS, RETRY_DELAYS_MS_DEFAULT } from './messages/message-options.ts'
+export { delayQueueName } from './topology/delay-ladder.ts'
+export { membersName, partitionName, partitionOf } from './topology/partitions.ts'
+export { temporaryRetryQueueName } from './topology/temporary-queues.ts'

@@ -1,0 +1,249 @@
+import {
+  copyOf,
+  invalidOption,
+  type JsonSender,
+  type SchemaIssue,
+  shownError,
+} from '../../platform/base/index.ts'
+import { EMPTY_TABLE, type MessageProperties } from '../../protocols/amqp/index.ts'
+import type { ReceivedMessage } from '../connection/content.ts'
+import type { Delivery } from '../consuming/delivery.ts'
+import { type MqClientErrorCode, mqClientError } from '../errors.ts'
+import { slotOf } from '../topology/partitions.ts'
+import { decodeBody, encodeBody, isJsonCodec, jsonCodec } from './codec.ts'
+import type { KeyAndDelay } from './key-and-delay.ts'
+import { HEADER, ROUTE_HEADERS, withHeaders } from './message-headers.ts'
+import {
+  applySendOptions,
+  type PropertiesDraft,
+  type ResolvedMessageOptions,
+  type SendOptions,
+} from './message-options.ts'
+import { withSentBody } from './sent-bodies.ts'
+
+/** Source of the application name, message id and timestamp that the client puts on every message. */
+export interface Stamp {
+  readonly application: string | undefined
+  nextMessageId(): string
+  wallMs(): number
+}
+
+export type DeliveryHandler<Body> = (body: Body, delivery: Delivery) => unknown
+
+const PERSISTENT = 2
+const TRANSIENT = 1
+const ISSUES_SHOWN = 5
+/** The form of the ids that `Stamp.nextMessageId` returns, in every release. */
+const GENERATED_ID = /^[0-9a-z]{16,28}-\d+$/
+
+/** The message format of one queue or topic: validates, encodes and decodes bodies, and builds the properties. */
+export class MessageFormat {
+  readonly #where: string
+  readonly #options: ResolvedMessageOptions
+  readonly #stamp: Stamp
+  /** Resolves when all deliveries for batches have been validated. */
+  #lastBatched: Promise<unknown> | undefined
+
+  /** `where` is the prefix of error messages, such as `queue "deliveries"`. */
+  constructor(where: string, options: ResolvedMessageOptions, stamp: Stamp) {
+    this.#where = where
+    this.#options = options
+    this.#stamp = stamp
+  }
+
+  get contentType(): string {
+    return this.#options.codec.contentType
+  }
+
+  get hasSchema(): boolean {
+    return this.#options.schema !== undefined
+  }
+
+  /** Validates an outgoing body as it is now. Throws `MQ_BODY_INVALID`, or rejects with it if the schema is asynchronous. */
+  check(value: unknown): Promise<void> | undefined {
+    const result = this.#options.schema?.['~standard'].validate(copyOf(value))
+    if (result === undefined) return undefined
+    if ('then' in result) return Promise.resolve(result).then((settled) => this.#accept(settled))
+    this.#accept(result)
+    return undefined
+  }
+
+  /** See `TopicCheck.bodyBytes`. */
+  bodyBytes(json: string): number | Promise<number> {
+    const isJson = isJsonCodec(this.#options.codec)
+    if (isJson && !this.hasSchema) return Buffer.byteLength(json)
+    const value: unknown = JSON.parse(json)
+    const sizeIfValid = (result: { readonly issues?: readonly SchemaIssue[] | undefined }): number => {
+      this.#accept(result)
+      return isJson ? Buffer.byteLength(json) : this.encode(value).length
+    }
+    const result = this.#options.schema?.['~standard'].validate(value) ?? { issues: undefined }
+    return 'then' in result ? Promise.resolve(result).then(sizeIfValid) : sizeIfValid(result)
+  }
+
+  /** Builds the properties of a new message. Throws `OPTION_…`. */
+  properties(
+    options: SendOptions,
+    { key, delayMs }: KeyAndDelay,
+    more?: MessageProperties,
+  ): MessageProperties {
+    const messageId = options.messageId ?? this.#stamp.nextMessageId()
+    const nowMs = Math.floor(this.#stamp.wallMs())
+    // One literal and assignments: spreading objects here would cost more than encoding the message.
+    const properties: PropertiesDraft = {
+      contentType: this.#options.codec.contentType,
+      deliveryMode: this.#options.isReliable ? PERSISTENT : TRANSIENT,
+      type: this.#options.type,
+      messageId,
+      timestamp: Math.floor(nowMs / 1_000),
+    }
+    if (this.#stamp.application !== undefined) properties.appId = this.#stamp.application
+    if (options === NO_OPTIONS) return properties
+    applySendOptions(this.#where, options, properties)
+    const all = Object.assign(properties, more)
+    const { expiresMs, priority } = options
+    if (priority !== undefined && (key !== undefined || delayMs > 0))
+      throw invalidOption(
+        this.#where,
+        'priority',
+        priority,
+        'none with a key or a delay, which depend on the order in the queue',
+      )
+    const dueMs = nowMs + Math.ceil(delayMs / 1_000) * 1_000
+    const expiring =
+      expiresMs === undefined ? all : withHeaders(all, [[HEADER.EXPIRES_AT, dueMs + expiresMs]])
+    if (delayMs > 0) return delayed(this.#where, expiring, dueMs)
+    if (key === undefined) return expiring
+    return withHeaders(expiring, [
+      [HEADER.KEY, key],
+      [HEADER.SLOT, `${slotOf(key)}`],
+    ])
+  }
+
+  /** Records whether an empty body stands for `undefined`, unless the codec is JSON, which encodes no value as zero bytes. */
+  propertiesFor(value: unknown, body: Uint8Array, properties: MessageProperties): MessageProperties {
+    if (body.length > 0 || isJsonCodec(this.#options.codec)) return properties
+    return withHeaders(properties, [[HEADER.NO_BODY, value === undefined]])
+  }
+
+  /** Encodes `undefined` as an empty body. Throws `MQ_BODY_INVALID`. */
+  encode(value: unknown): Uint8Array {
+    if (value === undefined) return EMPTY_BODY
+    try {
+      return encodeBody(this.#options.codec, value)
+    } catch (cause) {
+      const what = `${this.#where}: the body cannot be encoded: ${shownError(cause)}`
+      throw mqClientError('MQ_BODY_INVALID', what, { cause })
+    }
+  }
+
+  /**
+   * Decodes and validates a body, and returns the handler's result for it. Throws or rejects with `MQ_MESSAGE_REFUSED`,
+   * which is never retried. Deliveries for batches are validated concurrently, but reach the handler in order.
+   */
+  handle<Body>(delivery: Delivery, handler: DeliveryHandler<Body>, isBatched = false): unknown {
+    const value = this.decode(delivery.message, senderOf(delivery.message.properties))
+    if (!this.hasSchema) return start(value as Body, delivery, handler)
+    const checked = this.#checked(value)
+    const handle = (body: unknown): unknown =>
+      withSentBody(
+        body,
+        () => this.#sentBody(delivery.message),
+        () => start(body as Body, delivery, handler),
+      )
+    if (!isBatched) return checked.then(handle)
+    const turn = Promise.allSettled([this.#lastBatched, checked]).then(() => undefined)
+    this.#lastBatched = turn
+    return turn.then(() => checked).then(handle)
+  }
+
+  /** Throws `MQ_MESSAGE_REFUSED`. */
+  decode({ body, properties }: ReceivedMessage, sender: JsonSender): unknown {
+    const { codec } = this.#options
+    const isEmpty = body.length === 0
+    if (isEmpty && (codec.decode === jsonCodec.decode || meansUndefined(properties))) return undefined
+    try {
+      return decodeBody(codec, body, sender)
+    } catch (cause) {
+      // `meansUndefined` does not recognise a sender of 0.2.0 that chose its own message id.
+      if (isEmpty) return undefined
+      const what = `${this.#where}: the body cannot be decoded: ${shownError(cause)}`
+      throw mqClientError('MQ_MESSAGE_REFUSED', what, { cause })
+    }
+  }
+
+  /** JSON is decoded again, because a schema may change its input. The values of another codec may have no JSON form. */
+  #sentBody(message: ReceivedMessage): unknown {
+    return this.#options.codec.decode === jsonCodec.decode
+      ? this.decode(message, senderOf(message.properties))
+      : Buffer.from(message.body).toString('base64')
+  }
+
+  /** Returns the schema's output, which may differ from its input. */
+  async #checked(value: unknown): Promise<unknown> {
+    const result = await this.#options.schema!['~standard'].validate(value)
+    if (result.issues === undefined) return result.value
+    throw this.#mismatch(result.issues, 'MQ_MESSAGE_REFUSED')
+  }
+
+  #accept({ issues }: { readonly issues?: readonly SchemaIssue[] | undefined }): void {
+    if (issues !== undefined) throw this.#mismatch(issues, 'MQ_BODY_INVALID')
+  }
+
+  #mismatch(all: readonly SchemaIssue[], code: MqClientErrorCode): Error {
+    const issues = all.slice(0, ISSUES_SHOWN).map(issueText).join('; ')
+    return mqClientError(code, `${this.#where}: the body does not match the schema: ${issues}`)
+  }
+}
+
+const EMPTY_BODY = new Uint8Array(0)
+/** Default options, recognised by identity so that the common case skips validation. */
+export const NO_OPTIONS: SendOptions = {}
+
+/** Every release of fenbu sets these properties, so a message without one of them is another program's. */
+function senderOf({ messageId, type, timestamp }: MessageProperties): JsonSender {
+  return messageId === undefined || type === undefined || timestamp === undefined ? 'exact' : 'javascript'
+}
+
+/** For an empty body. Releases up to 0.2.0 send no header, and their empty bodies have always been read as `undefined`. */
+function meansUndefined({ headers, messageId = '' }: MessageProperties): boolean {
+  const header = headers?.get(HEADER.NO_BODY)
+  return typeof header === 'boolean' ? header : GENERATED_ID.test(messageId)
+}
+
+/** Calls the handler, unless the message has expired or the broker has taken it back. */
+function start<Body>(body: Body, delivery: Delivery, handler: DeliveryHandler<Body>): unknown {
+  const probe = delivery.probe()
+  if (probe) return probe.then(() => start(body, delivery, handler))
+  const { startError } = delivery
+  if (startError) throw startError
+  return handler(body, delivery)
+}
+
+/**
+ * Removes `expiration`, at which the broker would end each wait in the delay ladder. Throws `OPTION_INVALID` for keys in `CC`
+ * or `BCC`, which the ladder cannot carry to the destination.
+ */
+function delayed(
+  where: string,
+  { expiration: _expiration, headers = EMPTY_TABLE, ...properties }: MessageProperties,
+  dueMs: number,
+): MessageProperties {
+  for (const name of ROUTE_HEADERS) {
+    const keys = headers.get(name)
+    if (Array.isArray(keys) && keys.length > 0)
+      throw invalidOption(
+        where,
+        `headers.${name}`,
+        keys,
+        'none with a delay; send one message to each destination',
+      )
+  }
+  const kept = [...headers].filter(([name]) => !ROUTE_HEADERS.includes(name))
+  return { ...properties, headers: new Map([...kept, [HEADER.DUE_AT, dueMs]]) }
+}
+
+function issueText({ path = [], message }: SchemaIssue): string {
+  const steps = path.map((step) => String(typeof step === 'object' ? step.key : step))
+  return steps.length === 0 ? message : `${steps.join('.')}: ${message}`
+}

@@ -1,0 +1,9 @@
+// The checks of a message, for the outbox and the inbox of `fenbu/transaction`. Loads no part of the connection.
+export {
+  KEY_AND_DELAY_OPTIONS,
+  type KeyAndDelayOptions,
+  resolveKeyAndDelay,
+} from './messages/key-and-delay.ts'
+export { resolveHeaders } from './messages/message-headers.ts'
+export { sentBodyOf } from './messages/sent-bodies.ts'
+export { IS_VALIDATED, TOPIC_CHECK, type TopicCheck } from './publishing/topic-check.ts'

@@ -1,0 +1,87 @@
+import { type ErrorTable, isFenbuError } from '../../../platform/base/index.ts'
+import { type AccessTarget, findAccessProblem } from '../../../platform/engines/index.ts'
+import { readTls, type TlsFlags } from '../input/tls.ts'
+import { escapeControls } from './escape.ts'
+
+type ConnectionFlags = TlsFlags & { readonly url?: unknown }
+
+/**
+ * Formats an error for the terminal: its message, causes, code and remedy. A certificate or a password that has kept the
+ * command out of its server comes first. The error tables are loaded only here, because a command that succeeds does not
+ * need them.
+ */
+export async function explain(error: unknown, flags: ConnectionFlags = {}): Promise<string> {
+  if (!isFenbuError(error))
+    return `fenbu: ${error instanceof Error ? stackOf(error) : escapeControls(String(error))}`
+
+  const problem = await findAccessProblem(error, targetOf(flags))
+  const lead = problem === undefined ? [] : [`${problem.what}; ${problem.todo}`]
+  const [first, ...because] = [...lead, error.message, ...causes(error)]
+
+  const remedy = (await allErrors())[error.code]?.remedy
+  const lines = [`fenbu: ${first}`, ...because.map((cause) => `  because  ${cause.trimEnd()}`)]
+  lines.push(`  code     ${error.code}`)
+  if (remedy !== undefined) lines.push(`  fix      ${remedy}`)
+  return lines.map(escapeControls).join('\n')
+}
+
+/** Undefined for a command without one `--url`, or whose TLS files are unusable. Its error then already says so. */
+function targetOf(flags: ConnectionFlags): AccessTarget | undefined {
+  if (typeof flags.url !== 'string') return undefined
+  try {
+    return { url: flags.url, tls: readTls(flags) }
+  } catch (error) {
+    if (isFenbuError(error)) return undefined
+    throw error
+  }
+}
+
+/** The line breaks between frames stay; those of the message are escaped. */
+function stackOf({ stack, message }: Error): string {
+  return (stack ?? message).replace(message, () => escapeControls(message))
+}
+
+/** Messages of the causes, outermost first, without those that the message above them repeats. */
+function causes(error: Error): readonly string[] {
+  const found: string[] = []
+  let above = error.message
+  for (let cause = error.cause; cause instanceof Error; cause = cause.cause) {
+    if (!above.includes(cause.message)) found.push(cause.message)
+    above = cause.message
+  }
+  return found
+}
+
+/** Merges the error tables of all modules. The simulator's errors never reach a command. */
+async function allErrors(): Promise<ErrorTable<string>> {
+  const modules: readonly object[] = await Promise.all([
+    import('../../../platform/base/index.ts'),
+    import('../../../platform/bytes/index.ts'),
+    import('../../../platform/host/index.ts'),
+    import('../../../server/storage/index.ts'),
+    import('../../../protocols/consensus/index.ts'),
+    import('../../../server/cluster/index.ts'),
+    import('../../../protocols/zookeeper/index.ts'),
+    import('../../../dal/core/index.ts'),
+    import('../../../platform/engines/index.ts'),
+    import('../../../registry/index.ts'),
+    import('../../../governance/index.ts'),
+    import('../../../rpc/index.ts'),
+    import('../../../dubbo/index.ts'),
+    import('../../../mq/index.ts'),
+    import('../../../kv/index.ts'),
+    import('../../../lock/index.ts'),
+    import('../../../id/index.ts'),
+    import('../../../session/core/index.ts'),
+    import('../../../transaction/index.ts'),
+    import('../../../workflow/core/index.ts'),
+    import('../../../server/index.ts'),
+    import('../../../app/index.ts'),
+    import('../../inspect/internal.ts'),
+    import('../../console/index.ts'),
+  ])
+  const tables = modules.flatMap((module) =>
+    Object.entries(module).filter(([name]) => name.endsWith('_ERRORS')),
+  )
+  return Object.assign({}, ...tables.map(([, table]) => table)) as ErrorTable<string>
+}
