@@ -19,9 +19,6 @@ const FOUNDATION = ['platform/base', 'platform/bytes']
 
 /** The imports between modules that the groups do not allow. */
 const EXCEPTIONS = [
-  // ZooKeeper and RabbitMQ are engines, and their clients are also entry points.
-  'platform/engines > coordination',
-  'platform/engines > mq',
   // The server of data sets announces the same protocol names as their client.
   'server/data-sets > kv',
   // `fenbu/testing` starts a server in a thread, and loads only the handle of that thread.

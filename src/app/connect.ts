@@ -1,7 +1,9 @@
+import { openCoordinationEngine } from '../coordination/shared.ts'
 import type { FencedLease, Lease, Locks, LocksTarget } from '../lock/index.ts'
+import type { BrokerEngine } from '../mq/engine/index.ts'
 import type { MqClientOptions } from '../mq/index.ts'
 import { isFenbuError, withoutCredentials } from '../platform/base/index.ts'
-import { openCoordinationEngine, openMqEngine, type TlsOptions } from '../platform/engines/index.ts'
+import type { TlsOptions } from '../platform/engines/index.ts'
 import { causesOf } from '../platform/host/index.ts'
 import { useLogger } from '../platform/telemetry/index.ts'
 import { REGISTRY_DEFAULTS, type Registry } from '../registry/index.ts'
@@ -234,4 +236,9 @@ async function waitForEngine(
     if (missingTable) throw missingTable
     throw appError('APP_ENGINE_UNREACHABLE', `connect: ${engine} ${whyUnreachable(url, cause)}`, { cause })
   }
+}
+
+/** Loads the client only for an application that has a broker. */
+async function openMqEngine(url: string, options: MqClientOptions): Promise<BrokerEngine> {
+  return (await import('../mq/engine/index.ts')).openMqEngine(url, options)
 }

@@ -1,3 +1,4 @@
+import type { ZooKeeperEngine } from '../coordination/shared.ts'
 import {
   type LimitStore,
   openLimitStore,
@@ -5,7 +6,7 @@ import {
   rulesFromTree,
   rulesFromUrl,
 } from '../governance/index.ts'
-import { checkClientTls, type ZooKeeperEngine } from '../platform/engines/index.ts'
+import { checkClientTls } from '../platform/engines/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import { openRegistries } from '../registry/internal.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'

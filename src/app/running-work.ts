@@ -1,4 +1,4 @@
-import type { BrokerEngine } from '../platform/engines/index.ts'
+import type { BrokerEngine } from '../mq/engine/index.ts'
 import type { RpcServer } from '../rpc/index.ts'
 import type { DrainTime } from './drain-time.ts'
 import type { ResolvedConnectOptions } from './options.ts'

@@ -1,5 +1,6 @@
+import { openCoordinationEngine } from '../coordination/shared.ts'
 import { withoutCredentials } from '../platform/base/index.ts'
-import { engineUrl, isPostgres, openCoordinationEngine, schemeOf } from '../platform/engines/index.ts'
+import { engineUrl, isPostgres, schemeOf } from '../platform/engines/index.ts'
 import { isLogging, log } from '../platform/telemetry/index.ts'
 import { CacheFile, defaultCacheFolder } from './cache-file.ts'
 import type { RegistryDriver } from './driver.ts'
@@ -87,7 +88,7 @@ async function openDriver(url: string, options: ResolvedRegistryOptions): Promis
 
 async function openZooKeeperDriver(url: string, options: ResolvedRegistryOptions): Promise<RegistryDriver> {
   const { ZooKeeperDriver } = await import('./zookeeper/zookeeper-driver.ts')
-  const { completeCoordinationUrl } = await import('../platform/engines/zookeeper/index.ts')
+  const { completeCoordinationUrl } = await import('../coordination/internal.ts')
   const shownUrl = withoutCredentials(completeCoordinationUrl(url))
   const { coordination, sessionTimeoutMs, tls } = options
   if (coordination) return new ZooKeeperDriver(coordination, shownUrl, options, async () => {})

@@ -1,3 +1,4 @@
+import type { CoordinationClient } from '../coordination/shared.ts'
 import {
   booleanOption,
   checkKnownOptions,
@@ -6,7 +7,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import { type CoordinationClient, checkClientTls, type TlsOptions } from '../platform/engines/index.ts'
+import { checkClientTls, type TlsOptions } from '../platform/engines/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 import { DEFAULT_ROOT } from './core/index.ts'
 

@@ -1,3 +1,4 @@
+import type { CoordinationClient } from '../coordination/shared.ts'
 import {
   booleanOption,
   checkKnownOptions,
@@ -7,7 +8,7 @@ import {
   wholeNumberOption,
   withoutCredentials,
 } from '../platform/base/index.ts'
-import type { CoordinationClient, PostgresClient } from '../platform/engines/index.ts'
+import type { PostgresClient } from '../platform/engines/index.ts'
 import { isSameObject } from '../platform/frameworks/index.ts'
 import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
 import type { EventTopic } from './outbox/event-topic.ts'

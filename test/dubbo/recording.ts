@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { connect, createServer as createHttp2Server } from 'node:http2'
 import { connect as connectTcp, createServer } from 'node:net'
 import { buffer } from 'node:stream/consumers'
+import { openCoordinationEngine } from '../../src/coordination/shared.ts'
 import { ClassicFrames } from '../../src/dubbo/wire/classic.ts'
-import { openCoordinationEngine } from '../../src/platform/engines/index.ts'
 
 export const recordingOf = (version) => new URL(`./dubbo-${version}.json`, import.meta.url)
 

@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest'
+import type { ZooKeeperEngine } from '../../src/coordination/shared.ts'
 import { RedisLockSession } from '../../src/lock/engines/redis/redis-session.ts'
 import { ZooKeeperLockSession } from '../../src/lock/engines/zookeeper/zookeeper-session.ts'
 import { connect } from '../../src/lock/index.ts'
-import type { ZooKeeperEngine } from '../../src/platform/engines/index.ts'
 import type { RedisEngine } from '../../src/platform/engines/redis/index.ts'
 
 const ENTRY = { id: 'a', kind: 'exclusive' } as const

@@ -11,7 +11,7 @@ import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
 import { SessionPool } from '../../src/lock/session/session-pool.ts'
 import { NODE_WORLD } from '../../src/lock/world.ts'
 import type { FenbuError } from '../../src/platform/base/index.ts'
-import { examine } from '../../src/platform/engines/internal.ts'
+import { examine } from '../../src/tools/cli/diagnosis/diagnosis.ts'
 import { startRelay } from '../platform/engines/relay.ts'
 import { redisClientOf } from './redis-client.mjs'
 

@@ -1,7 +1,7 @@
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, SqlFence } from '../../src/lock/index.ts'
-import { examine } from '../../src/platform/engines/internal.ts'
+import { examine } from '../../src/tools/cli/diagnosis/diagnosis.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { failure } from './contract.ts'

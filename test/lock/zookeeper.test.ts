@@ -1,12 +1,12 @@
 import { connect as connectTcp, createServer, type Socket } from 'node:net'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectCoordination } from '../../src/coordination/internal.ts'
+import { openCoordinationEngine } from '../../src/coordination/shared.ts'
 import { fenceHeader, readFenceHeader } from '../../src/lock/core/index.ts'
 import { NodeWatches } from '../../src/lock/engines/zookeeper/node-watches.ts'
 import { ZooKeeperLocks } from '../../src/lock/engines/zookeeper/zookeeper-locks.ts'
 import { ZooKeeperRecords } from '../../src/lock/engines/zookeeper/zookeeper-records.ts'
 import { connect } from '../../src/lock/index.ts'
-import { openCoordinationEngine } from '../../src/platform/engines/index.ts'
 import { startEmbedded } from '../coordination/embedded-engine.ts'
 
 it('finds its queue entry again if the creation was never confirmed, and holds the lock with its token', async () => {

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/coordination/index.ts'
 import { connectDataSets } from '../../src/kv/index.ts'
-import { examine } from '../../src/platform/engines/internal.ts'
 import { DiskThread } from '../../src/platform/host/disk/disk-thread.ts'
 import { WriteAheadLog } from '../../src/server/storage/index.ts'
+import { examine } from '../../src/tools/cli/diagnosis/diagnosis.ts'
 import { channelAt, startManaged } from './admin/api.ts'
 import { logged } from './logged.ts'
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
+import type { CoordinationClient } from '../../coordination/shared.ts'
 import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
-import type { CoordinationClient } from '../../platform/engines/index.ts'
 import { formatAddress } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { Instance } from '../../registry/index.ts'

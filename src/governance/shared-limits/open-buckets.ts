@@ -1,4 +1,5 @@
-import { engineUrl, openCoordinationEngine, schemeOf, type TlsOptions } from '../../platform/engines/index.ts'
+import { openCoordinationEngine } from '../../coordination/shared.ts'
+import { engineUrl, schemeOf, type TlsOptions } from '../../platform/engines/index.ts'
 import type { BucketStore } from './bucket-store.ts'
 import { TreeBuckets } from './tree-buckets.ts'
 

@@ -1,5 +1,6 @@
+import type { ZooKeeperEngine } from '../../coordination/shared.ts'
 import { isFenbuError, runWithTimeout, sleep, unlessCode } from '../../platform/base/index.ts'
-import { engineError, nodeTimers, peerTimers, type ZooKeeperEngine } from '../../platform/engines/index.ts'
+import { engineError, nodeTimers, peerTimers } from '../../platform/engines/index.ts'
 import type { Grant } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
 

@@ -1,4 +1,6 @@
 // Reads all lock queues of an engine, for operators. It needs no session, and writes nothing.
+
+import type { ZooKeeperEngine } from '../../coordination/shared.ts'
 import { unlessCode } from '../../platform/base/index.ts'
 import { etcdKeysBelow, etcdNameBelow, openEtcd } from '../../platform/engines/etcd/index.ts'
 import {
@@ -7,7 +9,6 @@ import {
   schemaParameterOf,
   schemeOf,
   type TlsOptions,
-  type ZooKeeperEngine,
 } from '../../platform/engines/index.ts'
 import { openPostgres } from '../../platform/engines/postgres/index.ts'
 import { openRedis, redisScript } from '../../platform/engines/redis/index.ts'

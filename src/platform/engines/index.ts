@@ -1,5 +1,4 @@
 // The parts that the engines share, and helpers that need no client. A client is exported by the `index.ts` of its directory.
-export type { CoordinationClient, CoordinationClientOptions } from '../../coordination/internal.ts'
 export {
   checkClientTls,
   keepAlive,
@@ -14,8 +13,13 @@ export {
   tlsFaultOf,
 } from '../host/index.ts'
 export { type AccessTarget, accessProblemOf, findAccessProblem } from './access-problem.ts'
-export type { BrokerEngine } from './broker.ts'
-export type { Engine, EngineCallOptions, EngineHealth, EngineRole } from './engine.ts'
+export {
+  type Engine,
+  type EngineCallOptions,
+  type EngineHealth,
+  type EngineRole,
+  healthOf,
+} from './engine.ts'
 export { engineUrl } from './engine-url.ts'
 export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
 export { parseEtcdUrl } from './etcd/url.ts'
@@ -24,7 +28,6 @@ export { parseHosts } from './hosts.ts'
 export { openMssql } from './mssql.ts'
 export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
 export { mysqlRows, mysqlStatement } from './mysql/statements.ts'
-export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
 export { postgresFindings } from './postgres/findings.ts'
 export { postgresLiteral, postgresStatement } from './postgres/literals.ts'
 export { POSTGRES_NOT_ON_STANDBY } from './postgres/not-on-standby.ts'
@@ -33,7 +36,7 @@ export type { PostgresClient } from './postgres/postgres.ts'
 export { checkSchemaName, schemaParameterOf } from './postgres/schema-name.ts'
 export { findOrCreateTables } from './postgres/shared-tables.ts'
 export { checkRedisClient, type RedisClient } from './redis/client.ts'
-export { canServeAs, isPostgres, isSecureRedis, type Scheme, schemeOf } from './schemes.ts'
+export { canServeAs, isPostgres, isSecureRedis, notRunning, type Scheme, schemeOf } from './schemes.ts'
 export {
   classifySqlError,
   isMysqlNowait,
@@ -50,4 +53,3 @@ export {
 export { type ModuleTables, missingTable, type SqlDialect, type TableDefinition } from './tables.ts'
 export { TimeLimitError } from './time-limit.ts'
 export { checkTls, unlessTlsRefused } from './tls-refusal.ts'
-export type { ZooKeeperEngine } from './zookeeper/zookeeper.ts'

@@ -1,2 +1,16 @@
-// For the tools. The diagnosis loads the clients of most engines.
-export { type Diagnosis, examine, isExaminable } from './diagnosis.ts'
+// For the diagnosis of `fenbu doctor`. This file loads the clients of most engines.
+
+export { openConsul } from './consul/consul.ts'
+export { CATALOG_HIDDEN, consulFindings, consulVersion } from './consul/findings.ts'
+export { openEtcd } from './etcd/etcd.ts'
+export { etcdRightsFindings } from './etcd/findings.ts'
+export type { RunQuery } from './finding.ts'
+export { mysqlRightsFindings } from './mysql/findings.ts'
+export { mysqlQuery, openMysqlPool } from './mysql/mysql.ts'
+export { postgresRightsFindings } from './postgres/findings.ts'
+export { openPostgres } from './postgres/postgres.ts'
+export { REDIS_INFO_DENIED, redisFindings } from './redis/findings.ts'
+export { openRedisDatabase } from './redis/redis.ts'
+export { redisRightsFindings } from './redis/rights.ts'
+export { sqliteFindings } from './sqlite/findings.ts'
+export { sqliteOf } from './sqlite/sqlite.ts'

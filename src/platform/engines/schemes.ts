@@ -111,3 +111,11 @@ export function isPostgres(url: string): boolean {
 export function isSecureRedis(to: unknown): to is string {
   return typeof to === 'string' && /^(?:redis|valkey)s:/i.test(to)
 }
+
+/** The error for an `embedded:` URL where a server is needed. */
+export function notRunning(url: string): Error {
+  return engineError(
+    'ENGINE_WRONG_ROLE',
+    `${url} is not a running server; use connect() of fenbu to start an embedded one`,
+  )
+}

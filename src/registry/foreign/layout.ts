@@ -1,4 +1,4 @@
-import type { CoordinationClient } from '../../platform/engines/index.ts'
+import type { CoordinationClient } from '../../coordination/shared.ts'
 import type { Instance } from '../core/index.ts'
 import type { ConsulLayout } from '../leased/consul-layout.ts'
 import type { LeaseStore } from '../leased/lease-store.ts'

@@ -1,5 +1,6 @@
+import { openCoordinationEngine } from '../../coordination/shared.ts'
 import { withoutCredentials } from '../../platform/base/index.ts'
-import { engineUrl, openCoordinationEngine, schemeOf } from '../../platform/engines/index.ts'
+import { engineUrl, schemeOf } from '../../platform/engines/index.ts'
 import { decodeForeignInstance } from '../core/index.ts'
 import type { RegistryDriver } from '../driver.ts'
 import { registryError } from '../errors.ts'
@@ -31,7 +32,7 @@ export async function openForeignDriver(
       `${withoutCredentials(url)} is not supported as a registry of ${layout.name}; use zookeeper://${layout.consul ? ', consul://' : ''}${layout.eureka ? ', eureka://' : ''} or fenbu://`,
     )
 
-  const { completeCoordinationUrl } = await import('../../platform/engines/zookeeper/index.ts')
+  const { completeCoordinationUrl } = await import('../../coordination/internal.ts')
   const shownUrl = withoutCredentials(completeCoordinationUrl(url))
   const { coordination, sessionTimeoutMs, tls } = options
   const tree = layout.tree(options)

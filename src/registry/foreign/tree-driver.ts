@@ -1,5 +1,5 @@
+import type { CoordinationClient } from '../../coordination/shared.ts'
 import { onAbort } from '../../platform/base/index.ts'
-import type { CoordinationClient } from '../../platform/engines/index.ts'
 import type { Instance } from '../core/index.ts'
 import type { ListReader, OwnRecord, ReaderEvents } from '../driver.ts'
 import { registryError } from '../errors.ts'

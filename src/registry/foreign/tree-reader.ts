@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import type { CoordinationClient } from '../../platform/engines/index.ts'
+import type { CoordinationClient } from '../../coordination/shared.ts'
 import { byId, type Instance, readForeignInstance } from '../core/index.ts'
 import type { ListReader, ReaderEvents } from '../driver.ts'
 import { unlessMissing } from '../zookeeper/tree-errors.ts'

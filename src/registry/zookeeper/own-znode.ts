@@ -1,5 +1,5 @@
+import type { CoordinationClient } from '../../coordination/shared.ts'
 import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
-import type { CoordinationClient } from '../../platform/engines/index.ts'
 import { foldersOf, type Instance } from '../core/index.ts'
 import type { OwnRecord } from '../driver.ts'
 import { registryError } from '../errors.ts'

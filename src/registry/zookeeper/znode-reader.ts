@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
+import type { CoordinationClient } from '../../coordination/shared.ts'
 import { TIMER_MS_MAX } from '../../platform/base/index.ts'
-import type { CoordinationClient } from '../../platform/engines/index.ts'
 import { allDone } from '../all-done.ts'
 import { byId, type DecodedRecord, decodeInstance, decodeName, type Instance } from '../core/index.ts'
 import type { ListReader, ReaderEvents } from '../driver.ts'

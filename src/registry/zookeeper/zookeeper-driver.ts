@@ -1,4 +1,4 @@
-import type { CoordinationClient } from '../../platform/engines/index.ts'
+import type { CoordinationClient } from '../../coordination/shared.ts'
 import {
   decodeName,
   encodeInstance,

@@ -1,3 +1,4 @@
+import { openCoordinationEngine, type ZooKeeperEngine } from '../../coordination/shared.ts'
 import { connect as connectMq, type MqClient } from '../../mq/index.ts'
 import {
   isFenbuError,
@@ -7,7 +8,6 @@ import {
   withoutCredentials,
   withTimeout,
 } from '../../platform/base/index.ts'
-import { openCoordinationEngine, type ZooKeeperEngine } from '../../platform/engines/index.ts'
 import { nodeTimers } from '../../platform/host/index.ts'
 import { inspectError } from './errors.ts'
 import { type InspectSettings, tlsFor, urlsOf } from './settings.ts'

@@ -1,5 +1,5 @@
+import type { CoordinationClient } from '../../coordination/shared.ts'
 import { unlessCode } from '../../platform/base/index.ts'
-import type { CoordinationClient } from '../../platform/engines/index.ts'
 import { pageOf } from './paging.ts'
 import type { ListQuery, Znode } from './types.ts'
 import { HIDDEN, hideSecrets, shownValue } from './values.ts'

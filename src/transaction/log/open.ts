@@ -1,5 +1,6 @@
+import type { CoordinationClient } from '../../coordination/shared.ts'
 import { normalizeUrl } from '../../platform/base/index.ts'
-import type { CoordinationClient, PostgresClient } from '../../platform/engines/index.ts'
+import type { PostgresClient } from '../../platform/engines/index.ts'
 import type { TransactionsOptions } from '../options.ts'
 import { IDENTITY } from '../resource/postgres/dialect.ts'
 import { openSqlite, SqliteFile } from '../resource/sqlite/sqlite-file.ts'

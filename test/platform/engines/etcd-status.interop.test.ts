@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import { createServer, request, type Server } from 'node:http'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connectDataSets } from '../../../src/kv/index.ts'
-import { examine } from '../../../src/platform/engines/diagnosis.ts'
 import { openEtcd } from '../../../src/platform/engines/etcd/index.ts'
+import { examine } from '../../../src/tools/cli/diagnosis/diagnosis.ts'
 import { enableEtcdAuth, type RealEtcd, startRealEtcd } from '../../interop/real-etcd.ts'
 
 const PATIENT = { timeoutMs: 60_000 }

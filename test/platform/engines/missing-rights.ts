@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { examine } from '../../../src/platform/engines/internal.ts'
+import { examine } from '../../../src/tools/cli/diagnosis/diagnosis.ts'
 
 export const PATIENT = { timeoutMs: 60_000 }
 

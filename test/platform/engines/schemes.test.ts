@@ -1,6 +1,7 @@
 import { createServer } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { openCoordinationEngine, schemeOf } from '../../../src/platform/engines/index.ts'
+import { openCoordinationEngine } from '../../../src/coordination/shared.ts'
+import { schemeOf } from '../../../src/platform/engines/index.ts'
 import { openRegistry } from '../../../src/registry/index.ts'
 import { startServer } from '../../../src/testing/index.ts'
 

@@ -1,10 +1,5 @@
-import {
-  engineError,
-  engineUrl,
-  openCoordinationEngine,
-  schemeOf,
-  type TlsOptions,
-} from '../../../platform/engines/index.ts'
+import { openCoordinationEngine } from '../../../coordination/shared.ts'
+import { engineError, engineUrl, schemeOf, type TlsOptions } from '../../../platform/engines/index.ts'
 import type { RulePaths } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
 import { treeBackend } from './tree.ts'

@@ -1,5 +1,5 @@
+import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { unlessCode } from '../../../platform/base/index.ts'
-import type { CoordinationClient } from '../../../platform/engines/index.ts'
 import type { EntryEvent } from '../../core/index.ts'
 
 /** Shares one server watch per znode among all local waiters. */

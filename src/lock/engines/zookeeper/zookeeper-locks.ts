@@ -1,9 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import {
-  openCoordinationEngine,
-  type TlsOptions,
-  type ZooKeeperEngine,
-} from '../../../platform/engines/index.ts'
+import { openCoordinationEngine, type ZooKeeperEngine } from '../../../coordination/shared.ts'
+import type { TlsOptions } from '../../../platform/engines/index.ts'
 import { lockError } from '../../core/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { ROOT } from './layout.ts'

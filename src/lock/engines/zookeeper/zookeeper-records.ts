@@ -1,5 +1,5 @@
+import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { unlessCode } from '../../../platform/base/index.ts'
-import type { CoordinationClient } from '../../../platform/engines/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
 
 const ROOT = '/fenbu/records'

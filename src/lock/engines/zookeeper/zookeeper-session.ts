@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
+import type { CoordinationClient, ZooKeeperEngine } from '../../../coordination/shared.ts'
 import { abortable, BackgroundTask, isFenbuError, unlessCode } from '../../../platform/base/index.ts'
-import type { CoordinationClient, ZooKeeperEngine } from '../../../platform/engines/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
 import {
   type EntryEvent,

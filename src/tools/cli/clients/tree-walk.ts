@@ -1,5 +1,5 @@
+import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { isFenbuError } from '../../../platform/base/index.ts'
-import type { CoordinationClient } from '../../../platform/engines/index.ts'
 
 /** Number of pipelined `children` requests, which share one round trip. */
 const LISTS_AT_ONCE = 100

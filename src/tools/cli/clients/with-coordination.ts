@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CoordinationClient } from '../../../platform/engines/index.ts'
+import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { readFlagFile, readTls, type TlsFlags, withTlsFlags } from '../input/tls.ts'
@@ -60,7 +60,8 @@ export async function withCoordination(
   flags: CoordinationFlags,
   use: (client: CoordinationClient) => Promise<void>,
 ): Promise<void> {
-  const { openCoordinationEngine, unlessTlsRefused } = await import('../../../platform/engines/index.ts')
+  const { openCoordinationEngine } = await import('../../../coordination/shared.ts')
+  const { unlessTlsRefused } = await import('../../../platform/engines/index.ts')
   const { url, timeoutMs } = flags
   if (url === undefined)
     throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')

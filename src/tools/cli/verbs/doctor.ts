@@ -1,8 +1,8 @@
 import { Command } from 'commander'
 import { normalizeUrl } from '../../../platform/base/index.ts'
 import type { Finding } from '../../../platform/engines/index.ts'
-import type { Diagnosis } from '../../../platform/engines/internal.ts'
 import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
+import type { Diagnosis } from '../diagnosis/diagnosis.ts'
 import { cliError } from '../errors.ts'
 import { readJsonFile } from '../input/json-file.ts'
 import { duration } from '../input/quantities.ts'
@@ -63,7 +63,7 @@ export function doctorCommand(): Command {
 }
 
 async function examineAll(urls: readonly string[], flags: Flags): Promise<void> {
-  const { isExaminable } = await import('../../../platform/engines/internal.ts')
+  const { isExaminable } = await import('../diagnosis/diagnosis.ts')
   const named =
     flags.config === undefined
       ? []
@@ -94,7 +94,7 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
  * examined as its URL says, and the diagnosis reports that.
  */
 async function examineOne(url: string, flags: Flags): Promise<Diagnosis> {
-  const { examine } = await import('../../../platform/engines/internal.ts')
+  const { examine } = await import('../diagnosis/diagnosis.ts')
   const tls = readTls(flags)
   const options = { timeoutMs: flags.timeoutMs, ...(tls && { tls }) }
   if (tls === undefined || !isDatabaseServer(url) || hasTlsParameters(url)) return examine(url, options)

@@ -1,7 +1,8 @@
 // The decision log and the databases that an operator names.
 import { existsSync } from 'node:fs'
+import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
-import type { CoordinationClient, SqlDialect } from '../../../platform/engines/index.ts'
+import type { SqlDialect } from '../../../platform/engines/index.ts'
 import type { DatabaseHandle } from '../../../transaction/index.ts'
 import { cliError } from '../cli-errors.ts'
 

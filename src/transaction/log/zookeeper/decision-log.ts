@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
+import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { unlessCode } from '../../../platform/base/index.ts'
-import type { CoordinationClient } from '../../../platform/engines/index.ts'
 import { txError } from '../../errors.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
 import { isReusable, newCoordinatorId, nextEpoch } from '../epochs.ts'

@@ -1,10 +1,10 @@
-import { unlessCode } from '../../../platform/base/index.ts'
+import { operations as coordinationOperations } from '../../../coordination/internal.ts'
 import {
   type CoordinationClient,
   openCoordinationEngine,
   type ZooKeeperEngine,
-} from '../../../platform/engines/index.ts'
-import { coordinationOperations } from '../../../platform/engines/zookeeper/index.ts'
+} from '../../../coordination/shared.ts'
+import { unlessCode } from '../../../platform/base/index.ts'
 import { txError } from '../../errors.ts'
 
 /** The last segment is the version of the layout; see docs/internals/decision-log.md. */

@@ -1,8 +1,7 @@
 import { askServerMonitors, type CoordinationClient } from '../../../coordination/internal.ts'
-import { isFenbuError } from '../../base/index.ts'
-import type { TlsOptions } from '../../host/index.ts'
-import type { EngineCallOptions } from '../engine.ts'
-import type { Finding } from '../finding.ts'
+import { isFenbuError } from '../../../platform/base/index.ts'
+import type { EngineCallOptions, Finding } from '../../../platform/engines/index.ts'
+import type { TlsOptions } from '../../../platform/host/index.ts'
 
 /** Finds the fenbu servers of a URL whose disk is full. ZooKeeper does not report its free space. */
 export async function fullDisks(

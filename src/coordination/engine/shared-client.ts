@@ -1,12 +1,12 @@
+import { checkFunction } from '../../platform/base/index.ts'
+import { engineError } from '../../platform/engines/index.ts'
 import {
   type CallContext,
   Changes,
   type CoordinationClient,
   OPERATION_METHODS,
   type OperationMethods,
-} from '../../../coordination/internal.ts'
-import { checkFunction } from '../../base/index.ts'
-import { engineError } from '../errors.ts'
+} from '../internal.ts'
 
 type ClientState = CoordinationClient['state']
 

@@ -1,14 +1,19 @@
+import { isFenbuError, withoutCredentials } from '../../platform/base/index.ts'
+import {
+  type Engine,
+  type EngineCallOptions,
+  type EngineHealth,
+  engineError,
+  healthOf,
+} from '../../platform/engines/index.ts'
+import { checkClientTls, reasonOf, tlsFaultOf } from '../../platform/host/index.ts'
+import { ConnectionLog } from '../../platform/telemetry/index.ts'
 import {
   type CoordinationClient,
   type CoordinationClientOptions,
   completeCoordinationUrl,
   connect,
-} from '../../../coordination/internal.ts'
-import { isFenbuError, withoutCredentials } from '../../base/index.ts'
-import { checkClientTls, reasonOf, tlsFaultOf } from '../../host/index.ts'
-import { ConnectionLog } from '../../telemetry/index.ts'
-import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
-import { engineError } from '../errors.ts'
+} from '../internal.ts'
 import { sharedClient } from './shared-client.ts'
 
 /** Default timeout of a request, in ms. */

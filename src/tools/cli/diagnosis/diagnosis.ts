@@ -1,27 +1,41 @@
 import { existsSync } from 'node:fs'
-import { isFenbuError, normalizeUrl, shownError, withoutCredentials } from '../base/index.ts'
-import { causesOf, type TlsOptions } from '../host/index.ts'
-import { accessProblemOf, findAccessProblem } from './access-problem.ts'
-import { openConsul } from './consul/consul.ts'
-import { CATALOG_HIDDEN, consulFindings, consulVersion } from './consul/findings.ts'
-import type { EngineCallOptions } from './engine.ts'
-import { engineUrl } from './engine-url.ts'
-import { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
-import { openEtcd } from './etcd/etcd.ts'
-import { etcdRightsFindings } from './etcd/findings.ts'
-import type { Finding, RunQuery } from './finding.ts'
-import { mysqlFindings, mysqlRightsFindings } from './mysql/findings.ts'
-import { mysqlQuery, openMysqlPool } from './mysql/mysql.ts'
-import { mysqlRows } from './mysql/statements.ts'
-import { openCoordinationEngine, openMqEngine } from './open-engine.ts'
-import { postgresFindings, postgresRightsFindings } from './postgres/findings.ts'
-import { openPostgres } from './postgres/postgres.ts'
-import { REDIS_INFO_DENIED, redisFindings } from './redis/findings.ts'
-import { openRedisDatabase } from './redis/redis.ts'
-import { redisRightsFindings } from './redis/rights.ts'
-import { sqliteFindings } from './sqlite/findings.ts'
-import { sqliteOf } from './sqlite/sqlite.ts'
-import { unlessTlsRefused } from './tls-refusal.ts'
+import { openCoordinationEngine } from '../../../coordination/shared.ts'
+import { isFenbuError, normalizeUrl, shownError, withoutCredentials } from '../../../platform/base/index.ts'
+import {
+  accessProblemOf,
+  ENGINE_ERRORS,
+  type EngineCallOptions,
+  type EngineErrorCode,
+  engineError,
+  engineUrl,
+  type Finding,
+  findAccessProblem,
+  mysqlFindings,
+  mysqlRows,
+  postgresFindings,
+  unlessTlsRefused,
+} from '../../../platform/engines/index.ts'
+import {
+  CATALOG_HIDDEN,
+  consulFindings,
+  consulVersion,
+  etcdRightsFindings,
+  mysqlQuery,
+  mysqlRightsFindings,
+  openConsul,
+  openEtcd,
+  openMysqlPool,
+  openPostgres,
+  openRedisDatabase,
+  postgresRightsFindings,
+  REDIS_INFO_DENIED,
+  type RunQuery,
+  redisFindings,
+  redisRightsFindings,
+  sqliteFindings,
+  sqliteOf,
+} from '../../../platform/engines/internal.ts'
+import { causesOf, type TlsOptions } from '../../../platform/host/index.ts'
 
 /** The version of an engine and the problems of its configuration, as `fenbu doctor` shows them. */
 export interface Diagnosis {
@@ -114,7 +128,7 @@ async function examineCoordination(url: string, { tls, ...options }: DiagnosisOp
   const engine = await openCoordinationEngine(url, tls && { tls })
   try {
     const version = await engine.version(options)
-    const { aclFindings, fullDisks } = await import('./zookeeper/findings.ts')
+    const { aclFindings, fullDisks } = await import('./coordination-findings.ts')
     const full = await fullDisks(url, tls, options)
     // A server with a full disk may refuse sessions, which would be reported as a missing quorum.
     if (full.length > 0) return { version, findings: full }
@@ -141,9 +155,10 @@ async function checkLogin(read: Promise<unknown>): Promise<void> {
 }
 
 async function examineBroker(url: string, options: DiagnosisOptions, tls?: TlsOptions): Promise<Report> {
-  const engine = await openMqEngine(url, tls && { tls })
+  const { openMqEngine } = await import('../../../mq/engine/index.ts')
+  const engine = openMqEngine(url, tls && { tls })
   try {
-    const { tlsTargetsOf } = await import('../../mq/internal.ts')
+    const { tlsTargetsOf } = await import('../../../mq/internal.ts')
     const version = await unlessTlsRefused(
       tlsTargetsOf(url, tls),
       'ENGINE_UNREACHABLE',

@@ -1,7 +1,13 @@
-import { connect, type MqClient, type MqClientOptions } from '../../mq/index.ts'
-import { reasonOf } from '../host/index.ts'
-import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
-import { engineError } from './errors.ts'
+import {
+  type Engine,
+  type EngineCallOptions,
+  type EngineHealth,
+  engineError,
+  notRunning,
+  schemeOf,
+} from '../../platform/engines/index.ts'
+import { reasonOf } from '../../platform/host/index.ts'
+import { connect, type MqClient, type MqClientOptions } from '../index.ts'
 
 /** Default timeout of a request, in ms. */
 const ENGINE_TIMEOUT_MS_DEFAULT = 5_000
@@ -12,8 +18,9 @@ export interface BrokerEngine extends Engine {
   readonly client: MqClient
 }
 
-/** Throws `OPTION_…` and `HOST_…`. */
-export function openBroker(url: string, options: MqClientOptions = {}): BrokerEngine {
+/** Creates the engine of a URL, without contacting it. Throws `ENGINE_…`, `OPTION_…` and `HOST_…`. */
+export function openMqEngine(url: string, options: MqClientOptions = {}): BrokerEngine {
+  if (schemeOf(url, 'mq') === 'embedded') throw notRunning(url)
   return new AmqpBroker(connect(url, options))
 }
 

@@ -1,4 +1,0 @@
-export {
-  completeCoordinationUrl,
-  operations as coordinationOperations,
-} from '../../../coordination/internal.ts'
