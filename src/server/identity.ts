@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { type Files, isFenbuError } from '../platform/base/index.ts'
 import { crc32 } from '../platform/bytes/index.ts'
 import { serverError } from './errors.ts'
+import { commitPending, pendingNameOf, replaceFile, writePending } from './storage/internal.ts'
 
 /** The identity of a server, generated when its data folder is created and stored in `identity.json`. */
 export interface ServerIdentity {
@@ -30,7 +31,7 @@ export interface InitialMember {
 }
 
 const FILE = 'identity.json'
-const TEMPORARY = 'identity.json.new'
+const TEMPORARY = pendingNameOf(FILE)
 /** Format 2 adds `consensus` and `restoreId`. Other identities keep format 1, so that the first release can read them. */
 const FORMAT = { RAFT: 1, WITH_CONSENSUS: 2 } as const
 const FOREIGN_FILES_SHOWN = 3
@@ -67,10 +68,10 @@ export async function openIdentity(
   const { clusterId, nodeId, incarnation } =
     (isMember ? await readPending(files) : undefined) ?? newIdentity()
   const identity = { ...stored, clusterId, nodeId, incarnation }
-  await writePending(files, encodeIdentity(identity))
+  await writePending(files, FILE, encodeIdentity(identity))
   const confirm = async (membership?: Partial<ServerIdentity>): Promise<void> => {
-    if (membership) await writePending(files, encodeIdentity({ ...identity, ...membership }))
-    await commitPending(files)
+    if (membership) await writePending(files, FILE, encodeIdentity({ ...identity, ...membership }))
+    await commitPending(files, FILE)
   }
   return { identity, isNew: true, confirm }
 }
@@ -124,8 +125,7 @@ export function decodeIdentity(text: string, file: string): ServerIdentity {
 
 /** Replaces the identity atomically. */
 export async function replaceIdentity(files: Files, identity: ServerIdentity): Promise<void> {
-  await writePending(files, encodeIdentity(identity))
-  await commitPending(files)
+  await replaceFile(files, FILE, encodeIdentity(identity))
 }
 
 export function newIdentity(): ServerIdentity {
@@ -165,23 +165,6 @@ async function readText(files: Files, name: string): Promise<string | undefined>
     if (isFenbuError(error, 'FILE_NOT_FOUND')) return undefined
     throw error
   }
-}
-
-/** Writes an identity durably, without committing it. */
-async function writePending(files: Files, text: string): Promise<void> {
-  if ((await files.list('.')).includes(TEMPORARY)) await files.remove(TEMPORARY)
-  const file = await files.open(TEMPORARY, 'create')
-  try {
-    await file.writeDurably(0, new TextEncoder().encode(text))
-  } finally {
-    await file.close()
-  }
-  await files.syncFolder('.')
-}
-
-async function commitPending(files: Files): Promise<void> {
-  await files.rename(TEMPORARY, FILE)
-  await files.syncFolder('.')
 }
 
 function parseObject(text: string): Readonly<Record<string, unknown>> {

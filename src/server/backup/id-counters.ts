@@ -2,11 +2,11 @@ import { type Files, isFenbuError } from '../../platform/base/index.ts'
 import type { Entry } from '../../protocols/consensus/index.ts'
 import type { openCoordinationGroup } from '../coordination/index.ts'
 import { serverError } from '../errors.ts'
+import { replaceFile } from '../storage/internal.ts'
 
 type Machine = Awaited<ReturnType<typeof openCoordinationGroup>>['machine']
 
 const FILE = 'id-counters.json'
-const TEMPORARY = `${FILE}.new`
 const FORMAT = 1
 /** The znode of a `segment` or `strict` generator, also below a chroot. Its data is the last issued number. */
 const COUNTER = /\/fenbu\/records\/counter%3A(?:segment|strict)%2F[^/]+$/
@@ -70,13 +70,7 @@ export class IdCounters {
   /** Writes the new values to the ledger, atomically and durably. */
   async record(): Promise<void> {
     if (this.#advanced.size === 0) return
-    const ledger = this.#ledger
     const counters = { ...this.#earlier, ...Object.fromEntries(this.#advanced) }
-    if ((await ledger.list('.')).includes(TEMPORARY)) await ledger.remove(TEMPORARY)
-    const file = await ledger.open(TEMPORARY, 'create')
-    const text = `${JSON.stringify({ format: FORMAT, counters })}\n`
-    await file.writeDurably(0, new TextEncoder().encode(text)).finally(() => file.close())
-    await ledger.rename(TEMPORARY, FILE)
-    await ledger.syncFolder('.')
+    await replaceFile(this.#ledger, FILE, `${JSON.stringify({ format: FORMAT, counters })}\n`)
   }
 }

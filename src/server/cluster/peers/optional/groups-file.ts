@@ -1,11 +1,11 @@
 // `groups.json` in a member's data directory: the initial members of each optional group that this server knows of.
 import { type Files, isFenbuError } from '../../../../platform/base/index.ts'
 import { crc32 } from '../../../../platform/bytes/index.ts'
+import { replaceFile } from '../../../storage/internal.ts'
 import { clusterError } from '../../errors.ts'
 import type { CreatedGroups } from '../admin.ts'
 
 const FILE = 'groups.json'
-const TEMPORARY = 'groups.json.new'
 const FORMAT = 1
 
 /** Reads the optional groups of the data directory at the root of `files`. Rejects with `CLUSTER_GROUPS_CORRUPT`. */
@@ -27,15 +27,7 @@ export async function storedGroups(files: Files): Promise<CreatedGroups> {
 /** Replaces the file atomically and durably. */
 export async function storeGroups(files: Files, groups: CreatedGroups): Promise<void> {
   const text = `${JSON.stringify({ format: FORMAT, groups, check: checksumOf(groups) })}\n`
-  if ((await files.list('.')).includes(TEMPORARY)) await files.remove(TEMPORARY)
-  const file = await files.open(TEMPORARY, 'create')
-  try {
-    await file.writeDurably(0, new TextEncoder().encode(text))
-  } finally {
-    await file.close()
-  }
-  await files.rename(TEMPORARY, FILE)
-  await files.syncFolder('.')
+  await replaceFile(files, FILE, text)
 }
 
 function checksumOf(groups: CreatedGroups): number {
