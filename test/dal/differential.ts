@@ -100,9 +100,12 @@ export function differential(engine, count, { timeoutMs = TIMEOUT_MS, timeZone, 
       expect([...answered]).toEqual(expect.arrayContaining(FORMS))
       // The rarest occurs about once in 150 statements, so a short run with a fresh seed may lack it.
       if (count >= 5_000) expect([...answered]).toEqual(expect.arrayContaining(Object.keys(CLAUSES)))
-      expect(tally.refused / count).toBeLessThan(0.3)
+
+      // The shares of a short run vary with its seed, so it is allowed two standard errors.
+      const margin = count >= 5_000 ? 0 : 2 * Math.sqrt((0.3 * 0.7) / count)
+      expect(tally.refused / count).toBeLessThan(0.3 + margin)
       expect(tally.failed / count).toBeLessThan(0.05)
-      expect(tally.merged / count).toBeGreaterThan(0.3)
+      expect(tally.merged / count).toBeGreaterThan(0.3 - margin)
     })
   })
 }
