@@ -180,7 +180,7 @@ export function shardsSchemas(engine: string, made): void {
       )
       for (const source of [0, 1]) await query(source, 'update profile set favourite = id + 100')
       expect(await refusal({ tables: { ...TABLES, ...tables, unused: 'local' } })).toContain(
-        'unused is recorded as',
+        'the foreign key from ds0.unused to item would cross shards',
       )
 
       expect(await command(['rebalance'], { killAt: /verify +\[/ })).toMatchObject({ signal: 'SIGKILL' })
