@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { type Files, isFenbuError } from '../platform/base/index.ts'
 import { crc32 } from '../platform/bytes/index.ts'
 import { serverError } from './errors.ts'
-import { commitPending, pendingNameOf, replaceFile, writePending } from './storage/internal.ts'
+import { commitPending, pendingNameOf, replaceFile, writePending } from './storage/shared.ts'
 
 /** The identity of a server, generated when its data folder is created and stored in `identity.json`. */
 export interface ServerIdentity {

@@ -4,8 +4,8 @@ import {
   type EngineCallOptions,
   type EngineHealth,
   engineError,
-  healthOf,
 } from '../../platform/engines/index.ts'
+import { healthOf } from '../../platform/engines/shared.ts'
 import { checkClientTls, reasonOf, tlsFaultOf } from '../../platform/host/index.ts'
 import { ConnectionLog } from '../../platform/telemetry/index.ts'
 import {

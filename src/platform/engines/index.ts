@@ -13,13 +13,7 @@ export {
   tlsFaultOf,
 } from '../host/index.ts'
 export { type AccessTarget, accessProblemOf, findAccessProblem } from './access-problem.ts'
-export {
-  type Engine,
-  type EngineCallOptions,
-  type EngineHealth,
-  type EngineRole,
-  healthOf,
-} from './engine.ts'
+export type { Engine, EngineCallOptions, EngineHealth, EngineRole } from './engine.ts'
 export { engineUrl } from './engine-url.ts'
 export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
 export { parseEtcdUrl } from './etcd/url.ts'

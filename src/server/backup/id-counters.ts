@@ -2,7 +2,7 @@ import { type Files, isFenbuError } from '../../platform/base/index.ts'
 import type { Entry } from '../../protocols/consensus/index.ts'
 import type { openCoordinationGroup } from '../coordination/index.ts'
 import { serverError } from '../errors.ts'
-import { replaceFile } from '../storage/internal.ts'
+import { replaceFile } from '../storage/shared.ts'
 
 type Machine = Awaited<ReturnType<typeof openCoordinationGroup>>['machine']
 

@@ -1,7 +1,7 @@
 // `groups.json` in a member's data directory: the initial members of each optional group that this server knows of.
 import { type Files, isFenbuError } from '../../../../platform/base/index.ts'
 import { crc32 } from '../../../../platform/bytes/index.ts'
-import { replaceFile } from '../../../storage/internal.ts'
+import { replaceFile } from '../../../storage/shared.ts'
 import { clusterError } from '../../errors.ts'
 import type { CreatedGroups } from '../admin.ts'
 

@@ -1,4 +1,4 @@
-// Replaces a small file in the root of a directory, so that a crash leaves either its old or its new text.
+// Replaces a small file in the root of a directory, so that a crash leaves either its old or its new text. It loads no part of the log.
 import type { Files } from '../../platform/base/index.ts'
 
 /** Replaces the file atomically and durably. */

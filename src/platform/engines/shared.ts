@@ -1,0 +1,2 @@
+// For an engine of another module. An entry point loads this only together with a client.
+export { healthOf } from './engine.ts'
