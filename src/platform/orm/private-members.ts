@@ -1,5 +1,5 @@
 // Where an ORM has no public way to keep statements inside a transaction, its adapter reads or replaces a private member.
-// ADR 0160 lists them.
+// docs/internals/private-members.md lists them.
 import { warn } from '../telemetry/index.ts'
 import type { Method } from './orm.ts'
 
