@@ -120,7 +120,9 @@ function prismaBinary(dialect, url) {
   return prisma(dialect, url, false)
 }
 
-function drizzle(dialect, url, postgresDriver = 'node-postgres', postgresJs = load('postgres')) {
+function drizzle(dialect, url, postgresDriver = 'node-postgres', postgresPackage = 'postgres') {
+  // From version 4 on, the function is the default export.
+  const postgresJs = load(postgresPackage).default ?? load(postgresPackage)
   const [driver, core, client] = {
     postgres: () => [
       postgresDriver,
@@ -151,7 +153,7 @@ function drizzle(dialect, url, postgresDriver = 'node-postgres', postgresJs = lo
 }
 
 function drizzlePostgresJs4(dialect, url) {
-  return drizzle(dialect, url, 'postgres-js', load('postgres-4').default)
+  return drizzle(dialect, url, 'postgres-js', 'postgres-4')
 }
 
 function drizzlePostgresJs(dialect, url) {
