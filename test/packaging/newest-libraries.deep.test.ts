@@ -17,7 +17,7 @@ const PEERS = ['pg', 'mysql2', 'ioredis', 'kysely', '@nestjs/common', '@nestjs/c
 /** The libraries that the tests load from `test/interop`. */
 const OTHERS = [
   ...['@prisma/client', '@prisma/adapter-pg', '@prisma/adapter-mariadb'],
-  ...['drizzle-orm', 'postgres', 'typeorm', 'knex', 'sequelize', 'pg-query-stream'],
+  ...['drizzle-orm', 'postgres', 'typeorm', 'knex', 'sequelize', 'libsql', 'pg-query-stream'],
   ...['express', 'express-session', 'passport', 'fastify', '@fastify/cookie', '@fastify/session'],
   'fastify-session-11.2@npm:@fastify/session',
 ]
