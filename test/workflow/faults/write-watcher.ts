@@ -44,7 +44,10 @@ export function watchWrites({ dialect, client }: Database, onPoint: (hit: Hit) =
     }
 
     return (text: string, values = []) => {
-      const isCommit = /^(?:select; )?commit/.test(text)
+      // On PostgreSQL, one message may carry a statement together with its BEGIN, its COMMIT or both.
+      const begins = text.startsWith('begin')
+      const commits = text.startsWith('commit') || text.endsWith('; commit')
+      const isCommit = commits && !begins
       if (isCommit || text.startsWith('rollback')) {
         const write = isCommit ? transaction?.write : undefined
         reach('during', write)
@@ -60,7 +63,7 @@ export function watchWrites({ dialect, client }: Database, onPoint: (hit: Hit) =
       if (transaction && text.includes('fenbu_workflow') && /\b(?:update|insert)\b/.test(text))
         lockingConnections.add(destroy)
       return () => {
-        if (/^begin[^;]*(?:; set local [^;]*)?$/.test(text)) transaction = {}
+        if (begins && !commits) transaction = {}
         if (transaction && dialect === 'sqlite') lockingConnections.add(destroy)
         if (transaction) transaction.write ??= write
         else reach('after', write)
