@@ -1,4 +1,6 @@
 // Exports for other modules of fenbu. Not part of the public API. Loads neither the client nor the server.
+
+export { incomingHolders, nameHoldersWith } from '../platform/async-context/internal.ts'
 export {
   type AmbientCall,
   ambientCall,
@@ -8,7 +10,6 @@ export {
   outsideCalls,
   runningCall,
 } from './call-context.ts'
-export { incomingHolders, nameHoldersWith } from './connection-holders.ts'
 export type { CallSummary } from './core/index.ts'
 export { rpcError, STATISTICS_SERVICE } from './core/shared.ts'
 export { withCertificates } from './provider-tls.ts'

@@ -1,5 +1,7 @@
 export { isFenbuError } from '../platform/base/index.ts'
 export type { TransactionOf } from '../platform/orm/internal.ts'
+export { type TransactionErrorCode, TX_ERRORS, TxAborted, TxOutcomeUnknown } from '../platform/sql/errors.ts'
+export { declarePoolSize } from '../platform/sql/pool/application-pool.ts'
 export { connect } from './connect.ts'
 export {
   commitUnknown,
@@ -15,7 +17,6 @@ export {
   type StepInput,
 } from './coordinator/in-doubt.ts'
 export * from './deprecated.ts'
-export { type TransactionErrorCode, TX_ERRORS, TxAborted, TxOutcomeUnknown } from './errors.ts'
 export { type Inbox, type InboxDelivery, type InboxOptions, openInbox } from './local/inbox.ts'
 export { type Outbox, type OutboxOptions, openOutbox } from './local/outbox.ts'
 export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'
@@ -25,7 +26,6 @@ export { PARTICIPANT_METHODS } from './remote/definition.ts'
 export type { ParticipantMethods, ParticipantOf } from './remote/participant.ts'
 export type { Participant } from './remote/protocol.ts'
 export type { ParticipatingService } from './remote/remote-service.ts'
-export { declarePoolSize } from './resource/application-pool.ts'
 export type {
   DatabaseHandle,
   KyselyInstance,

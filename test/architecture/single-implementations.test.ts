@@ -61,7 +61,7 @@ const REPEATING_TIMERS = {
     'server/storage/segment-set.ts',
     'transaction/coordinator/decision-writer.ts',
     'transaction/coordinator/last-agent-writer.ts',
-    'transaction/resource/pool-size-probe.ts',
+    'platform/sql/pool/pool-size-probe.ts',
   ],
 }
 

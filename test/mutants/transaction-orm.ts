@@ -13,7 +13,7 @@ export const TRANSACTION_ORM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'handler goes on after the server has rolled back',
-    file: 'src/transaction/local/handler-guard.ts',
+    file: 'src/platform/sql/guards/handler-guard.ts',
     find: 'if (this.rollbackOnly) throw',
     replace: 'if (false) throw',
     why: 'Its statements after a caught deadlock would commit by themselves.',
@@ -22,7 +22,7 @@ export const TRANSACTION_ORM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'event is stored without a check of its transaction',
-    file: 'src/transaction/local/local-database.ts',
+    file: 'src/platform/sql/local/local-database.ts',
     find: 'isOwn || !INSERT.test(text)',
     replace: 'true',
     why: 'After a caught deadlock, an event would be published without its data.',

@@ -68,7 +68,7 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'across services: call to the own process queues behind its caller',
-    file: 'src/transaction/run/holders.ts',
+    file: 'src/platform/sql/pool/holders.ts',
     find: 'byId.has(id)',
     replace: 'false',
     why: 'The handler would wait for a connection that its caller holds, until the timeout.',

@@ -12,7 +12,7 @@ const FORGETTING = { tests: ['test/transaction/sqlite-losses.long.test.ts'], tit
 const PREPARED_TESTS = ['test/transaction/prepared-statements.interop.test.ts']
 const CORE = 'src/transaction/core'
 const GUARD = {
-  file: 'src/transaction/resource/proxy/branch-guard.ts',
+  file: 'src/platform/sql/guards/branch-guard.ts',
   tests: ['test/transaction/proxy.test.ts'],
 }
 
@@ -66,7 +66,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Only some of the accepted statements would commit.',
     ...GUARD,
-    file: 'src/transaction/resource/proxy/statement-guard.ts',
+    file: 'src/platform/sql/guards/statement-guard.ts',
     title: 'did not await',
   },
   {

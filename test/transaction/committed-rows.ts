@@ -1,7 +1,7 @@
+import { inOwnTransaction } from '../../src/platform/sql/dialects/mysql.ts'
 import type { DatabaseHandle } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'
-import { inOwnTransaction } from '../../src/transaction/resource/mysql/tables.ts'
 import { withSession } from '../../src/transaction/resource/operations.ts'
 
 /** Counts the committed rows of a table, without waiting for an open transaction. */

@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest'
+import type { Session } from '../../src/platform/sql/session.ts'
 import {
   listInDoubt,
   markRepaired,
@@ -9,7 +10,6 @@ import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
 import { databasesOf } from '../../src/transaction/resource/databases.ts'
 import type { Dialect, ResourceManager } from '../../src/transaction/resource/resource-manager.ts'
-import type { Session } from '../../src/transaction/resource/session.ts'
 import { SETTLE_MS } from '../../src/transaction/run/runner.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'

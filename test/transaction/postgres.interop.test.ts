@@ -1,5 +1,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { postgresTables } from '../../src/platform/sql/dialects/postgres.ts'
+import type { Session } from '../../src/platform/sql/session.ts'
 import {
   connect,
   forgetDatabase,
@@ -11,8 +13,6 @@ import {
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { withSession } from '../../src/transaction/resource/operations.ts'
 import { postgresMarkers } from '../../src/transaction/resource/postgres/commit-markers.ts'
-import { postgresTables } from '../../src/transaction/resource/postgres/tables.ts'
-import type { Session } from '../../src/transaction/resource/session.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import {

@@ -1,8 +1,8 @@
+import type { Session } from '../../src/platform/sql/session.ts'
 import type { PostgresPool } from '../../src/transaction/resource/handle.ts'
 import { postgresDialect } from '../../src/transaction/resource/postgres/dialect.ts'
 import { IS_BEGUN } from '../../src/transaction/resource/postgres/limits.ts'
 import type { ResourceManager } from '../../src/transaction/resource/resource-manager.ts'
-import type { Session } from '../../src/transaction/resource/session.ts'
 
 interface NotePool extends PostgresPool {
   connect(): Promise<NoteSession>

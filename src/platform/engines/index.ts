@@ -12,6 +12,13 @@ export {
   type TlsOptions,
   tlsFaultOf,
 } from '../host/index.ts'
+export {
+  type ModuleTables,
+  missingTable,
+  type SqlDialect,
+  type TableDefinition,
+} from '../sql/tables/definitions.ts'
+export { findOrCreateTables } from '../sql/tables/postgres-creation.ts'
 export { type AccessTarget, accessProblemOf, findAccessProblem } from './access-problem.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole } from './engine.ts'
 export { engineUrl } from './engine-url.ts'
@@ -23,12 +30,11 @@ export { openMssql } from './mssql.ts'
 export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
 export { mysqlRows, mysqlStatement } from './mysql/statements.ts'
 export { postgresFindings } from './postgres/findings.ts'
+export { POSTGRES_ON_DISK } from './postgres/fragments.ts'
 export { postgresLiteral, postgresStatement } from './postgres/literals.ts'
 export { POSTGRES_NOT_ON_STANDBY } from './postgres/not-on-standby.ts'
-export { POSTGRES_ON_DISK } from './postgres/on-disk.ts'
 export type { PostgresClient } from './postgres/postgres.ts'
 export { checkSchemaName, schemaParameterOf } from './postgres/schema-name.ts'
-export { findOrCreateTables } from './postgres/shared-tables.ts'
 export { checkRedisClient, type RedisClient } from './redis/client.ts'
 export { canServeAs, isPostgres, isSecureRedis, notRunning, type Scheme, schemeOf } from './schemes.ts'
 export {
@@ -44,6 +50,5 @@ export {
   type SqlErrorKind,
   sqlErrorFromCode,
 } from './sql-errors.ts'
-export { type ModuleTables, missingTable, type SqlDialect, type TableDefinition } from './tables.ts'
 export { TimeLimitError } from './time-limit.ts'
 export { checkTls, unlessTlsRefused } from './tls-refusal.ts'

@@ -1,6 +1,6 @@
+import type { SqlDialect } from '../sql/tables/definitions.ts'
 import { ReplicaBackoff } from './replica-backoff.ts'
 import { classifySqlError, isSqlRefusal, type SqlErrorKind } from './sql-errors.ts'
-import type { SqlDialect } from './tables.ts'
 
 /** Refusals that say nothing about the server's role. */
 const HARMLESS: readonly SqlErrorKind[] = [

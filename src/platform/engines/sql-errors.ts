@@ -1,6 +1,6 @@
 // The only file that knows the error codes of SQL databases and their drivers. Each module maps the kinds to its own
 // error codes and retries.
-import type { SqlDialect } from './tables.ts'
+import type { SqlDialect } from '../sql/tables/definitions.ts'
 
 export type SqlErrorKind =
   | 'deadlock'

@@ -3,6 +3,7 @@ import type { RuleBook, RuleSource } from '../../governance/index.ts'
 import type { RoutedCall } from '../../governance/internal.ts'
 import { isShortened } from '../../governance/internal.ts'
 import { AsyncContext } from '../../platform/async-context/index.ts'
+import { HOLDERS_KEY, outgoingHolders } from '../../platform/async-context/internal.ts'
 import {
   checkKnownOptions,
   copyOf,
@@ -16,7 +17,6 @@ import { type Certificates, MemoryBudget, renewedTls } from '../../platform/host
 import type { MetricSource } from '../../platform/telemetry/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import { ambientCall } from '../call-context.ts'
-import { HOLDERS_KEY, outgoingHolders } from '../connection-holders.ts'
 import {
   type AnyServiceDefinition,
   type Codec,

@@ -1,5 +1,7 @@
 import { runDetached } from '../../platform/async-context/index.ts'
 import { abortable, assert, BackgroundTask, type Timer, withTimeout } from '../../platform/base/index.ts'
+import { txError } from '../../platform/sql/errors.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
 import {
   type CommitWrite,
   type Coordinator,
@@ -17,12 +19,10 @@ import {
 } from '../../protocols/atomic-commit/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../protocols/consensus/index.ts'
 import type { Waiter } from '../core/index.ts'
-import { txError } from '../errors.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'
 import type { CommitRecord, LastAgent } from '../log/last-agent.ts'
 import { Branch } from '../resource/branch.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import { DecisionWriter } from './decision-writer.ts'
 import { LastAgentWriter } from './last-agent-writer.ts'

@@ -1,5 +1,5 @@
 import { commandHint } from '../../platform/base/internal.ts'
-import { txError } from '../errors.ts'
+import { txError } from '../../platform/sql/errors.ts'
 import type { CoordinatorInfo } from '../log/decision-log.ts'
 import { identityOfLog } from '../log/open.ts'
 import type { TransactionsOptions } from '../options.ts'

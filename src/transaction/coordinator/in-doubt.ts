@@ -1,9 +1,9 @@
 // Lists in-doubt transactions and resolves them manually, for `fenbu tx` and other operators' tools.
 
 import { shownError, sleep } from '../../platform/base/index.ts'
+import { txError } from '../../platform/sql/errors.ts'
 import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { isPivot, SAGA_AGE_MS_MAX } from '../core/index.ts'
-import { txError } from '../errors.ts'
 import type { CoordinatorInfo, DecisionLogView } from '../log/decision-log.ts'
 import { viewDecisionLog } from '../log/open.ts'
 import { pendingSteps, type WaitingSaga } from '../log/saga-log.ts'

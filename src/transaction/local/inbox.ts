@@ -5,17 +5,22 @@ import {
   invalidOption,
 } from '../../platform/base/index.ts'
 import type { TransactionOf } from '../../platform/orm/internal.ts'
+import { txError } from '../../platform/sql/errors.ts'
+import { HandlerBypassWarning } from '../../platform/sql/local/bypass-warning.ts'
+import { HandlerTransactions } from '../../platform/sql/local/handler-transactions.ts'
+import {
+  LOCAL_OPTIONS,
+  LocalDatabase,
+  type LocalOptions,
+  reaching,
+} from '../../platform/sql/local/local-database.ts'
+import type { WorkLimits } from '../../platform/sql/pool/holders.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
-import { txError } from '../errors.ts'
-import { HandlerBypassWarning } from '../run/bypass-warning.ts'
-import type { WorkLimits } from '../run/holders.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
 import { type RunningStep, signalOf } from '../saga/step.ts'
 import { NODE_WORLD } from '../world.ts'
-import { HandlerTransactions } from './handler-transactions.ts'
-import { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local-database.ts'
 
 /** Options of `openInbox`. */
 export type InboxOptions = LocalOptions

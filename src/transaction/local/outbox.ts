@@ -13,6 +13,13 @@ import {
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
 import type { TransactionOf } from '../../platform/orm/internal.ts'
+import {
+  LOCAL_OPTIONS,
+  LocalDatabase,
+  type LocalOptions,
+  reaching,
+} from '../../platform/sql/local/local-database.ts'
+import { checkReadsEvents } from '../../platform/sql/local/read-check.ts'
 import type { MetricSource } from '../../platform/telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
 import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'
@@ -21,8 +28,6 @@ import { type PublishOptions, storeEventStatements, withKeyNamed } from '../outb
 import { TableRelay } from '../outbox/table-relay.ts'
 import { stuckWorkTask } from '../stuck-work-logger.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
-import { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local-database.ts'
-import { checkReadsEvents } from './read-check.ts'
 
 /** Options of `openOutbox`. Times are in milliseconds. */
 export interface OutboxOptions extends LocalOptions {

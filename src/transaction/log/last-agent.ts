@@ -1,7 +1,7 @@
+import type { Session } from '../../platform/sql/session.ts'
 import type { CoordinatorRecord, TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { BranchId } from '../resource/branch-id.ts'
 import type { BranchChanges } from '../resource/resource-manager.ts'
-import type { Session } from '../resource/session.ts'
 
 export type CommitRecord = Extract<CoordinatorRecord, { readonly type: 'commit' }>
 

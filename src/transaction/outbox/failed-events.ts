@@ -1,6 +1,6 @@
 import { backoffMs, isFenbuError, shownError } from '../../platform/base/index.ts'
+import type { EventRow } from '../../platform/sql/dialects/table-sql.ts'
 import { log } from '../../platform/telemetry/index.ts'
-import type { EventRow } from '../resource/tables.ts'
 import type { TransactionWorld } from '../world.ts'
 import { chunksOf, type EventStore, type EventTableName, type Failure, IDS_MAX } from './event-store.ts'
 

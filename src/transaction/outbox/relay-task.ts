@@ -1,12 +1,12 @@
 import { abortable, assert, BackgroundTask, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { txError } from '../../platform/sql/errors.ts'
+import { PollDelay } from '../../platform/sql/poll-delay.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
 import { Relay, type Urgency, type Waiter } from '../core/index.ts'
-import { txError } from '../errors.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import { toPromise, toWaiter } from '../waiters.ts'
 import type { TransactionWorld } from '../world.ts'
 import type { EventSource } from './event-source.ts'
 import { chunksOf } from './event-store.ts'
-import { PollDelay } from './poll-delay.ts'
 
 /** Pause between batches under load, in ms. It delays events by at most that, and an idle relay does not pause. */
 const PAUSE_MS = 25

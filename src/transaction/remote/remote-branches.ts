@@ -7,14 +7,14 @@ import {
   type Timer,
   withTimeout,
 } from '../../platform/base/index.ts'
+import { isConflict, TxAborted, txError } from '../../platform/sql/errors.ts'
+import { TransactionHolder, waitingHolder } from '../../platform/sql/pool/holders.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
-import { isConflict, TxAborted, txError } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import { checkCanPrepare, preparedIn } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { TransactionHolder, waitingHolder } from '../run/holders.ts'
 import type { OpenTransaction } from '../run/open-transaction.ts'
 import { enclose } from '../run/propagation.ts'
 import type { TransactionWorld } from '../world.ts'

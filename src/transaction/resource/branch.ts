@@ -1,14 +1,14 @@
 import { type ConnectionHolder, isFenbuError, type Permit, shownError } from '../../platform/base/index.ts'
+import { txError } from '../../platform/sql/errors.ts'
+import { isSingleDml } from '../../platform/sql/guards/transaction-control.ts'
+import type { Session } from '../../platform/sql/session.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { TransactionId, Vote } from '../../protocols/atomic-commit/index.ts'
-import { txError } from '../errors.ts'
 import type { LastAgent } from '../log/last-agent.ts'
 import { callerOf } from '../remote/protocol.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers } from './commit-markers.ts'
-import { isSingleDml } from './proxy/transaction-control.ts'
 import type { BranchChanges, BranchLimits, Dialect, ResourceManager } from './resource-manager.ts'
-import type { Session } from './session.ts'
 
 /** The application's function, which uses the connections of a transaction. */
 export interface Work {

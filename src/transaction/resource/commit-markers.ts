@@ -1,9 +1,9 @@
 import { assert } from '../../platform/base/index.ts'
 import { missingTable } from '../../platform/engines/index.ts'
+import type { Session } from '../../platform/sql/session.ts'
 import { parseTransactionId } from '../../protocols/atomic-commit/index.ts'
 import { type Span, spanOf } from '../core/index.ts'
 import type { BranchId } from './branch-id.ts'
-import type { Session } from './session.ts'
 
 /** The dialect's SQL for the marker table, `fenbu_receipt (owner, low, high)`. It runs outside of any transaction. */
 export interface MarkerSql {

@@ -1,5 +1,8 @@
 // The tables of this module, as `fenbu schema` prints and creates them.
 import type { ModuleTables, SqlDialect, TableDefinition } from '../../platform/engines/index.ts'
+import { mysqlTables } from '../../platform/sql/dialects/mysql.ts'
+import { postgresTables } from '../../platform/sql/dialects/postgres.ts'
+import { failureColumns, type TableSql } from '../../platform/sql/dialects/table-sql.ts'
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'
 import { LOG_TABLES as SQLITE_LOG } from '../log/sqlite/decision-log.ts'
 import { IDENTITY_TABLE as SQLITE_LOG_IDENTITY } from '../log/sqlite/identity.ts'
@@ -9,13 +12,10 @@ import { BARRIER_TABLE } from '../saga/barrier.ts'
 import { columnsOf, type TableColumns } from './expiring-table.ts'
 import { MARKER_TABLE as MYSQL_MARKERS } from './mysql/commit-markers.ts'
 import { IDENTITY_TABLE as MYSQL_IDENTITY } from './mysql/dialect.ts'
-import { mysqlTables } from './mysql/tables.ts'
 import { MARKER_TABLE as POSTGRES_MARKERS } from './postgres/commit-markers.ts'
-import { postgresTables } from './postgres/tables.ts'
 import { MARKER_TABLE as SQLITE_MARKERS } from './sqlite/commit-markers.ts'
 import { IDENTITY_TABLE as SQLITE_IDENTITY, sqliteTables } from './sqlite/dialect.ts'
 import { PREPARED } from './sqlite/schema.ts'
-import { failureColumns, type TableSql } from './tables.ts'
 
 export const TABLE_SQL: Readonly<Record<SqlDialect, TableSql>> = {
   postgres: postgresTables,

@@ -4,17 +4,17 @@ import {
   type TaskReporter,
   type TaskWorld,
 } from '../../platform/base/index.ts'
-import { txError } from '../errors.ts'
-import { inContext, OWN_CHECKOUT } from '../run/context.ts'
-import { admitted, isNested } from '../run/holders.ts'
+import type { TableSql } from '../../platform/sql/dialects/table-sql.ts'
+import { txError } from '../../platform/sql/errors.ts'
+import { inContext, OWN_CHECKOUT } from '../../platform/sql/pool/context.ts'
+import { admitted, isNested } from '../../platform/sql/pool/holders.ts'
+import type { Session } from '../../platform/sql/session.ts'
+import { tableIn } from '../../platform/sql/tables/table-names.ts'
+import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
 import { checkNotHeld } from '../run/propagation.ts'
-import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import { ensureTable, withSession } from './operations.ts'
 import type { TableDatabase } from './resource-manager.ts'
-import type { Session } from './session.ts'
 import { createSweep } from './sweep.ts'
-import { tableIn } from './table-names.ts'
-import type { TableSql } from './tables.ts'
 
 export interface TableColumns {
   readonly name: string

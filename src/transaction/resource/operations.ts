@@ -2,9 +2,9 @@
 
 import { abortable, isFenbuError, shownError } from '../../platform/base/index.ts'
 import { missingTable } from '../../platform/engines/index.ts'
-import { txError } from '../errors.ts'
+import { txError } from '../../platform/sql/errors.ts'
+import type { Session } from '../../platform/sql/session.ts'
 import type { PreparedBranch, ResourceManager, TableDatabase } from './resource-manager.ts'
-import type { Session } from './session.ts'
 
 /**
  * Runs `action` on a connection borrowed from the pool, outside of any transaction. When `signal` aborts, it rejects at

@@ -1,9 +1,9 @@
 import type { Method } from '../../platform/orm/internal.ts'
-import type { ApplicationPool } from './application-pool.ts'
+import type { TableSql } from '../../platform/sql/dialects/table-sql.ts'
+import type { ApplicationPool } from '../../platform/sql/pool/application-pool.ts'
+import type { Session } from '../../platform/sql/session.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, RowInsert } from './commit-markers.ts'
-import type { Session } from './session.ts'
-import type { TableSql } from './tables.ts'
 
 /** A database that holds fenbu's tables. */
 export interface TableDatabase {

@@ -1,8 +1,8 @@
 import { BackgroundTask, type TaskReporter, type TaskWorld } from '../../platform/base/index.ts'
-import { RUN_TIMEOUT_MS } from '../tasks.ts'
+import type { Session } from '../../platform/sql/session.ts'
+import { RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
 import { withSession } from './operations.ts'
 import type { TableDatabase } from './resource-manager.ts'
-import type { Session } from './session.ts'
 
 const BACKOFF_MS = 1_000
 

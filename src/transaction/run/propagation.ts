@@ -1,8 +1,8 @@
 // Transaction propagation: a nested `run` joins the enclosing transaction, like `REQUIRED` in JTA (ADR 124).
 import { AsyncContext } from '../../platform/async-context/index.ts'
-import { txError } from '../errors.ts'
+import { txError } from '../../platform/sql/errors.ts'
+import { currentContext, inContext } from '../../platform/sql/pool/context.ts'
 import type { ResourceManager, TableDatabase } from '../resource/resource-manager.ts'
-import { currentContext, inContext } from './context.ts'
 import type { AmbientTransaction } from './transaction.ts'
 
 /**

@@ -1,7 +1,7 @@
+import { txError } from '../../platform/sql/errors.ts'
+import type { WorkLimits } from '../../platform/sql/pool/holders.ts'
 import { barrierOpsOf, barrierVerdict, type StepOperation } from '../core/index.ts'
-import { txError } from '../errors.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
-import type { WorkLimits } from '../run/holders.ts'
 import { type RunningStep, signalOf } from './step.ts'
 
 /**

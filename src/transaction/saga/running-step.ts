@@ -1,7 +1,7 @@
+import { txError } from '../../platform/sql/errors.ts'
+import { currentContext, inContext } from '../../platform/sql/pool/context.ts'
 import { runningCall, STEP_KEY } from '../../rpc/internal.ts'
 import type { StepOperation } from '../core/index.ts'
-import { txError } from '../errors.ts'
-import { currentContext, inContext } from '../run/context.ts'
 import type { RunningStep, StepCall } from './step.ts'
 
 const NAME = /^(action|confirm|cancel) ([1-9]\d*) (\S+)$/

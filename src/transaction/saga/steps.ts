@@ -10,6 +10,8 @@ import {
   withTimeout,
 } from '../../platform/base/index.ts'
 import { isSameObject } from '../../platform/frameworks/index.ts'
+import { txError } from '../../platform/sql/errors.ts'
+import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
 import { outsideCalls } from '../../rpc/internal.ts'
 import {
   type Decision,
@@ -20,10 +22,8 @@ import {
   Settlement,
   type SettlementOutput,
 } from '../core/index.ts'
-import { txError } from '../errors.ts'
 import type { SagaLog } from '../log/saga-log.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import { Actions } from './actions.ts'
 import type { Pivots } from './pivot.ts'

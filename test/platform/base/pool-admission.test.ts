@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { below, seededRandom, VirtualTime } from '../../../sim/simulator/index.ts'
 import { ConnectionHolder, PoolAdmission, Semaphore } from '../../../src/platform/base/index.ts'
 import { AttemptTimer } from '../../../src/platform/base/internal.ts'
-import { PoolSizeProbe } from '../../../src/transaction/resource/pool-size-probe.ts'
+import { PoolSizeProbe } from '../../../src/platform/sql/pool/pool-size-probe.ts'
 import { effort, firstSeed } from '../../effort.ts'
 import { gate } from '../../transaction/manual-timeout.ts'
 

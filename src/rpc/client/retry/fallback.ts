@@ -1,7 +1,7 @@
 import { LAST_GOOD_DEFAULTS } from '../../../governance/index.ts'
 import { LastGoodAnswers } from '../../../governance/internal.ts'
+import { HOLDERS_KEY } from '../../../platform/async-context/internal.ts'
 import { copyUnlessFrozen } from '../../../platform/base/index.ts'
-import { HOLDERS_KEY } from '../../connection-holders.ts'
 import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
 import type { SentMetadata } from '../call/sent-metadata.ts'
 import type { FallbackAnswer } from '../policy-options.ts'

@@ -2,9 +2,9 @@
 import { optionError } from '../../../platform/base/index.ts'
 import { classifySqlError } from '../../../platform/engines/index.ts'
 import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
+import { selectJson } from '../../../platform/sql/dialects/postgres-queries.ts'
+import { IS_DEDICATED, IS_READABLE } from '../../../platform/sql/tables/schemas.ts'
 import { warn } from '../../../platform/telemetry/index.ts'
-import { selectJson } from '../../resource/postgres/queries.ts'
-import { IS_DEDICATED, IS_READABLE } from '../../resource/postgres/schemas.ts'
 
 /** The connection of a log. */
 export type LogEngine = Pick<PostgresEngine, 'query' | 'repeat' | 'close'>

@@ -1,6 +1,6 @@
 import { unlessCode } from '../../../platform/base/index.ts'
+import { txError } from '../../../platform/sql/errors.ts'
 import type { Decision, Saga, SagaStep } from '../../core/index.ts'
-import { txError } from '../../errors.ts'
 import type { SagaLog, WaitingSaga } from '../saga-log.ts'
 import { workLeaseMsOf } from '../work-lease.ts'
 import { CAS_FAILED, encoded, inBatches, type JsonNode, type LogTree, ROUNDS_MAX, SAGAS } from './log-tree.ts'

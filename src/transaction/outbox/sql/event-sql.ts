@@ -1,6 +1,6 @@
+import type { EventRow, KeyedEventRow } from '../../../platform/sql/dialects/table-sql.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import { dueRangesSql } from '../../log/work-lease.ts'
-import type { Session } from '../../resource/session.ts'
-import type { EventRow, KeyedEventRow } from '../../resource/tables.ts'
 
 /** The events that a relay may lease. */
 export interface Selection {

@@ -1,6 +1,6 @@
+import { KEYED_EVENT_COLUMNS, type KeyedEventRow } from '../../../platform/sql/dialects/table-sql.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import { dueRangesSql, dueSql } from '../../log/work-lease.ts'
-import type { Session } from '../../resource/session.ts'
-import { KEYED_EVENT_COLUMNS, type KeyedEventRow } from '../../resource/tables.ts'
 import {
   type EventSql,
   type IdRow,

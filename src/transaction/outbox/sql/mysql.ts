@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto'
+import { BY_KEY, inOwnTransaction, mysqlTables, removeByKeys } from '../../../platform/sql/dialects/mysql.ts'
+import { KEYED_EVENT_COLUMNS } from '../../../platform/sql/dialects/table-sql.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import { dueSql } from '../../log/work-lease.ts'
-import { BY_KEY, inOwnTransaction, mysqlTables, removeByKeys } from '../../resource/mysql/tables.ts'
-import type { Session } from '../../resource/session.ts'
-import { KEYED_EVENT_COLUMNS } from '../../resource/tables.ts'
 import {
   EVENT_COLUMNS,
   type EventSql,

@@ -1,8 +1,8 @@
+import { postgresTables } from '../../../platform/sql/dialects/postgres.ts'
+import { queryWithSettings } from '../../../platform/sql/dialects/postgres-queries.ts'
+import { KEYED_EVENT_COLUMNS } from '../../../platform/sql/dialects/table-sql.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import { dueSql } from '../../log/work-lease.ts'
-import { queryWithSettings } from '../../resource/postgres/queries.ts'
-import { postgresTables } from '../../resource/postgres/tables.ts'
-import type { Session } from '../../resource/session.ts'
-import { KEYED_EVENT_COLUMNS } from '../../resource/tables.ts'
 import {
   EVENT_COLUMNS,
   type EventSql,

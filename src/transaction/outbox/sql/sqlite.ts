@@ -1,6 +1,6 @@
+import { KEYED_EVENT_COLUMNS } from '../../../platform/sql/dialects/table-sql.ts'
 import { dueSql } from '../../log/work-lease.ts'
 import { sqliteTables } from '../../resource/sqlite/dialect.ts'
-import { KEYED_EVENT_COLUMNS } from '../../resource/tables.ts'
 import {
   EVENT_COLUMNS,
   type EventSql,

@@ -1,7 +1,7 @@
 import type { TableDefinition } from '../../../platform/engines/index.ts'
+import { inOwnTransaction, removeBatch } from '../../../platform/sql/dialects/mysql.ts'
 import type { MarkerSql } from '../commit-markers.ts'
 import { checkPrimary } from './primary.ts'
-import { inOwnTransaction, removeBatch } from './tables.ts'
 
 const FIND = `select database() as name from information_schema.tables
 where table_schema = database() and table_name = 'fenbu_receipt'`

@@ -7,15 +7,15 @@ import {
   type TableDefinition,
   whyUnfit,
 } from '../../../platform/engines/index.ts'
-import { txError } from '../../errors.ts'
+import { COMMIT, mysqlTables } from '../../../platform/sql/dialects/mysql.ts'
+import { txError } from '../../../platform/sql/errors.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'
 import type { BranchLimits, Dialect, PreparedBranch } from '../resource-manager.ts'
-import type { Session } from '../session.ts'
 import { acquireLockSql, isHandedOver, releaseLockSql } from './handover.ts'
 import { isPending, ownBranches } from './ownership.ts'
 import { checkPrimary, IS_READ_ONLY } from './primary.ts'
-import { COMMIT, mysqlTables } from './tables.ts'
 import { parseXid, type Recovered, xidOf } from './xid.ts'
 
 /** Session settings to restore after the branch. Times are in seconds. */

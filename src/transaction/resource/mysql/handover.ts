@@ -2,8 +2,8 @@
 // complete it.
 import { createHash } from 'node:crypto'
 import { nodeClock } from '../../../platform/engines/index.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import type { BranchId } from '../branch-id.ts'
-import type { Session } from '../session.ts'
 import { xidOf } from './xid.ts'
 
 /**

@@ -1,10 +1,10 @@
 import { classifySqlError } from '../../../platform/engines/index.ts'
+import { COMMIT } from '../../../platform/sql/dialects/mysql.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import type { TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import { callerOf } from '../../remote/protocol.ts'
 import type { BranchId } from '../branch-id.ts'
 import { commitMarkerOf } from '../commit-markers.ts'
-import type { Session } from '../session.ts'
-import { COMMIT } from './tables.ts'
 
 // `XA RECOVER` lists the branches of the whole server, and an XID does not name its schema. But before it is prepared, every
 // branch inserts a marker row into its own schema: `fenbu_receipt`, or `fenbu_part` for a remote caller. A dirty read shows

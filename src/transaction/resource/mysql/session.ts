@@ -1,8 +1,8 @@
 import { classifySqlError, mysqlRows, mysqlStatement } from '../../../platform/engines/index.ts'
 import { mysqlConnectionProxy } from '../../../platform/orm/internal.ts'
+import { BranchGuard } from '../../../platform/sql/guards/branch-guard.ts'
+import { RELEASED, type Session } from '../../../platform/sql/session.ts'
 import type { MysqlPool } from '../handle.ts'
-import { BranchGuard } from '../proxy/branch-guard.ts'
-import { RELEASED, type Session } from '../session.ts'
 
 interface PoolConnection {
   query(statement: string | object, values: readonly []): Promise<readonly [result: unknown, fields: unknown]>

@@ -6,10 +6,10 @@ import {
   releasePgClient,
   unsupported,
 } from '../../../platform/orm/internal.ts'
-import { inContext, NO_CONTEXT } from '../../run/context.ts'
+import { inContext, NO_CONTEXT } from '../../../platform/sql/pool/context.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import { mysqlSession } from '../mysql/session.ts'
 import { type PoolClient, postgresSession } from '../postgres/session.ts'
-import type { Session } from '../session.ts'
 
 /**
  * A session on a driver connection from the pool of Drizzle, TypeORM or Knex. The application gets a transaction of that

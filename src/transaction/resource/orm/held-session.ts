@@ -17,13 +17,13 @@ import {
   unsupported,
   untilAnswered,
 } from '../../../platform/orm/internal.ts'
+import { COMMIT } from '../../../platform/sql/dialects/mysql.ts'
+import type { BranchGuard } from '../../../platform/sql/guards/branch-guard.ts'
+import { RELEASED, type Session } from '../../../platform/sql/session.ts'
 import type { KyselyInstance } from '../handle.ts'
 import { mysqlGuard } from '../mysql/session.ts'
-import { COMMIT } from '../mysql/tables.ts'
 import { postgresGuard } from '../postgres/session.ts'
-import type { BranchGuard } from '../proxy/branch-guard.ts'
 import { type BoundKysely, kyselyProxy } from '../proxy/kysely.ts'
-import { RELEASED, type Session } from '../session.ts'
 import { ConnectionQueue } from './connection-queue.ts'
 
 /** Errors after which MySQL may have rolled back everything. */

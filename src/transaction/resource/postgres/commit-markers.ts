@@ -1,8 +1,8 @@
 import type { TableDefinition } from '../../../platform/engines/index.ts'
+import { readCommitted, selectJson } from '../../../platform/sql/dialects/postgres-queries.ts'
 import type { MarkerSql } from '../commit-markers.ts'
 import { createOnce } from './create-once.ts'
 import { selectOnPrimary } from './primary.ts'
-import { readCommitted, selectJson } from './queries.ts'
 
 /** Most markers that one statement deletes. Each scans the table from its start, so the batches are large. */
 const REMOVED_MAX = 5_000

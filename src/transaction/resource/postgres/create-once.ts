@@ -1,4 +1,4 @@
-import type { Session } from '../session.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 
 /**
  * Runs statements of which the first creates the table, unless another process has created it. `if not exists` is

@@ -6,18 +6,18 @@ import {
   postgresFindings,
   whyUnfit,
 } from '../../../platform/engines/index.ts'
-import { txError } from '../../errors.ts'
+import { postgresTables } from '../../../platform/sql/dialects/postgres.ts'
+import { queryAfter, selectJson } from '../../../platform/sql/dialects/postgres-queries.ts'
+import type { Statement } from '../../../platform/sql/dialects/table-sql.ts'
+import { txError } from '../../../platform/sql/errors.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'
 import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } from '../resource-manager.ts'
-import type { Session } from '../session.ts'
-import type { Statement } from '../tables.ts'
 import { gidOf, parseGid } from './gid.ts'
 import { ENDED, FAILS_IF_ENDED, IS_BEGUN, limitsSql, OWN_ROLE } from './limits.ts'
 import { selectOnPrimary } from './primary.ts'
-import { queryAfter, selectJson } from './queries.ts'
 import { completeAsOwner, IS_SWITCHED, TO_OWN_ROLE, withOwnRole } from './roles.ts'
-import { postgresTables } from './tables.ts'
 
 interface PostgresChanges extends BranchChanges {
   /** The server's transaction id. Null while nothing was written and no row was locked. */

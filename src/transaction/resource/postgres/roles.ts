@@ -1,11 +1,12 @@
 // The application may switch roles within a transaction, as with `SET LOCAL ROLE` for row-level security. fenbu's own statements
 // still need the privileges of the branch's own role, which is the one that the connection had at `begin`. That role must also
 // prepare the branch, because PostgreSQL lets only the preparing role or a superuser complete it.
-import { txError } from '../../errors.ts'
-import type { Session } from '../session.ts'
-import type { Statement } from '../tables.ts'
+
+import { selectJson } from '../../../platform/sql/dialects/postgres-queries.ts'
+import type { Statement } from '../../../platform/sql/dialects/table-sql.ts'
+import { txError } from '../../../platform/sql/errors.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import { OWN_ROLE } from './limits.ts'
-import { selectJson } from './queries.ts'
 
 /** SQL condition: the application has switched to another role, and has not given up the right to switch back. */
 export const IS_SWITCHED: string = `coalesce(current_user <> ${OWN_ROLE} and pg_has_role(session_user, ${OWN_ROLE}, 'member'), false)`

@@ -1,8 +1,8 @@
 import { classifySqlError, isSqlRefusal, postgresStatement } from '../../../platform/engines/index.ts'
 import { AS_TEXT, pgClientProxy } from '../../../platform/orm/internal.ts'
-import { BranchGuard } from '../proxy/branch-guard.ts'
-import type { Revocation } from '../proxy/statement-guard.ts'
-import { type OnRows, RELEASED, type Session } from '../session.ts'
+import { BranchGuard } from '../../../platform/sql/guards/branch-guard.ts'
+import type { Revocation } from '../../../platform/sql/guards/statement-guard.ts'
+import { type OnRows, RELEASED, type Session } from '../../../platform/sql/session.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 
 interface Result {

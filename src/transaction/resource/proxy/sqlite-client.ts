@@ -1,7 +1,7 @@
 import { ignoreRelease } from '../../../platform/orm/internal.ts'
-import type { Session } from '../session.ts'
+import { BranchGuard } from '../../../platform/sql/guards/branch-guard.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import type { SqliteClient } from '../sqlite/sqlite-file.ts'
-import { BranchGuard } from './branch-guard.ts'
 
 /** The guard and proxy of an SQLite session. One transaction writes at a time, so each is serializable. */
 export function sqliteProxy(client: SqliteClient): Pick<Session, 'guard' | 'lend'> {

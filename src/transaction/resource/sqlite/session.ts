@@ -1,10 +1,10 @@
 import { TIMER_MS_MAX } from '../../../platform/base/index.ts'
 import type { SqliteResult } from '../../../platform/engines/sqlite/index.ts'
+import { txError } from '../../../platform/sql/errors.ts'
+import type { Session } from '../../../platform/sql/session.ts'
 import { FileBranch } from '../../core/index.ts'
-import { txError } from '../../errors.ts'
 import { toPromise } from '../../waiters.ts'
 import { sqliteProxy } from '../proxy/sqlite-client.ts'
-import type { Session } from '../session.ts'
 import type { SqliteClient, SqliteFile } from './sqlite-file.ts'
 
 /** A session on an SQLite file. Before `begin`, each statement commits by itself. */

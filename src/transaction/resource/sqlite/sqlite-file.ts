@@ -7,8 +7,8 @@ import {
   sqliteObstacles,
   sqliteOf,
 } from '../../../platform/engines/sqlite/index.ts'
+import { txError } from '../../../platform/sql/errors.ts'
 import { Busy, FileParticipant, type PreparedStore } from '../../core/index.ts'
-import { txError } from '../../errors.ts'
 import { toPromise, toWaiter } from '../../waiters.ts'
 import { onDisk } from './disk.ts'
 import { type FileWorld, NODE_FILE_WORLD } from './file-world.ts'

@@ -1,6 +1,6 @@
 import type { SqliteConnection, SqliteResult } from '../../../platform/engines/sqlite/index.ts'
+import { txError } from '../../../platform/sql/errors.ts'
 import { Busy, type FileWriter } from '../../core/index.ts'
-import { txError } from '../../errors.ts'
 import { onDisk } from './disk.ts'
 import { danglingValues, type ForeignKey, hasNewValue } from './foreign-keys.ts'
 import { readNewRows, readOldRows, readTouched } from './recording.ts'

@@ -1,11 +1,12 @@
 // The option `schema`: the schema of fenbu's tables in a PostgreSQL database.
-import { invalidOption } from '../../../platform/base/index.ts'
-import { classifySqlError } from '../../../platform/engines/index.ts'
-import { warn } from '../../../platform/telemetry/index.ts'
-import { withSession } from '../operations.ts'
-import type { TableDatabase } from '../resource-manager.ts'
-import { TABLES } from '../table-names.ts'
-import { readCommitted, selectJson } from './queries.ts'
+
+import { withSession } from '../../../transaction/resource/operations.ts'
+import type { TableDatabase } from '../../../transaction/resource/resource-manager.ts'
+import { invalidOption } from '../../base/index.ts'
+import { classifySqlError } from '../../engines/index.ts'
+import { warn } from '../../telemetry/index.ts'
+import { readCommitted, selectJson } from '../dialects/postgres-queries.ts'
+import { TABLES } from './table-names.ts'
 
 const SCHEMA_NAME = /^[\p{L}\p{N}_-]+$/u
 /** PostgreSQL truncates a longer name. */

@@ -1,5 +1,5 @@
-import { runDetached } from '../../platform/async-context/index.ts'
-import { type Permit, type PoolAdmission, type Timers, withTimeout } from '../../platform/base/index.ts'
+import { runDetached } from '../../async-context/index.ts'
+import { type Permit, type PoolAdmission, type Timers, withTimeout } from '../../base/index.ts'
 
 /** Takes one connection of the pool, and keeps it while `work` runs. */
 export type Occupy = (work: () => Promise<void>) => Promise<unknown>

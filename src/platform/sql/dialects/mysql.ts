@@ -1,4 +1,4 @@
-import { classifySqlError } from '../../../platform/engines/index.ts'
+import { classifySqlError } from '../../engines/index.ts'
 import type { Session } from '../session.ts'
 import {
   type EventTable,
@@ -7,7 +7,7 @@ import {
   KEYED_EVENT_COLUMNS,
   type KeyedEventTable,
   type TableSql,
-} from '../tables.ts'
+} from './table-sql.ts'
 
 /** Independent of `completion_type`. */
 export const COMMIT = 'commit and no chain no release'

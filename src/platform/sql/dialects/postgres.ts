@@ -1,8 +1,8 @@
+import { createOnce } from '../../../transaction/resource/postgres/create-once.ts'
 import type { Session } from '../session.ts'
-import { standardTables } from '../standard-tables.ts'
-import type { TableSql } from '../tables.ts'
-import { createOnce } from './create-once.ts'
-import { readCommitted } from './queries.ts'
+import { readCommitted } from './postgres-queries.ts'
+import { standardTables } from './standard.ts'
+import type { TableSql } from './table-sql.ts'
 
 /** Table name. The schema in which the `search_path` finds the table, or else would create it. */
 const LOCATE = `select coalesce((select relnamespace::regnamespace::text from pg_class where oid = to_regclass($1)),

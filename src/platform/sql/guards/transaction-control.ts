@@ -1,4 +1,4 @@
-import { type SqlSyntax, splitStatements } from '../../../platform/base/index.ts'
+import { type SqlSyntax, splitStatements } from '../../base/index.ts'
 
 /** Weakest first. */
 export const ISOLATION_LEVELS: readonly string[] = [

@@ -1,9 +1,9 @@
 // Finds the transaction that waits for a new one, so that pool admission treats both as one chain.
 import { randomBytes } from 'node:crypto'
-import { abortable, ConnectionHolder } from '../../platform/base/index.ts'
-import { nodeClock } from '../../platform/engines/index.ts'
-import { incomingHolders, nameHoldersWith } from '../../rpc/internal.ts'
-import type { ApplicationPool } from '../resource/application-pool.ts'
+import { incomingHolders, nameHoldersWith } from '../../../rpc/internal.ts'
+import { abortable, ConnectionHolder } from '../../base/index.ts'
+import { nodeClock } from '../../engines/index.ts'
+import type { ApplicationPool } from './application-pool.ts'
 import { currentContext, inContext, OWN_CHECKOUT } from './context.ts'
 
 /** The holders that have made RPC calls, until they end. */

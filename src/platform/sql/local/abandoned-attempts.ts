@@ -1,4 +1,4 @@
-import { abortable, onAbort } from '../../platform/base/index.ts'
+import { abortable, onAbort } from '../../base/index.ts'
 
 /**
  * The attempts whose callers have given up, but whose transactions are still open. A retry waits here, because it would

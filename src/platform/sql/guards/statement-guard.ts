@@ -1,6 +1,6 @@
-import { type SqlSyntax, shownError } from '../../../platform/base/index.ts'
-import { driverErrorOf, type Guard, type Sender } from '../../../platform/orm/internal.ts'
-import { isConflict, txError } from '../../errors.ts'
+import { type SqlSyntax, shownError } from '../../base/index.ts'
+import { driverErrorOf, type Guard, type Sender } from '../../orm/internal.ts'
+import { isConflict, txError } from '../errors.ts'
 import { isSingleDml } from './transaction-control.ts'
 
 export type Revocation = Guard['revocation']

@@ -1,6 +1,6 @@
-import { BACKSLASH_QUOTES, type SqlSyntax } from '../../../platform/base/index.ts'
-import { isReadOnlyError, type Sender } from '../../../platform/orm/internal.ts'
-import { txError } from '../../errors.ts'
+import { BACKSLASH_QUOTES, type SqlSyntax } from '../../base/index.ts'
+import { isReadOnlyError, type Sender } from '../../orm/internal.ts'
+import { txError } from '../errors.ts'
 import { type RollbackCheck, StatementGuard } from './statement-guard.ts'
 import { type Classified, type Control, classify, ISOLATION_LEVELS } from './transaction-control.ts'
 

@@ -1,5 +1,5 @@
 // Conventions of this module's background tasks.
-import { type BackgroundTask, type TaskReporter, type Timers, withTimeout } from '../platform/base/index.ts'
+import { type BackgroundTask, type TaskReporter, type Timers, withTimeout } from '../base/index.ts'
 
 /** Deadline of a run, in ms. A statement on a connection that has gone silent is abandoned after this time. */
 export const RUN_TIMEOUT_MS = 30_000

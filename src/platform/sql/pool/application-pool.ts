@@ -6,12 +6,12 @@ import {
   optionError,
   type Permit,
   PoolAdmission,
-} from '../../platform/base/index.ts'
-import { AttemptTimer } from '../../platform/base/internal.ts'
-import { nodeClock, nodeUnrefTimers } from '../../platform/engines/index.ts'
-import { identityOf } from '../../platform/frameworks/index.ts'
-import { hidesPool, type Method } from '../../platform/orm/internal.ts'
-import { warn } from '../../platform/telemetry/index.ts'
+} from '../../base/index.ts'
+import { AttemptTimer } from '../../base/internal.ts'
+import { nodeClock, nodeUnrefTimers } from '../../engines/index.ts'
+import { identityOf } from '../../frameworks/index.ts'
+import { hidesPool, type Method } from '../../orm/internal.ts'
+import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
 import { type Occupy, PoolSizeProbe } from './pool-size-probe.ts'

@@ -1,5 +1,5 @@
-import type { SqlDialect } from '../../platform/engines/index.ts'
-import type { Session } from './session.ts'
+import type { SqlDialect } from '../../engines/index.ts'
+import type { Session } from '../session.ts'
 
 /** Longest value of a `key` column, in bytes. Three of them fit into an index in every dialect. */
 export const KEY_BYTES_MAX = 800

@@ -1,4 +1,4 @@
-import { changedRows } from '../../platform/orm/internal.ts'
+import { changedRows } from '../../orm/internal.ts'
 import type { LocalDatabase } from './local-database.ts'
 
 const EVENT = '{"order_id":1}'

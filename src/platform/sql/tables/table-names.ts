@@ -1,5 +1,5 @@
-import { withSession } from './operations.ts'
-import type { TableDatabase } from './resource-manager.ts'
+import { withSession } from '../../../transaction/resource/operations.ts'
+import type { TableDatabase } from '../../../transaction/resource/resource-manager.ts'
 
 /** The tables that hold events and deduplication rows. */
 export const TABLES: readonly string[] = [

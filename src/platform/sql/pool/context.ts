@@ -1,8 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { AsyncContext } from '../../platform/async-context/index.ts'
-import type { ConnectionHolder } from '../../platform/base/index.ts'
-import type { RunningStep } from '../saga/step.ts'
-import type { AmbientTransaction } from './transaction.ts'
+import type { AmbientTransaction } from '../../../transaction/run/transaction.ts'
+import type { RunningStep } from '../../../transaction/saga/step.ts'
+import type { AsyncContext } from '../../async-context/index.ts'
+import type { ConnectionHolder } from '../../base/index.ts'
 
 /** The ambient transaction and saga step of the running code. It is preserved across `await`. */
 export interface Context {

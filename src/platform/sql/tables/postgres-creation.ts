@@ -1,7 +1,8 @@
 // Tables that exist once in a database. They are looked up in the catalog, because roles with different `search_path`s would
 // each find tables of their own, and would not see each other.
-import { missingTable, type TableDefinition } from '../tables.ts'
-import type { PostgresEngine } from './postgres.ts'
+
+import type { PostgresEngine } from '../../engines/postgres/postgres.ts'
+import { missingTable, type TableDefinition } from './definitions.ts'
 
 /** The tables that a module needs, and what it may do to get them. */
 export interface SharedTables {

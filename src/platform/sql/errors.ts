@@ -4,10 +4,10 @@ import {
   errorFactory,
   FenbuError,
   recogniseAcrossCopies,
-} from '../platform/base/index.ts'
-import { commandHint } from '../platform/base/internal.ts'
-import { classifySqlError, isMysqlNowait, type SqlErrorKind } from '../platform/engines/index.ts'
-import { driverErrorOf } from '../platform/orm/internal.ts'
+} from '../base/index.ts'
+import { commandHint } from '../base/internal.ts'
+import { classifySqlError, isMysqlNowait, type SqlErrorKind } from '../engines/index.ts'
+import { driverErrorOf } from '../orm/internal.ts'
 
 export type TransactionErrorCode =
   | 'TX_ABORTED'

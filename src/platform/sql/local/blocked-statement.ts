@@ -1,13 +1,13 @@
 // An abort closes the connection of its transaction. By default, a server does not notice that while a statement runs or waits
 // for a lock, and keeps the transaction's locks. The functions here end such a statement. Both act only on a connection that
 // has been closed, so they cannot affect a later user of it.
-import { runDetached } from '../../platform/async-context/index.ts'
-import { runWithTimeout, shownError } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
-import { mysqlQuery, pgQuery, replaceMethod, type StatementStopper } from '../../platform/orm/internal.ts'
-import { warn } from '../../platform/telemetry/index.ts'
+import { runDetached } from '../../async-context/index.ts'
+import { runWithTimeout, shownError } from '../../base/index.ts'
+import { nodeTimers } from '../../engines/index.ts'
+import { mysqlQuery, pgQuery, replaceMethod, type StatementStopper } from '../../orm/internal.ts'
+import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
-import type { Session } from '../resource/session.ts'
+import type { Session } from '../session.ts'
 import type { LocalDatabase } from './local-database.ts'
 
 /** Interval at which PostgreSQL checks during a statement that its client is still connected, in ms. */

@@ -1,5 +1,5 @@
-import { commandHint } from '../base/internal.ts'
-import { engineError } from './errors.ts'
+import { commandHint } from '../../base/internal.ts'
+import { engineError } from '../../engines/errors.ts'
 
 /** `mysql` includes MariaDB. */
 export type SqlDialect = 'postgres' | 'mysql' | 'sqlite'

@@ -1,6 +1,6 @@
-import { postgresStatement } from '../../../platform/engines/index.ts'
+import { postgresStatement } from '../../engines/index.ts'
 import type { Session } from '../session.ts'
-import type { Statement } from '../tables.ts'
+import type { Statement } from './table-sql.ts'
 
 const BEGIN = 'begin isolation level read committed'
 

@@ -1,6 +1,6 @@
 // A call names the transactions that hold database connections while they wait for it. If the call reaches one of their
 // processes, the handler's transaction is admitted as part of the waiting one (docs/internals/connection-pools.md).
-import { type CurrentCall, runningCall } from './call-context.ts'
+import { type CurrentCall, runningCall } from '../../rpc/call-context.ts'
 
 /** Metadata key for the ids of those transactions, outermost first, with spaces between them. */
 export const HOLDERS_KEY = 'fenbu-holders'

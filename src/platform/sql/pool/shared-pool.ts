@@ -1,5 +1,5 @@
 // A pool that `fenbu/dal` has opened. Its own statements and the coordinator each have a fixed share of the connections.
-import type { Session } from './session.ts'
+import type { Session } from '../session.ts'
 
 export interface SharedPool {
   /** The number of connections that the coordinator may hold. The driver's pool is larger. */

@@ -1,9 +1,9 @@
-import { identityOf, isSameObject } from '../../platform/frameworks/index.ts'
-import { type Method, type Orm, replaceMethod } from '../../platform/orm/internal.ts'
-import { warn } from '../../platform/telemetry/index.ts'
-import type { ApplicationPool } from '../resource/application-pool.ts'
-import { type Context, currentContext, inContext } from './context.ts'
-import { noteCheckout } from './holders.ts'
+import { identityOf, isSameObject } from '../../frameworks/index.ts'
+import { type Method, type Orm, replaceMethod } from '../../orm/internal.ts'
+import { warn } from '../../telemetry/index.ts'
+import type { ApplicationPool } from '../pool/application-pool.ts'
+import { type Context, currentContext, inContext } from '../pool/context.ts'
+import { noteCheckout } from '../pool/holders.ts'
 
 interface Observed {
   readonly listeners: Set<() => void>

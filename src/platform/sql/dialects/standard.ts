@@ -1,11 +1,11 @@
-import type { Session } from './session.ts'
+import type { Session } from '../session.ts'
 import {
   type EventTable,
   isExpiredSql,
   KEYED_EVENT_COLUMNS,
   type KeyedEventTable,
   type TableSql,
-} from './tables.ts'
+} from './table-sql.ts'
 
 /** Most expired rows that one statement deletes. */
 const REMOVED_MAX = 1_000

@@ -1,3 +1,6 @@
+import { TABLE_SQL } from '../../../transaction/resource/definitions.ts'
+import { ENDED } from '../../../transaction/resource/postgres/limits.ts'
+import type { TableDatabase } from '../../../transaction/resource/resource-manager.ts'
 import {
   abortable,
   booleanOption,
@@ -7,13 +10,8 @@ import {
   optionError,
   shownError,
   withTimeout,
-} from '../../platform/base/index.ts'
-import {
-  classifySqlError,
-  mysqlStatement,
-  nodeTimers,
-  type SqlDialect,
-} from '../../platform/engines/index.ts'
+} from '../../base/index.ts'
+import { classifySqlError, mysqlStatement, nodeTimers, type SqlDialect } from '../../engines/index.ts'
 import {
   driverBeneath,
   driverErrorOf,
@@ -25,16 +23,13 @@ import {
   type Query,
   type StatementStopper,
   TransactionEnded,
-} from '../../platform/orm/internal.ts'
-import { warn } from '../../platform/telemetry/index.ts'
+} from '../../orm/internal.ts'
+import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
-import { TABLE_SQL } from '../resource/definitions.ts'
-import { ENDED } from '../resource/postgres/limits.ts'
-import { createSchemaSql, warnOfTablesLeftBehind } from '../resource/postgres/schemas.ts'
-import type { TableDatabase } from '../resource/resource-manager.ts'
-import type { LocalSession, Session } from '../resource/session.ts'
-import { locateTables } from '../resource/table-names.ts'
-import { HandlerGuard } from './handler-guard.ts'
+import { HandlerGuard } from '../guards/handler-guard.ts'
+import type { LocalSession, Session } from '../session.ts'
+import { createSchemaSql, warnOfTablesLeftBehind } from '../tables/schemas.ts'
+import { locateTables } from '../tables/table-names.ts'
 
 /** Options of `openInbox`, `openOutbox` and `openWorkflows`. */
 export interface LocalOptions {

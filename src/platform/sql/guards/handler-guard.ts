@@ -1,9 +1,9 @@
-import { abortable, BACKSLASH_QUOTES } from '../../platform/base/index.ts'
-import { classifySqlError, type SqlDialect } from '../../platform/engines/index.ts'
-import { driverErrorOf, isOpen, type Send, type Sender } from '../../platform/orm/internal.ts'
+import { abortable, BACKSLASH_QUOTES } from '../../base/index.ts'
+import { classifySqlError, type SqlDialect } from '../../engines/index.ts'
+import { driverErrorOf, isOpen, type Send, type Sender } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
-import { StatementGuard } from '../resource/proxy/statement-guard.ts'
-import { type Control, classify } from '../resource/proxy/transaction-control.ts'
+import { StatementGuard } from './statement-guard.ts'
+import { type Control, classify } from './transaction-control.ts'
 
 /** The statements with which an ORM ends its transaction, after a handler that has succeeded and one that has failed. */
 const COMMIT_OR_ROLLBACK = /^(?:commit|rollback);?$/i
