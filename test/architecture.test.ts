@@ -102,6 +102,13 @@ describe('imports', () => {
     for (const module of new Set(SOURCES.map(moduleOf))) visit(module, [])
   })
 
+  it('of workflows load only the steps of sagas from transactions', () => {
+    const loaded = BETWEEN_MODULES.filter(
+      ({ from, to, isType }) => from === 'workflow' && to === 'transaction' && !isType,
+    )
+    expect(new Set(loaded.map(({ path }) => path))).toEqual(new Set(['src/transaction/saga/shared.ts']))
+  })
+
   it('of the examples use the package as its users do', () => {
     const relative = filesBelow('examples', '.ts')
       .flatMap(importsOf)
@@ -134,6 +141,12 @@ describe('every module', () => {
   const directories = [...new Set(SOURCES.map(moduleOf))]
     .map((module) => (existsSync(`sim/${module}`) ? `sim/${module}` : `src/${module}`))
     .filter((path) => !path.endsWith('.ts'))
+
+  it('has no directory client/ without a sibling', () => {
+    const foldersOf = (directory) =>
+      readdirSync(directory).filter((name) => !name.includes('.') && name !== 'core')
+    expect(directories.filter((directory) => foldersOf(directory).join() === 'client')).toEqual([])
+  })
 
   it.each(directories)('%s says what it is', (directory) => {
     expect(readFileSync(`${directory}/README.md`, 'utf8').split('\n')[0]).toBe(`# ${basename(directory)}`)

@@ -1,5 +1,5 @@
 import { LOCK_TABLES } from '../lock/internal.ts'
-import type { ModuleTables } from '../platform/engines/index.ts'
+import type { ModuleTables } from '../platform/sql/index.ts'
 import { TABLE as MYSQL } from './stores/mysql.ts'
 import { TABLE as SQLITE } from './stores/sqlite.ts'
 

@@ -1,17 +1,16 @@
 import { invalidOption, normalizeUrl, withoutCredentials } from '../platform/base/index.ts'
 import {
   checkRedisClient,
-  checkSchemaName,
   engineError,
   engineUrl,
   type PostgresClient,
   parseEtcdUrl,
   type RedisClient,
   type Scheme,
-  schemaParameterOf,
   schemeOf,
   type TlsOptions,
 } from '../platform/engines/index.ts'
+import { checkSchemaName, schemaParameterOf } from '../platform/sql/index.ts'
 import { LazyEngine } from './engines/lazy-engine.ts'
 import type { FencedLease, Lease } from './lease.ts'
 import type { Locks } from './locks.ts'

@@ -1,5 +1,6 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
+import type { AsyncLocalStorage } from 'node:async_hooks'
 import type { AsyncContext } from '../platform/async-context/index.ts'
+import { incomingCalls } from '../platform/async-context/internal.ts'
 import type { Metadata } from './core/index.ts'
 import { rpcError } from './core/shared.ts'
 import type { ProviderSpan } from './telemetry/index.ts'
@@ -47,7 +48,7 @@ export interface AmbientCall extends CurrentCall {
   detach(call: DependentCall): void
 }
 
-const storage = new AsyncLocalStorage<AmbientCall | undefined>()
+const storage = incomingCalls as AsyncLocalStorage<AmbientCall | undefined>
 
 /**
  * Returns the call that the running handler is serving, also after `await`. Calls made by the handler inherit its

@@ -1,6 +1,5 @@
 // Exports for other modules of fenbu. Not part of the public API. Loads neither the client nor the server.
 
-export { incomingHolders, nameHoldersWith } from '../platform/async-context/internal.ts'
 export {
   type AmbientCall,
   ambientCall,

@@ -1,5 +1,5 @@
 export { isFenbuError } from '../platform/base/index.ts'
-export { createBackup, restoreBackup, verifyBackup } from './backup/api.ts'
+export { createBackup, restoreBackup, restoreData, verifyBackup } from './backup/api.ts'
 export type {
   BackupOptions,
   BackupProgress,
@@ -16,5 +16,4 @@ export { SERVER_ERRORS, type ServerErrorCode } from './errors.ts'
 export type { FenbuServer, ServerCertificates } from './fenbu-server.ts'
 export type { ServerIdentity } from './identity.ts'
 export { SERVER_DEFAULTS, type ServerFeature, type ServerOptions } from './options.ts'
-export { restoreData } from './restore-data.ts'
 export { startServer } from './start-server.ts'

@@ -1,7 +1,6 @@
 export { isFenbuError } from '../platform/base/index.ts'
 export type { TransactionOf } from '../platform/orm/internal.ts'
-export { type TransactionErrorCode, TX_ERRORS, TxAborted, TxOutcomeUnknown } from '../platform/sql/errors.ts'
-export { declarePoolSize } from '../platform/sql/pool/application-pool.ts'
+export { declarePoolSize, type TransactionErrorCode, TX_ERRORS } from '../platform/sql/internal.ts'
 export { connect } from './connect.ts'
 export {
   commitUnknown,
@@ -17,6 +16,7 @@ export {
   type StepInput,
 } from './coordinator/in-doubt.ts'
 export * from './deprecated.ts'
+export { TxAborted, TxOutcomeUnknown } from './errors.ts'
 export { type Inbox, type InboxDelivery, type InboxOptions, openInbox } from './local/inbox.ts'
 export { type Outbox, type OutboxOptions, openOutbox } from './local/outbox.ts'
 export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'

@@ -2,8 +2,6 @@
 import type { DatabaseGroup as Group } from './run/database-group.ts'
 import type { Transactions } from './transactions.ts'
 
-export { txError } from '../platform/sql/errors.ts'
-export { classify } from '../platform/sql/guards/transaction-control.ts'
 export { DATABASE_GROUP } from './run/database-group.ts'
 export type { OpenTransaction } from './run/open-transaction.ts'
 

@@ -6,7 +6,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import { KEY_BYTES_MAX, LOCAL_OPTIONS } from '../transaction/internal.ts'
+import { KEY_BYTES_MAX, LOCAL_OPTIONS } from '../platform/sql/internal.ts'
 import { OVERDUE_MS } from './core/index.ts'
 import type { AttemptOptions } from './flow.ts'
 

@@ -1,6 +1,6 @@
 import { type BackgroundTask, boundedWait } from '../platform/base/index.ts'
 import { keepAlive, nodeTimers } from '../platform/engines/index.ts'
-import { closeTask, PollDelay } from '../transaction/internal.ts'
+import { closeTask, PollDelay } from '../platform/sql/internal.ts'
 import { type Run, type RunKey, runLabel, workflowError } from './core/index.ts'
 import { notFound, type RunStore } from './store/run-store.ts'
 import { keyOf, runOf } from './store/table.ts'

@@ -1,7 +1,7 @@
 import { type BackgroundTask, shownError } from '../platform/base/index.ts'
 import { keepAlive, nodeTimers } from '../platform/engines/index.ts'
+import { closeTask } from '../platform/sql/internal.ts'
 import { inspected, isLogging, log, warn } from '../platform/telemetry/index.ts'
-import { closeTask } from '../transaction/internal.ts'
 import { type Run, runLabel, stateOf, workflowError } from './core/index.ts'
 import { WorkflowMetrics } from './metrics.ts'
 import { Monitor } from './monitor.ts'

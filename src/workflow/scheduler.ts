@@ -1,6 +1,6 @@
 import type { BackgroundTask } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
-import { closeTask } from '../transaction/internal.ts'
+import { closeTask } from '../platform/sql/internal.ts'
 import { latestTick, type NextTick, type Run, skipped } from './core/index.ts'
 import type { RunStore } from './store/run-store.ts'
 import { workflowTask } from './tasks.ts'

@@ -1,7 +1,7 @@
 import { BackgroundTask, type TaskOptions } from '../platform/base/index.ts'
 import { nodeTaskWorld } from '../platform/engines/index.ts'
+import { RUN_TIMEOUT_MS } from '../platform/sql/internal.ts'
 import { TaskLog } from '../platform/telemetry/index.ts'
-import { RUN_TIMEOUT_MS } from '../transaction/internal.ts'
 
 /** Creates one of this module's background tasks. `name` is for the log. It does not keep the process alive. */
 export function workflowTask(

@@ -83,7 +83,7 @@ const TASK_FACTORIES = ['src/registry/registry-task.ts']
 const SQL_ERRORS = 'platform/engines/sql-errors.ts'
 /** The modules that reach an SQL database. */
 const SQL_MODULES =
-  /^(app|dal|id|lock|nestjs|session|transaction|workflow|tools\/cli|platform\/(engines|orm))\//
+  /^(app|dal|id|lock|nestjs|session|transaction|workflow|tools\/cli|platform\/(engines|orm|sql))\//
 /** Numbers in those modules that only look like error numbers. */
 const OTHER_NUMBERS = {
   // Type OIDs.
@@ -159,6 +159,25 @@ describe('the source', () => {
       ...OTHER_NUMBERS,
       ...exactly([SQL_ERRORS]),
     })
+  })
+
+  it.each([
+    [
+      'the lock for creating tables',
+      /pg_advisory_xact_lock\(hashtext\(/,
+      'platform/sql/tables/postgres-creation.ts',
+    ],
+    [
+      "the database's clock",
+      /epoch(?:',| from) \w*(?:now|timestamp)\(\)\)|julianday\(|utc_timestamp\(3/,
+      'platform/sql/clock.ts',
+    ],
+    ['the settings of the planner', /enable_bitmapscan/, 'platform/engines/postgres/fragments.ts'],
+    ['the replacement of a small file', /writeDurably\(0, new TextEncoder/, 'server/storage/shared.ts'],
+  ])('has %s in one file', (_, pattern, home) => {
+    expect([...sources.keys()].filter((file) => pattern.test(readFileSync(file, 'utf8')))).toEqual([
+      `src/${home}`,
+    ])
   })
 
   it('finds the strings of SQL only with the lexer', () => {

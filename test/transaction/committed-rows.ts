@@ -1,8 +1,8 @@
 import { inOwnTransaction } from '../../src/platform/sql/dialects/mysql.ts'
+import { withSession } from '../../src/platform/sql/table-database.ts'
 import type { DatabaseHandle } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'
-import { withSession } from '../../src/transaction/resource/operations.ts'
 
 /** Counts the committed rows of a table, without waiting for an open transaction. */
 export async function rowsIn(database: DatabaseHandle, source: string): Promise<number> {

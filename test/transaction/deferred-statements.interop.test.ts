@@ -1,9 +1,9 @@
 import type pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { readCommitted } from '../../src/platform/sql/dialects/postgres-queries.ts'
+import { withSession } from '../../src/platform/sql/table-database.ts'
 import { connect } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
-import { withSession } from '../../src/transaction/resource/operations.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { openPgPool } from './pools.ts'
 

@@ -1,5 +1,6 @@
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
+import { withSession } from '../../src/platform/sql/table-database.ts'
 import {
   connect,
   forgetDatabase,
@@ -8,7 +9,7 @@ import {
 } from '../../src/transaction/index.ts'
 import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
-import { preparedIn, withSession } from '../../src/transaction/resource/operations.ts'
+import { preparedIn } from '../../src/transaction/resource/operations.ts'
 import { firstValue, startFailoverPair } from '../interop/postgres-failover.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { ONE_PHASE_COMMIT, poolOf, sharedBankServer } from './bank.ts'

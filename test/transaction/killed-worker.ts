@@ -1,9 +1,9 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
+import { withSession } from '../../src/platform/sql/table-database.ts'
 import { connect, type DatabaseHandle, openSqlite, type Transaction } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
-import { withSession } from '../../src/transaction/resource/operations.ts'
 import { openFileBank } from './file-bank.ts'
 
 type Open = () => Promise<readonly [url: string, database: DatabaseHandle]>

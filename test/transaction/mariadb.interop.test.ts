@@ -1,6 +1,7 @@
 import mysql from 'mysql2/promise'
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { withSession } from '../../src/platform/sql/table-database.ts'
 import { startServer } from '../../src/testing/index.ts'
 import {
   connect,
@@ -12,7 +13,6 @@ import {
 import { commitMarkerOf } from '../../src/transaction/resource/commit-markers.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { isPending } from '../../src/transaction/resource/mysql/ownership.ts'
-import { withSession } from '../../src/transaction/resource/operations.ts'
 import { isMySql, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'

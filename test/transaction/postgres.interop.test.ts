@@ -2,6 +2,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { postgresTables } from '../../src/platform/sql/dialects/postgres.ts'
 import type { Session } from '../../src/platform/sql/session.ts'
+import { withSession } from '../../src/platform/sql/table-database.ts'
 import {
   connect,
   forgetDatabase,
@@ -11,7 +12,6 @@ import {
   type Transactions,
 } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
-import { withSession } from '../../src/transaction/resource/operations.ts'
 import { postgresMarkers } from '../../src/transaction/resource/postgres/commit-markers.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'

@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest'
+import { withSession } from '../../src/platform/sql/table-database.ts'
 import { currentCall, type ServiceOptions } from '../../src/rpc/index.ts'
 import {
   connect,
@@ -12,7 +13,6 @@ import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
 import { remoteBranchName } from '../../src/transaction/remote/protocol.ts'
 import { databaseOf, databasesOf } from '../../src/transaction/resource/databases.ts'
-import { withSession } from '../../src/transaction/resource/operations.ts'
 import { SETTLE_MS } from '../../src/transaction/run/runner.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'

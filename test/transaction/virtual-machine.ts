@@ -2,8 +2,9 @@ import { copyFileSync, mkdirSync, statSync, truncateSync } from 'node:fs'
 import { between, chance, type RandomSource, type VirtualTime } from '../../sim/simulator/index.ts'
 import type { Timers } from '../../src/platform/base/index.ts'
 import { type SqliteConnection, sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
+import { NOW_MS } from '../../src/platform/sql/clock.ts'
 import type { FileWorld } from '../../src/transaction/resource/sqlite/file-world.ts'
-import { NOW_MS, PREPARED } from '../../src/transaction/resource/sqlite/schema.ts'
+import { PREPARED } from '../../src/transaction/resource/sqlite/schema.ts'
 import { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 
 const FILES = ['left', 'right', 'log'] as const

@@ -7,7 +7,7 @@ import {
   withTimeout,
 } from '../../platform/base/index.ts'
 import { nodeClock, nodeTimers, nodeUnrefTimers } from '../../platform/engines/index.ts'
-import type { SharedPool } from '../../transaction/internal.ts'
+import type { SharedPool } from '../../platform/sql/internal.ts'
 import { dalError } from '../core/index.ts'
 import type { Pool } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'

@@ -125,7 +125,7 @@ export class Source {
 
   async #sharePool(): Promise<Participant> {
     // `shards()` and the commands load this file too, and need no coordinator.
-    const { sharePool } = await import('../../transaction/internal.ts')
+    const { sharePool } = await import('../../platform/sql/internal.ts')
     const handle = (await this.pool.open()).handle!
     sharePool(handle, this.connections.share)
     return { handle, close: async () => {} }

@@ -1,6 +1,7 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
-import { classifySqlError, missingTable, mysqlDiskFindings, mysqlRows } from '../../platform/engines/index.ts'
+import { classifySqlError, mysqlDiskFindings, mysqlRows } from '../../platform/engines/index.ts'
 import { openTimedMysqlPool } from '../../platform/engines/mysql/index.ts'
+import { missingTable } from '../../platform/sql/index.ts'
 import { idError } from '../core/index.ts'
 import { CALL_MS, type Store } from './store.ts'
 

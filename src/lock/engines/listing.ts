@@ -3,15 +3,10 @@
 import type { ZooKeeperEngine } from '../../coordination/shared.ts'
 import { unlessCode } from '../../platform/base/index.ts'
 import { etcdKeysBelow, etcdNameBelow, openEtcd } from '../../platform/engines/etcd/index.ts'
-import {
-  checkSchemaName,
-  engineUrl,
-  schemaParameterOf,
-  schemeOf,
-  type TlsOptions,
-} from '../../platform/engines/index.ts'
+import { engineUrl, schemeOf, type TlsOptions } from '../../platform/engines/index.ts'
 import { openPostgres } from '../../platform/engines/postgres/index.ts'
 import { openRedis, redisScript } from '../../platform/engines/redis/index.ts'
+import { checkSchemaName, schemaParameterOf } from '../../platform/sql/index.ts'
 import type { QueueEntry } from '../core/index.ts'
 import * as etcd from './etcd/requests.ts'
 import { lockSchemaOf } from './postgres/lock-tables.ts'

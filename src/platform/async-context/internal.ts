@@ -1,6 +1,15 @@
 // A call names the transactions that hold database connections while they wait for it. If the call reaches one of their
 // processes, the handler's transaction is admitted as part of the waiting one (docs/internals/connection-pools.md).
-import { type CurrentCall, runningCall } from '../../rpc/call-context.ts'
+import { AsyncLocalStorage } from 'node:async_hooks'
+
+interface IncomingCall {
+  readonly metadata: Readonly<Record<string, string>>
+  /** True once the handler has returned. */
+  readonly ended?: boolean
+}
+
+/** The call whose handler has started the running code. Only `fenbu/rpc` writes it. */
+export const incomingCalls: AsyncLocalStorage<IncomingCall | undefined> = new AsyncLocalStorage()
 
 /** Metadata key for the ids of those transactions, outermost first, with spaces between them. */
 export const HOLDERS_KEY = 'fenbu-holders'
@@ -16,7 +25,7 @@ export function nameHoldersWith(idOfCurrent: () => string | undefined): void {
 }
 
 /** The value of `HOLDERS_KEY` for an outgoing call. `parent` is the call whose handler makes it. */
-export function outgoingHolders(parent: CurrentCall | undefined): string | undefined {
+export function outgoingHolders(parent: IncomingCall | undefined): string | undefined {
   const inherited = parent?.metadata[HOLDERS_KEY]?.slice(-LENGTH_MAX)
   const own = currentId?.()
   return inherited && own ? `${inherited} ${own}` : (own ?? inherited)
@@ -24,5 +33,6 @@ export function outgoingHolders(parent: CurrentCall | undefined): string | undef
 
 /** The ids that the call of the running handler carries. */
 export function incomingHolders(): readonly string[] | undefined {
-  return runningCall()?.metadata[HOLDERS_KEY]?.slice(-LENGTH_MAX).split(' ')
+  const call = incomingCalls.getStore()
+  return call?.ended === false ? call.metadata[HOLDERS_KEY]?.slice(-LENGTH_MAX).split(' ') : undefined
 }

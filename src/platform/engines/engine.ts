@@ -56,3 +56,6 @@ export async function healthOf(probe: () => Promise<unknown>): Promise<EngineHea
     return { state: 'down', roundTripMs: undefined, problem: String(error) }
   }
 }
+
+/** `mysql` includes MariaDB. */
+export type SqlDialect = 'postgres' | 'mysql' | 'sqlite'

@@ -12,15 +12,8 @@ export {
   type TlsOptions,
   tlsFaultOf,
 } from '../host/index.ts'
-export {
-  type ModuleTables,
-  missingTable,
-  type SqlDialect,
-  type TableDefinition,
-} from '../sql/tables/definitions.ts'
-export { findOrCreateTables } from '../sql/tables/postgres-creation.ts'
 export { type AccessTarget, accessProblemOf, findAccessProblem } from './access-problem.ts'
-export type { Engine, EngineCallOptions, EngineHealth, EngineRole } from './engine.ts'
+export type { Engine, EngineCallOptions, EngineHealth, EngineRole, SqlDialect } from './engine.ts'
 export { engineUrl } from './engine-url.ts'
 export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
 export { parseEtcdUrl } from './etcd/url.ts'
@@ -30,11 +23,9 @@ export { openMssql } from './mssql.ts'
 export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
 export { mysqlRows, mysqlStatement } from './mysql/statements.ts'
 export { postgresFindings } from './postgres/findings.ts'
-export { POSTGRES_ON_DISK } from './postgres/fragments.ts'
+export { POSTGRES_BY_INDEX, POSTGRES_NOT_ON_STANDBY, POSTGRES_ON_DISK } from './postgres/fragments.ts'
 export { postgresLiteral, postgresStatement } from './postgres/literals.ts'
-export { POSTGRES_NOT_ON_STANDBY } from './postgres/not-on-standby.ts'
 export type { PostgresClient } from './postgres/postgres.ts'
-export { checkSchemaName, schemaParameterOf } from './postgres/schema-name.ts'
 export { checkRedisClient, type RedisClient } from './redis/client.ts'
 export { canServeAs, isPostgres, isSecureRedis, notRunning, type Scheme, schemeOf } from './schemes.ts'
 export {
@@ -47,6 +38,7 @@ export {
   isUnionMismatch,
   mayBeStaleStatement,
   needsPgAutocommit,
+  retryConflicts,
   type SqlErrorKind,
   sqlErrorFromCode,
 } from './sql-errors.ts'

@@ -1,4 +1,4 @@
-import type { SqlDialect } from '../sql/tables/definitions.ts'
+import type { SqlDialect } from './engine.ts'
 import { ReplicaBackoff } from './replica-backoff.ts'
 import { classifySqlError, isSqlRefusal, type SqlErrorKind } from './sql-errors.ts'
 

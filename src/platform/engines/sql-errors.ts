@@ -1,6 +1,6 @@
 // The only file that knows the error codes of SQL databases and their drivers. Each module maps the kinds to its own
 // error codes and retries.
-import type { SqlDialect } from '../sql/tables/definitions.ts'
+import type { SqlDialect } from './engine.ts'
 
 export type SqlErrorKind =
   | 'deadlock'
@@ -309,4 +309,23 @@ function sqliteResultOf({ code, errcode }: DriverError): string {
 
 function kindsOf(entries: readonly [string | number, SqlErrorKind][]): ReadonlyMap<unknown, SqlErrorKind> {
   return new Map(entries)
+}
+
+/**
+ * Repeats work that a conflict has rolled back. `backOff` gets each error and the number of earlier retries. It returns the wait
+ * before the next attempt, or undefined to let the error through.
+ */
+export async function retryConflicts<Result>(
+  work: () => Result | Promise<Result>,
+  backOff: (error: unknown, retries: number) => Promise<void> | undefined,
+): Promise<Result> {
+  for (let retries = 0; ; retries++) {
+    try {
+      return await work()
+    } catch (error) {
+      const waiting = backOff(error, retries)
+      if (waiting === undefined) throw error
+      await waiting
+    }
+  }
 }

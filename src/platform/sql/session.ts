@@ -1,9 +1,6 @@
 import type { BranchGuard } from './guards/branch-guard.ts'
 import type { Revocation } from './guards/statement-guard.ts'
 
-/** Not one of fenbu's errors, which some dialects take for a refusal: a statement in flight may still succeed. */
-export const RELEASED: Error = new Error('the connection was released before the statement had ended')
-
 export type OnRows = (rows: readonly unknown[]) => void
 
 /** A connection that belongs to one transaction until it is released. */

@@ -1,12 +1,11 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
 import { mysqlRows, type SqlErrorKind } from '../../platform/engines/index.ts'
 import { openTimedMysqlPool } from '../../platform/engines/mysql/index.ts'
+import { NOW_MS } from '../../platform/sql/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'
 
-/** Unlike `unix_timestamp(now())`, this is unambiguous when daylight saving time ends. */
-const NOW_MS = `(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)`
 /** MySQL has no `on conflict do nothing`, so an insert that loses fails with a duplicate key. */
 const CONFLICTS: readonly SqlErrorKind[] = ['duplicate-key', 'serialization', 'deadlock']
 
@@ -21,9 +20,9 @@ export async function openMysqlBackend(
     name: withoutCredentials(url),
     dialect: 'mysql',
     conflicts: CONFLICTS,
-    nowMs: NOW_MS,
+    nowMs: NOW_MS.mysql,
     onDuplicate: '',
-    sweep: `delete from fenbu_session where delete_at <= ${NOW_MS} order by delete_at, id limit ${SWEEP_BATCH}`,
+    sweep: `delete from fenbu_session where delete_at <= ${NOW_MS.mysql} order by delete_at, id limit ${SWEEP_BATCH}`,
     async run<Result>(text: string, values: readonly unknown[]) {
       const result = await pool.query(text, values)
       return {

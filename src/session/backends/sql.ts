@@ -2,11 +2,11 @@ import { randomUUID } from 'node:crypto'
 import { Semaphore } from '../../platform/base/index.ts'
 import {
   classifySqlError,
-  missingTable,
   nodeTimers,
   type SqlDialect,
   type SqlErrorKind,
 } from '../../platform/engines/index.ts'
+import { missingTable } from '../../platform/sql/index.ts'
 import type { Backend, Row } from './backend.ts'
 
 /** Rows per statement of a sweep, which keeps its locks short. */

@@ -1,12 +1,12 @@
 import { sleep } from '../../platform/base/index.ts'
-import { classifySqlError, nodeTimers } from '../../platform/engines/index.ts'
+import { classifySqlError, nodeTimers, retryConflicts } from '../../platform/engines/index.ts'
 import { sqliteOf } from '../../platform/engines/sqlite/index.ts'
+import { NOW_MS } from '../../platform/sql/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'
 
 const RETRY_MS = 2
-const NOW_MS = `cast((julianday('now') - 2440587.5) * 86400000 as integer)`
 
 /** Sessions in an SQLite file that the processes of one machine share. The event loop blocks during each fsync. */
 export async function openSqliteBackend(
@@ -16,18 +16,13 @@ export async function openSqliteBackend(
   const connection = (await sqliteOf(url)).connect()
   // Fsyncs a commit in every journal mode.
   connection.exec('pragma synchronous = extra')
-  const whenFree = async <Result>(work: () => Result): Promise<Result> => {
+  const whenFree = <Result>(work: () => Result): Promise<Result> => {
     const deadlineMs = performance.now() + timeoutMs
-    for (;;) {
-      try {
-        return work()
-      } catch (error) {
-        if (connection.inTransaction) connection.exec('rollback')
-        if (classifySqlError('sqlite', error) !== 'lock-timeout' || performance.now() >= deadlineMs)
-          throw error
-      }
-      await sleep(nodeTimers, RETRY_MS)
-    }
+    return retryConflicts(work, (error) => {
+      if (connection.inTransaction) connection.exec('rollback')
+      const isBusy = classifySqlError('sqlite', error) === 'lock-timeout'
+      return isBusy && performance.now() < deadlineMs ? sleep(nodeTimers, RETRY_MS) : undefined
+    })
   }
   /** A prepared statement that fails as busy stays active in some drivers, so the lock is taken before it runs. */
   const inTransaction = <Result>(begin: string, work: () => Result): Promise<Result> =>
@@ -42,10 +37,10 @@ export async function openSqliteBackend(
     name: url,
     dialect: 'sqlite',
     conflicts: [],
-    nowMs: NOW_MS,
+    nowMs: NOW_MS.sqlite,
     onDuplicate: 'on conflict do nothing',
     sweep: `delete from fenbu_session where id in (
-  select id from fenbu_session where delete_at <= ${NOW_MS} limit ${SWEEP_BATCH})`,
+  select id from fenbu_session where delete_at <= ${NOW_MS.sqlite} limit ${SWEEP_BATCH})`,
     async run<Result>(text: string, values: readonly unknown[]) {
       const begin = text.startsWith('select') ? 'begin; pragma schema_version' : 'begin exclusive'
       const { rows, rowCount } = await inTransaction(begin, () =>

@@ -1,7 +1,6 @@
 import { runDetached } from '../../platform/async-context/index.ts'
 import { abortable, assert, BackgroundTask, type Timer, withTimeout } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
 import {
   type CommitWrite,
   type Coordinator,

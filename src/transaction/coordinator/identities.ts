@@ -1,9 +1,8 @@
 import { commandHint } from '../../platform/base/internal.ts'
-import { txError } from '../../platform/sql/errors.ts'
+import { txError, withSession } from '../../platform/sql/internal.ts'
 import type { CoordinatorInfo } from '../log/decision-log.ts'
 import { identityOfLog } from '../log/open.ts'
 import type { TransactionsOptions } from '../options.ts'
-import { withSession } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 
 /** Stands for the decision log among the database names. It is not a valid database name. */

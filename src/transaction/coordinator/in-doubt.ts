@@ -1,7 +1,7 @@
 // Lists in-doubt transactions and resolves them manually, for `fenbu tx` and other operators' tools.
 
 import { shownError, sleep } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
+import { txError, withSession } from '../../platform/sql/internal.ts'
 import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { isPivot, SAGA_AGE_MS_MAX } from '../core/index.ts'
 import type { CoordinatorInfo, DecisionLogView } from '../log/decision-log.ts'
@@ -11,7 +11,7 @@ import type { TransactionsOptions } from '../options.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { Branch } from '../resource/branch.ts'
 import { resourceManagersOf } from '../resource/databases.ts'
-import { preparedIn, withSession } from '../resource/operations.ts'
+import { preparedIn } from '../resource/operations.ts'
 import type { HeldLocks, ResourceManager } from '../resource/resource-manager.ts'
 import { withMembers } from '../run/database-group.ts'
 import { databaseNameOf, isPivotDatabase, peekPivot } from '../saga/pivot-rows.ts'

@@ -1,9 +1,8 @@
 import { BackgroundTask, type TaskWorld } from '../../platform/base/index.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, withSession } from '../../platform/sql/internal.ts'
 import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { type Position, type Span, settledSpans } from '../core/index.ts'
 import { ownerOf } from '../resource/commit-markers.ts'
-import { withSession } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 
 /** The progress of a coordinator in one database. */

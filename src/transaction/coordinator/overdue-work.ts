@@ -1,7 +1,6 @@
 import { abortable, BackgroundTask } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
 import type { CoordinatorInfo, DecisionLog, DecisionLogView } from '../log/decision-log.ts'
 import { pendingSteps } from '../log/saga-log.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'

@@ -5,16 +5,16 @@ import {
   invalidOption,
 } from '../../platform/base/index.ts'
 import type { TransactionOf } from '../../platform/orm/internal.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import { HandlerBypassWarning } from '../../platform/sql/local/bypass-warning.ts'
-import { HandlerTransactions } from '../../platform/sql/local/handler-transactions.ts'
+import type { WorkLimits } from '../../platform/sql/internal.ts'
 import {
+  HandlerBypassWarning,
+  HandlerTransactions,
   LOCAL_OPTIONS,
   LocalDatabase,
   type LocalOptions,
   reaching,
-} from '../../platform/sql/local/local-database.ts'
-import type { WorkLimits } from '../../platform/sql/pool/holders.ts'
+  txError,
+} from '../../platform/sql/internal.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from '../saga/guard.ts'

@@ -14,12 +14,12 @@ import { nodeTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
 import type { TransactionOf } from '../../platform/orm/internal.ts'
 import {
+  checkReadsEvents,
   LOCAL_OPTIONS,
   LocalDatabase,
   type LocalOptions,
   reaching,
-} from '../../platform/sql/local/local-database.ts'
-import { checkReadsEvents } from '../../platform/sql/local/read-check.ts'
+} from '../../platform/sql/internal.ts'
 import type { MetricSource } from '../../platform/telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
 import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'

@@ -1,4 +1,4 @@
-import type { Session } from '../../platform/sql/session.ts'
+import type { Session } from '../../platform/sql/internal.ts'
 import type { CoordinatorRecord, TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { BranchId } from '../resource/branch-id.ts'
 import type { BranchChanges } from '../resource/resource-manager.ts'

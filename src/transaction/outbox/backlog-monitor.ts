@@ -1,6 +1,5 @@
 import { BackgroundTask, shown } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
+import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
 import type { TransactionWorld } from '../world.ts'
 import type { EventStore, EventTableName, TopicBacklog } from './event-store.ts'
 import type { EventTopic } from './event-topic.ts'

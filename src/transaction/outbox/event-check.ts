@@ -1,7 +1,7 @@
 // Everything that would keep the relay from publishing an event is refused here, while its transaction can still roll back.
 
 import { invalidOption, shown, wholeNumberOption } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
+import { txError } from '../../platform/sql/internal.ts'
 import { jsonOf } from '../run/json.ts'
 import { type EventTopic, haveDifferentRoutes, topicCheckOf } from './event-topic.ts'
 import { type PublishOptions, type StoredOptions, storedOptionsOf } from './stored-event.ts'

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { IS_VALIDATED } from '../../mq/shared.ts'
 import { isFenbuError, optionError, shown } from '../../platform/base/index.ts'
-import type { EventRow } from '../../platform/sql/dialects/table-sql.ts'
+import type { EventRow } from '../../platform/sql/internal.ts'
 import { callerOf } from '../remote/protocol.ts'
 import type { TransactionWorld } from '../world.ts'
 import { type EventTopic, topicCheckOf } from './event-topic.ts'

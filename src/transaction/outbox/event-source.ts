@@ -1,4 +1,4 @@
-import type { EventRow } from '../../platform/sql/dialects/table-sql.ts'
+import type { EventRow } from '../../platform/sql/internal.ts'
 
 /** The operations of `RelayHost` on one table. After `signal` has aborted, they must start no statement or publish. */
 export interface EventSource<Event> {

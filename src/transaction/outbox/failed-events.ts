@@ -1,5 +1,5 @@
 import { backoffMs, isFenbuError, shownError } from '../../platform/base/index.ts'
-import type { EventRow } from '../../platform/sql/dialects/table-sql.ts'
+import type { EventRow } from '../../platform/sql/internal.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import type { TransactionWorld } from '../world.ts'
 import { chunksOf, type EventStore, type EventTableName, type Failure, IDS_MAX } from './event-store.ts'

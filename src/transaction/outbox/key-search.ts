@@ -1,4 +1,4 @@
-import type { KeyedEventRow } from '../../platform/sql/dialects/table-sql.ts'
+import type { KeyedEventRow } from '../../platform/sql/internal.ts'
 import type { KeyQueries, WaitingKey } from './sql/key-queries.ts'
 
 /** Most events of one key in a batch. Each waits for the confirm of the one before, and the batch waits for all. */

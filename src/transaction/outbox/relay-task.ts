@@ -1,7 +1,5 @@
 import { abortable, assert, BackgroundTask, isFenbuError, shownError } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import { PollDelay } from '../../platform/sql/poll-delay.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
+import { IN_PROBLEM_LIST, PollDelay, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
 import { Relay, type Urgency, type Waiter } from '../core/index.ts'
 import { toPromise, toWaiter } from '../waiters.ts'
 import type { TransactionWorld } from '../world.ts'

@@ -1,9 +1,13 @@
 import { isFenbuError, shown, withTimeout } from '../../platform/base/index.ts'
-import { type EventRow, failureColumns } from '../../platform/sql/dialects/table-sql.ts'
-import { txError } from '../../platform/sql/errors.ts'
+import type { TableDatabase } from '../../platform/sql/internal.ts'
+import {
+  type EventRow,
+  ensureTable,
+  failureColumns,
+  txError,
+  withSession,
+} from '../../platform/sql/internal.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'
-import { ensureTable, withSession } from '../resource/operations.ts'
-import type { TableDatabase } from '../resource/resource-manager.ts'
 import type { TransactionWorld } from '../world.ts'
 import { BacklogMonitor } from './backlog-monitor.ts'
 import { EventPublisher } from './event-publisher.ts'

@@ -1,6 +1,6 @@
 import { engineError, isSqlRefusal, type SqlDialect } from '../../platform/engines/index.ts'
-import { locateTables } from '../../platform/sql/tables/table-names.ts'
-import type { TableDatabase } from '../resource/resource-manager.ts'
+import type { TableDatabase } from '../../platform/sql/internal.ts'
+import { locateTables } from '../../platform/sql/internal.ts'
 import {
   chunksOf,
   EventStore,

@@ -1,5 +1,5 @@
 import { checkFunction, checkRecord, invalidOption } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
+import { txError } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
 import type { Transaction } from '../run/transaction.ts'

@@ -7,9 +7,9 @@ import {
   type Timer,
   withTimeout,
 } from '../../platform/base/index.ts'
-import { isConflict, TxAborted, txError } from '../../platform/sql/errors.ts'
-import { TransactionHolder, waitingHolder } from '../../platform/sql/pool/holders.ts'
+import { isConflict, TransactionHolder, txError, waitingHolder } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
+import { TxAborted } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'

@@ -1,4 +1,4 @@
-import { txError } from '../../platform/sql/errors.ts'
+import { txError } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { OpenTransaction } from '../run/open-transaction.ts'

@@ -1,6 +1,6 @@
 import { assert } from '../../platform/base/index.ts'
-import { missingTable } from '../../platform/engines/index.ts'
-import type { Session } from '../../platform/sql/session.ts'
+import { missingTable } from '../../platform/sql/index.ts'
+import type { Session } from '../../platform/sql/internal.ts'
 import { parseTransactionId } from '../../protocols/atomic-commit/index.ts'
 import { type Span, spanOf } from '../core/index.ts'
 import type { BranchId } from './branch-id.ts'

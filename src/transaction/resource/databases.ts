@@ -8,17 +8,20 @@ import {
   ormOf,
   unsupported,
 } from '../../platform/orm/internal.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import { ApplicationPool } from '../../platform/sql/pool/application-pool.ts'
-import { inContext, OWN_CHECKOUT } from '../../platform/sql/pool/context.ts'
-import { withinShare } from '../../platform/sql/pool/shared-pool.ts'
-import type { Session } from '../../platform/sql/session.ts'
+import type { Session } from '../../platform/sql/internal.ts'
+import {
+  ApplicationPool,
+  inContext,
+  OWN_CHECKOUT,
+  txError,
+  withinShare,
+  withSession,
+} from '../../platform/sql/internal.ts'
 import { CommitMarkers } from './commit-markers.ts'
 import type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool } from './handle.ts'
 import { mysqlMarkers } from './mysql/commit-markers.ts'
 import { mysqlDialect } from './mysql/dialect.ts'
 import { mysqlSession } from './mysql/session.ts'
-import { withSession } from './operations.ts'
 import { borrowedSession } from './orm/borrowed-session.ts'
 import { checkSendsXa, kyselySession, prismaSession } from './orm/held-session.ts'
 import { postgresMarkers } from './postgres/commit-markers.ts'

@@ -1,8 +1,9 @@
 // The tables of this module, as `fenbu schema` prints and creates them.
-import type { ModuleTables, SqlDialect, TableDefinition } from '../../platform/engines/index.ts'
-import { mysqlTables } from '../../platform/sql/dialects/mysql.ts'
-import { postgresTables } from '../../platform/sql/dialects/postgres.ts'
-import { failureColumns, type TableSql } from '../../platform/sql/dialects/table-sql.ts'
+
+import type { SqlDialect } from '../../platform/engines/index.ts'
+import type { ModuleTables, TableDefinition } from '../../platform/sql/index.ts'
+import { indexed, inEachDialect } from '../../platform/sql/index.ts'
+import { failureColumns, TABLE_SQL } from '../../platform/sql/internal.ts'
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'
 import { LOG_TABLES as SQLITE_LOG } from '../log/sqlite/decision-log.ts'
 import { IDENTITY_TABLE as SQLITE_LOG_IDENTITY } from '../log/sqlite/identity.ts'
@@ -14,14 +15,8 @@ import { MARKER_TABLE as MYSQL_MARKERS } from './mysql/commit-markers.ts'
 import { IDENTITY_TABLE as MYSQL_IDENTITY } from './mysql/dialect.ts'
 import { MARKER_TABLE as POSTGRES_MARKERS } from './postgres/commit-markers.ts'
 import { MARKER_TABLE as SQLITE_MARKERS } from './sqlite/commit-markers.ts'
-import { IDENTITY_TABLE as SQLITE_IDENTITY, sqliteTables } from './sqlite/dialect.ts'
+import { IDENTITY_TABLE as SQLITE_IDENTITY } from './sqlite/dialect.ts'
 import { PREPARED } from './sqlite/schema.ts'
-
-export const TABLE_SQL: Readonly<Record<SqlDialect, TableSql>> = {
-  postgres: postgresTables,
-  mysql: mysqlTables,
-  sqlite: sqliteTables,
-}
 
 const XA_TABLES: Readonly<Record<SqlDialect, readonly TableDefinition[]>> = {
   postgres: [POSTGRES_MARKERS],
@@ -45,10 +40,6 @@ export const LOG_TABLES: ModuleTables = {
   sqlite: [...SQLITE_LOG, SQLITE_LOG_IDENTITY],
 }
 
-export function inEachDialect(tablesOf: (dialect: SqlDialect) => readonly TableDefinition[]): ModuleTables {
-  return { postgres: tablesOf('postgres'), mysql: tablesOf('mysql'), sqlite: tablesOf('sqlite') }
-}
-
 function outboxTables(dialect: SqlDialect): readonly TableDefinition[] {
   const { events, keyedEvents } = TABLE_SQL[dialect]
   const { counterColumns } = keyedEvents
@@ -62,13 +53,4 @@ function outboxTables(dialect: SqlDialect): readonly TableDefinition[] {
 
 function expiring(dialect: SqlDialect, table: TableColumns): TableDefinition {
   return indexed(dialect, table.name, columnsOf(table, TABLE_SQL[dialect]), 'made_ms')
-}
-
-/** The same table and index names as `TableSql.createTable` produces. */
-export function indexed(dialect: SqlDialect, name: string, columns: string, column: string): TableDefinition {
-  const table = `create table if not exists ${name} (${columns}`
-  if (dialect === 'mysql')
-    return { name, create: [`${table}, index (${column})) engine = InnoDB row_format = dynamic`] }
-  const index = dialect === 'postgres' ? `${name}_${column.replaceAll(', ', '_')}_idx` : `${name}_index`
-  return { name, create: [`${table})`, `create index if not exists ${index} on ${name} (${column})`] }
 }

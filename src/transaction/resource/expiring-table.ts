@@ -4,16 +4,21 @@ import {
   type TaskReporter,
   type TaskWorld,
 } from '../../platform/base/index.ts'
-import type { TableSql } from '../../platform/sql/dialects/table-sql.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import { inContext, OWN_CHECKOUT } from '../../platform/sql/pool/context.ts'
-import { admitted, isNested } from '../../platform/sql/pool/holders.ts'
-import type { Session } from '../../platform/sql/session.ts'
-import { tableIn } from '../../platform/sql/tables/table-names.ts'
-import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
+import type { Session, TableDatabase, TableSql } from '../../platform/sql/internal.ts'
+import {
+  admitted,
+  closeTask,
+  ensureTable,
+  IN_PROBLEM_LIST,
+  inContext,
+  isNested,
+  OWN_CHECKOUT,
+  RUN_TIMEOUT_MS,
+  tableIn,
+  txError,
+  withSession,
+} from '../../platform/sql/internal.ts'
 import { checkNotHeld } from '../run/propagation.ts'
-import { ensureTable, withSession } from './operations.ts'
-import type { TableDatabase } from './resource-manager.ts'
 import { createSweep } from './sweep.ts'
 
 export interface TableColumns {

@@ -1,25 +1,7 @@
 import type { Method } from '../../platform/orm/internal.ts'
-import type { TableSql } from '../../platform/sql/dialects/table-sql.ts'
-import type { ApplicationPool } from '../../platform/sql/pool/application-pool.ts'
-import type { Session } from '../../platform/sql/session.ts'
+import type { Session, SessionDialect, TableDatabase } from '../../platform/sql/internal.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, RowInsert } from './commit-markers.ts'
-
-/** A database that holds fenbu's tables. */
-export interface TableDatabase {
-  readonly name: string
-  readonly dialect: Pick<Dialect, 'tables' | 'isRefusal' | 'rollbackSql' | 'isBegunSql'>
-  /** Path of the file, if a transaction locks the whole database (SQLite). */
-  readonly file?: string
-  /** Absent if the database has no pool, or if each statement takes a connection of its own. */
-  readonly pool?: ApplicationPool | undefined
-  /** False if a missing table is an error. Default true. */
-  readonly createsTables?: boolean
-  /** PostgreSQL: the schema of the tables, if the application has chosen one. */
-  readonly schema?: string | undefined
-  /** `signal` is for a session that takes a connection for each statement, so that `release` cannot destroy it. */
-  open(signal?: AbortSignal): Promise<Session>
-}
 
 /** A participant in two-phase commit, the resource manager of XA: a database, or the saga steps of a transaction. */
 export interface ResourceManager extends TableDatabase {
@@ -70,9 +52,7 @@ export interface BranchChanges {
  * The XA operations in the SQL of one database product. Failures are the driver's errors. An operation whose result shows that
  * something has not committed (`complete`, `hasCommitted`, `recover`) fails unless the server is a writable primary.
  */
-export interface Dialect {
-  /** SQL for fenbu's own tables. Undefined for saga steps. */
-  readonly tables: TableSql | undefined
+export interface Dialect extends SessionDialect {
   /** The reason why the server cannot prepare transactions, or undefined if it can. */
   whyCannotPrepare(session: Session): Promise<string | undefined>
   /** An id that distinguishes the database from others, also after a move. Undefined until `createIdentity` has run. */
@@ -89,14 +69,10 @@ export interface Dialect {
     limits: BranchLimits,
     mayDefer?: boolean,
   ): Promise<unknown> | undefined
-  /** SQL condition that is false once the application has ended the branch. Absent if later statements are rejected. */
-  readonly isBegunSql?: string
   /** SQL columns `role` and `server`, as in `BranchChanges`, for a branch that has just begun. */
   readonly roleAndServerSql?: string
   /** Calls `send` through the guard, with the role that the branch began with. Present if a transaction can have a role of its own. */
   withOwnRole?<Result>(session: Session, send: () => Promise<Result>): Promise<Result>
-  /** The statement that ends a local transaction, if a plain `rollback` does not. */
-  readonly rollbackSql?: string
   /** Before a rollback: fails with `TX_ENDED_WITHIN` if the branch was ended past the guard, and may have committed. */
   checkNotEnded?(session: Session, branchId: BranchId): Promise<void>
   /**
@@ -143,6 +119,4 @@ export interface Dialect {
   isOwn?(session: Session, branchId: BranchId): Promise<boolean>
   /** Undefined if the branch has ended, or the database does not report locks. */
   heldLocks(session: Session, branchId: BranchId): Promise<HeldLocks | undefined>
-  /** Whether the server reported that the statement failed, so that it certainly had no effect. */
-  isRefusal(error: unknown): boolean
 }

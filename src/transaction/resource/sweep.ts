@@ -1,8 +1,6 @@
 import { BackgroundTask, type TaskReporter, type TaskWorld } from '../../platform/base/index.ts'
-import type { Session } from '../../platform/sql/session.ts'
-import { RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
-import { withSession } from './operations.ts'
-import type { TableDatabase } from './resource-manager.ts'
+import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
+import { RUN_TIMEOUT_MS, withSession } from '../../platform/sql/internal.ts'
 
 const BACKOFF_MS = 1_000
 

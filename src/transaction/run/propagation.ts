@@ -1,8 +1,12 @@
 // Transaction propagation: a nested `run` joins the enclosing transaction, like `REQUIRED` in JTA (ADR 124).
+
 import { AsyncContext } from '../../platform/async-context/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import { currentContext, inContext } from '../../platform/sql/pool/context.ts'
-import type { ResourceManager, TableDatabase } from '../resource/resource-manager.ts'
+import type { Method } from '../../platform/orm/internal.ts'
+import type { ApplicationPool, TableDatabase } from '../../platform/sql/internal.ts'
+import { currentContext, inContext, observeCheckouts, txError } from '../../platform/sql/internal.ts'
+import { warn } from '../../platform/telemetry/index.ts'
+import type { ResourceManager } from '../resource/resource-manager.ts'
+import type { TransactionContext } from './context.ts'
 import type { AmbientTransaction } from './transaction.ts'
 
 /**
@@ -14,7 +18,7 @@ export function transactionToJoin(
   databases: ReadonlyMap<unknown, ResourceManager>,
   key: string | undefined,
 ): AmbientTransaction | undefined {
-  const { joinable } = currentContext()
+  const { joinable }: TransactionContext = currentContext()
   // A task that outlives a successful function starts its own transaction. After a failure that would commit partial
   // work.
   if (joinable === undefined || joinable.transaction.hasSucceeded) return undefined
@@ -31,18 +35,47 @@ export function transactionToJoin(
 
 /** Runs `work` with `transaction` as the ambient transaction. */
 export function enclose<Result>(owner: object, transaction: AmbientTransaction, work: () => Result): Result {
-  const { step, enclosing } = currentContext()
+  const { step, enclosing = [] }: TransactionContext = currentContext()
   const working = enclosing.filter(({ isWorking }) => isWorking)
   const joinable = { transaction, owner, caller: AsyncContext.current() }
-  return inContext({ step, joinable, enclosing: [...working, transaction], holder: transaction.holder }, work)
+  const context: TransactionContext = {
+    step,
+    joinable,
+    enclosing: [...working, transaction],
+    holder: transaction.holder,
+  }
+  return inContext(context, work)
 }
 
 /**
  * Fails with `TX_NESTED` instead of deadlocking if an enclosing transaction holds the write lock of this SQLite file.
  */
 export function checkNotHeld({ name, file }: TableDatabase): void {
-  const holder = file && currentContext().enclosing.find((transaction) => transaction.holds(file))
+  const { enclosing }: TransactionContext = currentContext()
+  const holder = file && enclosing?.find((transaction) => transaction.holds(file))
   if (!holder) return
   const text = `${name} is an SQLite file that the enclosing transaction ${holder.gid} holds: do this before that transaction uses the file, use its tx, or use a file that holds neither its changes nor its key`
   throw txError('TX_NESTED', text)
+}
+
+/**
+ * Warns once if the function of one of `owner`'s transactions takes a connection from the pool: its statements there
+ * commit by themselves. Returns a function that removes the check.
+ */
+export function warnOfBypass(
+  owner: object,
+  database: string,
+  checkout: Method,
+  pool: ApplicationPool | undefined,
+): () => void {
+  let hasWarned = false
+  return observeCheckouts(checkout, pool, () => {
+    const { joinable }: TransactionContext = currentContext()
+    if (hasWarned || joinable?.owner !== owner || !joinable.transaction.isWorking) return
+    hasWarned = true
+    warn(
+      `${database} was queried directly inside the transaction ${joinable.transaction.gid}. That query is not part of the transaction, and is not rolled back with it: use the result of tx.use()`,
+      { type: 'FenbuBypassedTransaction' },
+    )
+  })
 }

@@ -1,7 +1,6 @@
-import { txError } from '../../platform/sql/errors.ts'
-import type { WorkLimits } from '../../platform/sql/pool/holders.ts'
+import type { TableDatabase, WorkLimits } from '../../platform/sql/internal.ts'
+import { txError } from '../../platform/sql/internal.ts'
 import { barrierOpsOf, barrierVerdict, type StepOperation } from '../core/index.ts'
-import type { TableDatabase } from '../resource/resource-manager.ts'
 import { type RunningStep, signalOf } from './step.ts'
 
 /**

@@ -1,10 +1,9 @@
 // The stored form of a pivot: its entry in the saga log, and its barrier rows.
 
 import { randomUUID } from 'node:crypto'
-import { txError } from '../../platform/sql/errors.ts'
-import type { Session } from '../../platform/sql/session.ts'
+import type { Session } from '../../platform/sql/internal.ts'
+import { txError, withSession } from '../../platform/sql/internal.ts'
 import { PIVOT_NUMBER, pivotHasCommitted, type SagaStep } from '../core/index.ts'
-import { withSession } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 
 /** `fenbu_barrier`, with or without a schema. */

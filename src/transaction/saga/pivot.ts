@@ -1,16 +1,21 @@
 import { abortable, BackgroundTask, shownError, withTimeout } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
 import { classifySqlError } from '../../platform/engines/index.ts'
-import { isConflict, txError } from '../../platform/sql/errors.ts'
-import { inContext, NO_CONTEXT } from '../../platform/sql/pool/context.ts'
-import type { Session } from '../../platform/sql/session.ts'
-import { closeTask, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
+import type { Session } from '../../platform/sql/internal.ts'
+import {
+  closeTask,
+  inContext,
+  isConflict,
+  NO_CONTEXT,
+  RUN_TIMEOUT_MS,
+  txError,
+  withSession,
+} from '../../platform/sql/internal.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import { PIVOT_NUMBER, type SagaStep } from '../core/index.ts'
 import type { AgentOutcome, CommitRecord, LastAgent } from '../log/last-agent.ts'
 import type { Branch } from '../resource/branch.ts'
 import type { BranchId } from '../resource/branch-id.ts'
-import { withSession } from '../resource/operations.ts'
 import type { BranchChanges, ResourceManager } from '../resource/resource-manager.ts'
 import type { TransactionWorld } from '../world.ts'
 import { BARRIER_TABLE, type Barrier } from './barrier.ts'

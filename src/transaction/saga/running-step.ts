@@ -1,7 +1,7 @@
-import { txError } from '../../platform/sql/errors.ts'
-import { currentContext, inContext } from '../../platform/sql/pool/context.ts'
+import { currentContext, inContext, txError } from '../../platform/sql/internal.ts'
 import { runningCall, STEP_KEY } from '../../rpc/internal.ts'
 import type { StepOperation } from '../core/index.ts'
+import type { TransactionContext } from '../run/context.ts'
 import type { RunningStep, StepCall } from './step.ts'
 
 const NAME = /^(action|confirm|cancel) ([1-9]\d*) (\S+)$/
@@ -12,10 +12,14 @@ export function runStep<Result>(
   step: RunningStep,
   action: (call: StepCall) => Promise<Result>,
 ): Promise<Result> {
-  const context = currentContext()
+  const { enclosing = [], holder }: TransactionContext = currentContext()
   // Only an action runs inside the function of its transaction.
-  const enclosing = step.operation === 'action' ? context.enclosing : []
-  return inContext({ step, enclosing, holder: context.holder }, () => action(callOf(step)))
+  const context: TransactionContext = {
+    step,
+    enclosing: step.operation === 'action' ? enclosing : [],
+    holder,
+  }
+  return inContext(context, () => action(callOf(step)))
 }
 
 /**
@@ -37,7 +41,7 @@ function callOf({ gid, number, operation }: RunningStep): StepCall {
  * step.
  */
 export function runningStep(): RunningStep | undefined {
-  const here = currentContext().step
+  const { step: here }: TransactionContext = currentContext()
   if (here) return here
   const call = runningCall()
   const step = call && stepIn(call.metadata)

@@ -1,12 +1,12 @@
 import type { AsyncContext } from '../../platform/async-context/index.ts'
 import { shownError } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import type { Revocation } from '../../platform/sql/guards/statement-guard.ts'
-import { currentContext } from '../../platform/sql/pool/context.ts'
+import type { Revocation } from '../../platform/sql/internal.ts'
+import { currentContext, txError } from '../../platform/sql/internal.ts'
 import type { Decision, SagaStep } from '../core/index.ts'
 import type { LastAgent } from '../log/last-agent.ts'
 import type { SagaLog } from '../log/saga-log.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
+import type { TransactionContext } from '../run/context.ts'
 import { jsonOf } from '../run/json.ts'
 import type { Actions } from './actions.ts'
 import { type Pivot, PivotAgent, type Pivots } from './pivot.ts'
@@ -80,7 +80,7 @@ export class StepCalls {
     database: ResourceManager | undefined,
     attempt: Attempt,
   ): Promise<Result> {
-    const { joinable } = currentContext()
+    const { joinable }: TransactionContext = currentContext()
     if (joinable?.transaction.gid === this.#gid) this.context = joinable.caller
     this.#inFlight++
     try {

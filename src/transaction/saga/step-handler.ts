@@ -1,5 +1,5 @@
 import { isFenbuError } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
+import { txError } from '../../platform/sql/internal.ts'
 import { runStep, stepIn } from './running-step.ts'
 import { signalOf } from './step.ts'
 

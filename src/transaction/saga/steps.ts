@@ -10,8 +10,7 @@ import {
   withTimeout,
 } from '../../platform/base/index.ts'
 import { isSameObject } from '../../platform/frameworks/index.ts'
-import { txError } from '../../platform/sql/errors.ts'
-import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../../platform/sql/tasks.ts'
+import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
 import { outsideCalls } from '../../rpc/internal.ts'
 import {
   type Decision,

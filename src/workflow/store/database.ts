@@ -11,7 +11,9 @@ import {
   classifySqlError,
   nodeClock,
   nodeTimers,
+  POSTGRES_BY_INDEX,
   peerTimers,
+  retryConflicts,
   type SqlDialect,
 } from '../../platform/engines/index.ts'
 import { driverErrorOf } from '../../platform/orm/internal.ts'
@@ -24,15 +26,12 @@ import {
   RUN_TIMEOUT_MS,
   reaching,
   TABLE_SQL,
-} from '../../transaction/internal.ts'
+} from '../../platform/sql/internal.ts'
 import { workflowError } from '../core/index.ts'
 import { DatabaseClock } from './clock.ts'
 import { columnsOf, INDEXED_COLUMNS, TABLE } from './table.ts'
 
 export type Query = <Row>(text: string, values?: readonly string[]) => Promise<readonly Row[]>
-
-/** The high cost of a disabled plan node that is used all the same would start the JIT compiler. */
-const POSTGRES_INDEX_ORDER = `select ${['enable_seqscan', 'enable_bitmapscan', 'enable_sort', 'jit'].map((name) => `set_config('${name}', 'off', true) as ${name}`)}`
 
 const CONFLICT_BACKOFF_MS = 4
 const CONFLICT_BACKOFF_MS_MAX = 500
@@ -89,7 +88,7 @@ export class WorkflowDatabase {
   queryRange<Row>(text: string, values: readonly string[], signal: AbortSignal): Promise<readonly Row[]> {
     if (this.dialect !== 'postgres') return this.query(text, values, signal)
     return this.transaction(async (query) => {
-      await query(POSTGRES_INDEX_ORDER)
+      await query(POSTGRES_BY_INDEX)
       return query<Row>(text, values)
     }, signal)
   }
@@ -116,15 +115,11 @@ export class WorkflowDatabase {
   }
 
   /** Runs work that takes a connection, and repeats it after a conflict, which has rolled it back. */
-  async retrying<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
-    for (let conflicts = 0; ; conflicts++) {
-      try {
-        return await abortable(this.inTurn(work, signal), signal)
-      } catch (error) {
-        if (!this.isConflict(error)) throw error
-      }
-      await backOff(conflicts, signal)
-    }
+  retrying<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+    return retryConflicts(
+      () => abortable(this.inTurn(work, signal), signal),
+      (error, retries) => (this.isConflict(error) ? backOff(retries, signal) : undefined),
+    )
   }
 
   /** On SQLite, runs `work` when the earlier work of this object has ended. */

@@ -1,6 +1,6 @@
 // The ways in which the databases differ when they find and write a run.
 import { classifySqlError, POSTGRES_ON_DISK, type SqlDialect } from '../../platform/engines/index.ts'
-import { MYSQL_UNLOCKED, TABLE_SQL } from '../../transaction/internal.ts'
+import { UNLOCKED as MYSQL_UNLOCKED, TABLE_SQL } from '../../platform/sql/internal.ts'
 import type { RunKey, Write } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow } from './table.ts'

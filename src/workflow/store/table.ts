@@ -1,6 +1,9 @@
 // The table `fenbu_workflow`, and the conversion between its rows and runs.
-import type { ModuleTables, SqlDialect } from '../../platform/engines/index.ts'
-import { indexed, inEachDialect, TABLE_SQL } from '../../transaction/internal.ts'
+
+import type { SqlDialect } from '../../platform/engines/index.ts'
+import type { ModuleTables } from '../../platform/sql/index.ts'
+import { indexed, inEachDialect } from '../../platform/sql/index.ts'
+import { TABLE_SQL } from '../../platform/sql/internal.ts'
 import {
   mutexOf,
   RECORD_FORMAT,

@@ -1,6 +1,6 @@
 import { withTimeout } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/engines/index.ts'
-import { runStep } from '../../transaction/internal.ts'
+import { runStep } from '../../transaction/saga/shared.ts'
 import type { Call } from '../core/index.ts'
 import type { FlowCall } from '../flow.ts'
 

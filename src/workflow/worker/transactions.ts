@@ -1,16 +1,16 @@
 import {
-  type Context,
   currentContext,
   HandlerBypassWarning,
   HandlerTransactions,
   inContext,
   isInHandlerOf,
   txError,
-} from '../../transaction/internal.ts'
+} from '../../platform/sql/internal.ts'
+import type { TransactionContext } from '../../transaction/saga/shared.ts'
 import { type Write, workflowError } from '../core/index.ts'
 import type { RunStore } from '../store/run-store.ts'
 
-interface FlowContext extends Context {
+interface FlowContext extends TransactionContext {
   /** The `flow.transaction` that has called this code. Its `isWorking` ends with it, unlike the async context. */
   readonly flowTransaction?: { readonly isWorking: boolean }
 }

@@ -8,8 +8,8 @@ import {
   withTimeout,
 } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
+import { closeTask, PollDelay } from '../../platform/sql/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
-import { closeTask, PollDelay } from '../../transaction/internal.ts'
 import { type Run, type RunKey, runLabel, TakeoverGrace, type WorkerWorld } from '../core/index.ts'
 import type { Settings } from '../options.ts'
 import type { Spans } from '../spans.ts'

@@ -1,9 +1,6 @@
-import {
-  findOrCreateTables,
-  type ModuleTables,
-  type TableDefinition,
-} from '../../../platform/engines/index.ts'
 import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
+import type { ModuleTables, TableDefinition } from '../../../platform/sql/index.ts'
+import { findOrCreateTables } from '../../../platform/sql/index.ts'
 import { lockError } from '../../core/index.ts'
 
 const TABLES: readonly TableDefinition[] = [

@@ -1,4 +1,5 @@
 import { POSTGRES_ON_DISK, postgresLiteral } from '../../../platform/engines/index.ts'
+import { CLOCK_MS, creationLock, STATEMENT_MS, STATEMENT_US } from '../../../platform/sql/index.ts'
 import type { QueueEntry } from '../../core/index.ts'
 
 /**
@@ -53,29 +54,21 @@ export interface RowChange {
   readonly add: { readonly entry: QueueEntry; readonly ttlMs: number; readonly isTry: boolean }[]
 }
 
-// `date_part` computes in floating point, which is faster than the `numeric` of `extract`.
-
-/** Constant within a statement, so that an entry counts as expired either everywhere in it or nowhere. */
-const NOW_MS = "(date_part('epoch', statement_timestamp()) * 1000)::bigint"
-/** The actual time, which includes any wait for row locks. */
-const CLOCK_MS = "(date_part('epoch', clock_timestamp()) * 1000)::bigint"
-const NOW_US = "(date_part('epoch', statement_timestamp()) * 1000000)::bigint"
-
 /**
  * The row's unexpired entries that meet `condition`, each mapped by `expression`. Both refer to an entry as `place`.
  */
 function entriesWith(expression: string, condition: string): string {
   return `(select coalesce(jsonb_agg(${expression} order by number), '[]')
   from jsonb_array_elements(queues.places) with ordinality as listed(place, number)
-  where (place->>'ends')::bigint > ${NOW_MS} and ${condition})`
+  where (place->>'ends')::bigint > ${STATEMENT_MS} and ${condition})`
 }
 
 /** The `RowChange` of the current row. */
 const CHANGE = '($2::jsonb->queues.queue)'
 const ADDITIONS = `jsonb_array_length(${CHANGE}->'add')`
-const NEXT_TOKEN = `greatest(queues.token + 1, ${NOW_US})`
+const NEXT_TOKEN = `greatest(queues.token + 1, ${STATEMENT_US})`
 /** True if the row gets the entries that were already computed for inserting it. */
-const IS_LIKE_NEW = `queues.places = '[]' and queues.token < ${NOW_US}`
+const IS_LIKE_NEW = `queues.places = '[]' and queues.token < ${STATEMENT_US}`
 
 /** The row's entries after its removals, grants and renewals. */
 const KEPT_ENTRIES = entriesWith(
@@ -163,7 +156,7 @@ export function lockStatements(schema: string): LockStatements {
       locks,
       'queue',
       (isWritable) => `insert into ${locks} as queues (queue, token, places, used_at)
-select queue, ${NOW_US} + ${ADDITIONS} - 1, case when ${ADDITIONS} = 0 then '[]' else ${append("'[]'::jsonb", NOW_US)} end, now()
+select queue, ${STATEMENT_US} + ${ADDITIONS} - 1, case when ${ADDITIONS} = 0 then '[]' else ${append("'[]'::jsonb", STATEMENT_US)} end, now()
 from unnest((select $1::text[])) as queues(queue) where ${isWritable} order by queue
 on conflict (queue) do update set
   token = ${NEXT_TOKEN} + ${ADDITIONS} - 1, used_at = now(),
@@ -175,7 +168,7 @@ returning queue, places::text, (${domain}), ${NOTIFY}`,
     domain,
     // The creation of the tables takes the same advisory lock. Read committed shows the row of the previous lock holder.
     createDomain: (id) => `set transaction isolation level read committed;
-select pg_advisory_xact_lock(hashtext('fenbu_lock'));
+select ${creationLock('fenbu_lock')};
 insert into ${schema}.fenbu_lock_domain select ${postgresLiteral(id)} where not exists (${domain})`,
     clock: `select ${CLOCK_MS}::text as now`,
     change: changeWith(appendAll),

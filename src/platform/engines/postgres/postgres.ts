@@ -7,9 +7,10 @@ import { loadPg } from '../driver.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
 import { ReplicaBackoff } from '../replica-backoff.ts'
-import { classifySqlError, isSqlRefusal, type SqlErrorKind } from '../sql-errors.ts'
+import { classifySqlError, isSqlRefusal, retryConflicts, type SqlErrorKind } from '../sql-errors.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type NamedStatement } from './cancellable-client.ts'
+import { POSTGRES_BY_INDEX } from './fragments.ts'
 import { postgresStatement } from './literals.ts'
 import { privilegeAdvice } from './privileges.ts'
 import { checkingClient } from './tls-files.ts'
@@ -55,14 +56,6 @@ export interface PostgresEngine extends Engine {
     options?: EngineCallOptions,
   ): Promise<readonly Row[]>
 }
-
-/**
- * These settings end with the implicit transaction of their message, so they are safe behind a pooler. A disabled step that a
- * plan still needs inflates its cost, which would start the JIT compiler.
- */
-export const BY_INDEX: string = ['enable_seqscan', 'enable_bitmapscan', 'enable_sort', 'jit']
-  .map((name) => `set local ${name} = off`)
-  .join('; ')
 
 /**
  * One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A statement that times out is
@@ -182,7 +175,10 @@ class Postgres implements PostgresEngine {
     options: EngineCallOptions = {},
   ): Promise<readonly Row[]> {
     if (options.byIndex && typeof text === 'string')
-      return this.query(`${BY_INDEX}; ${postgresStatement(text, values)}`, [], { ...options, byIndex: false })
+      return this.query(`${POSTGRES_BY_INDEX}; ${postgresStatement(text, values)}`, [], {
+        ...options,
+        byIndex: false,
+      })
 
     const ask = () => this.#queryWithRetries<Row>(text, values, options)
     const asked = options.isRenewal ? ask() : this.#last.then(ask, ask)
@@ -190,27 +186,27 @@ class Postgres implements PostgresEngine {
     return abortable(asked, options.signal)
   }
 
-  async #queryWithRetries<Row>(
+  #queryWithRetries<Row>(
     text: string | NamedStatement,
     values: readonly unknown[],
     options: EngineCallOptions,
   ): Promise<readonly Row[]> {
     const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS)
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const send = () => this.#query<Row>(text, values, options)
-        const sent = this.#free.then(send, send)
-        this.#free = sent
-        return await sent
-      } catch (error) {
-        const kind = kindOfCause(error)
-        // After a failover the address leads to the new primary.
-        if (kind === 'read-only' && attempt === 1 && this.#client === undefined) continue
-        const isConflict = kind === 'serialization' || kind === 'deadlock'
-        if (!isConflict || performance.now() >= deadlineMs) throw error
-        await sleep(nodeTimers, Math.random() * Math.min(2 ** attempt, CONFLICT_BACKOFF_MS_MAX))
-      }
+    const send = () => this.#query<Row>(text, values, options)
+    const sendWhenFree = (): Promise<readonly Row[]> => {
+      const sent = this.#free.then(send, send)
+      this.#free = sent
+      return sent
     }
+
+    return retryConflicts(sendWhenFree, (error, retries) => {
+      const kind = kindOfCause(error)
+      // After a failover the address leads to the new primary.
+      if (kind === 'read-only' && retries === 0 && this.#client === undefined) return Promise.resolve()
+      const isConflict = kind === 'serialization' || kind === 'deadlock'
+      if (!isConflict || performance.now() >= deadlineMs) return undefined
+      return sleep(nodeTimers, Math.random() * Math.min(2 ** (retries + 1), CONFLICT_BACKOFF_MS_MAX))
+    })
   }
 
   async #query<Row>(

@@ -1,4 +1,5 @@
 import { classifySqlError } from '../../engines/index.ts'
+import { NOW_MS } from '../clock.ts'
 import type { Session } from '../session.ts'
 import {
   type EventTable,
@@ -17,11 +18,6 @@ const REMOVED_MAX = 200
 /** Room for the text of an insert without its values, in bytes. */
 const STATEMENT_BYTES = 1_024
 
-/**
- * Independent of the connection's time zone. It has no string literal, because it is also a column default: MySQL's catalog
- * escapes the quotes in those, and Prisma cannot create a table from what it has read there.
- */
-const NOW_MS = `(timestampdiff(microsecond, makedate(1970, 1), utc_timestamp(3)) div 1000)`
 /** Binary, because no collation common to MariaDB and MySQL distinguishes `a` from both `A` and `a `. */
 const TYPES = { key: `varbinary(${KEY_BYTES_MAX})`, text: 'longblob' }
 /**
@@ -37,7 +33,7 @@ export const UNLOCKED = 'for update /*M!100600 skip locked */ /*!80001 skip lock
 
 const events: EventTable = {
   columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
-  due_ms bigint not null default (${NOW_MS}), taker varbinary(36)`,
+  due_ms bigint not null default (${NOW_MS.mysql}), taker varbinary(36)`,
 }
 
 const keyedEvents: KeyedEventTable = {
@@ -47,8 +43,8 @@ const keyedEvents: KeyedEventTable = {
 
   append: (tables, values, keyHash) => [
     [
-      `insert into ${tables.keys} (key_hash, seq) values ($1, ${NOW_MS} * 1000)
-      on duplicate key update seq = greatest(seq + 1, ${NOW_MS} * 1000)`,
+      `insert into ${tables.keys} (key_hash, seq) values ($1, ${NOW_MS.mysql} * 1000)
+      on duplicate key update seq = greatest(seq + 1, ${NOW_MS.mysql} * 1000)`,
       [keyHash],
     ],
     [
@@ -62,7 +58,7 @@ const keyedEvents: KeyedEventTable = {
 /** SQL for fenbu's own tables in MariaDB and MySQL. */
 export const mysqlTables: TableSql = {
   dialect: 'mysql',
-  nowMs: NOW_MS,
+  nowMs: NOW_MS.mysql,
   types: TYPES,
   events,
   keyedEvents,

@@ -2,6 +2,9 @@ import { postgresStatement } from '../../engines/index.ts'
 import type { Session } from '../session.ts'
 import type { Statement } from './table-sql.ts'
 
+/** An unknown setting. A statement reads it to fail recognisably if the application has ended the transaction. */
+export const ENDED = 'fenbu.ended_within'
+
 const BEGIN = 'begin isolation level read committed'
 
 /** Runs one `select`. Its rows travel as JSON text, so that booleans, numbers and arrays pass no type parser. */

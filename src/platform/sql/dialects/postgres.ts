@@ -1,5 +1,6 @@
-import { createOnce } from '../../../transaction/resource/postgres/create-once.ts'
+import { NOW_MS } from '../clock.ts'
 import type { Session } from '../session.ts'
+import { createOnce } from '../tables/postgres-creation.ts'
 import { readCommitted } from './postgres-queries.ts'
 import { standardTables } from './standard.ts'
 import type { TableSql } from './table-sql.ts'
@@ -10,7 +11,7 @@ const LOCATE = `select coalesce((select relnamespace::regnamespace::text from pg
 
 export const postgresTables: TableSql = standardTables({
   dialect: 'postgres',
-  nowMs: '(extract(epoch from now()) * 1000)::bigint',
+  nowMs: NOW_MS.postgres,
   free: 'for update skip locked',
   hasRowLocks: true,
   refusesNul: true,

@@ -19,28 +19,6 @@ interface HandlerContext extends Context {
 const observed = new WeakMap<object, Observed>()
 
 /**
- * Warns once if the function of one of `owner`'s transactions takes a connection from the pool: its statements there
- * commit by themselves. Returns a function that removes the check.
- */
-export function warnOfBypass(
-  owner: object,
-  database: string,
-  checkout: Method,
-  pool: ApplicationPool | undefined,
-): () => void {
-  let hasWarned = false
-  return observe(checkout, pool, () => {
-    const { joinable } = currentContext()
-    if (hasWarned || joinable?.owner !== owner || !joinable.transaction.isWorking) return
-    hasWarned = true
-    warn(
-      `${database} was queried directly inside the transaction ${joinable.transaction.gid}. That query is not part of the transaction, and is not rolled back with it: use the result of tx.use()`,
-      { type: 'FenbuBypassedTransaction' },
-    )
-  })
-}
-
-/**
  * Warns once if a handler of an inbox, or a transaction of a workflow, takes a connection from the pool. Libraries such as typeorm-transactional do so when they
  * have not begun the transaction themselves, and have no public way to adopt another one.
  */
@@ -54,7 +32,7 @@ export class HandlerBypassWarning {
   constructor(client: unknown, { name, checkout }: Orm, pool: ApplicationPool | undefined, warning: string) {
     this.client = client
     this.#warning = warning
-    this.#stop = checkout && observe(checkout, pool, () => this.#onCheckout(name))
+    this.#stop = checkout && observeCheckouts(checkout, pool, () => this.#onCheckout(name))
   }
 
   /** Runs a function of the application, all of whose queries belong in the handler's transaction. */
@@ -90,7 +68,7 @@ export function isInHandlerOf(client: unknown): boolean {
  * Reports each checkout to `listener`, and to the admission of `pool`. Pools emit their events in the async context of whichever
  * caller has released a connection, so the method is wrapped.
  */
-function observe(
+export function observeCheckouts(
   [target, name]: Method,
   pool: ApplicationPool | undefined,
   listener: () => void,

@@ -1,6 +1,3 @@
-import { TABLE_SQL } from '../../../transaction/resource/definitions.ts'
-import { ENDED } from '../../../transaction/resource/postgres/limits.ts'
-import type { TableDatabase } from '../../../transaction/resource/resource-manager.ts'
 import {
   abortable,
   booleanOption,
@@ -25,10 +22,15 @@ import {
   TransactionEnded,
 } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
+import { TABLE_SQL } from '../dialects/all.ts'
+import { ENDED } from '../dialects/postgres-queries.ts'
 import { txError } from '../errors.ts'
 import { HandlerGuard } from '../guards/handler-guard.ts'
 import type { LocalSession, Session } from '../session.ts'
-import { createSchemaSql, warnOfTablesLeftBehind } from '../tables/schemas.ts'
+import type { TableDatabase } from '../table-database.ts'
+import { SCHEMA_NAME } from '../tables/definitions.ts'
+import { createSchemaSql } from '../tables/postgres-creation.ts'
+import { warnOfTablesLeftBehind } from '../tables/schemas.ts'
 import { locateTables } from '../tables/table-names.ts'
 
 /** Options of `openInbox`, `openOutbox` and `openWorkflows`. */
@@ -52,7 +54,6 @@ export interface HandlerOptions {
 
 export const LOCAL_OPTIONS: readonly string[] = ['createTables', 'schema']
 
-const SCHEMA_NAME = /^[\p{L}\p{N}_-]{1,63}$/u
 const INSERT = /\binsert into\b/
 const CLIENTS =
   'a client of Prisma, Drizzle, TypeORM (its DataSource), Kysely, Knex or Sequelize, a pool of pg or mysql2, or a database of better-sqlite3, libsql or node:sqlite'

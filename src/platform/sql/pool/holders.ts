@@ -1,6 +1,6 @@
 // Finds the transaction that waits for a new one, so that pool admission treats both as one chain.
 import { randomBytes } from 'node:crypto'
-import { incomingHolders, nameHoldersWith } from '../../../rpc/internal.ts'
+import { incomingHolders, nameHoldersWith } from '../../async-context/internal.ts'
 import { abortable, ConnectionHolder } from '../../base/index.ts'
 import { nodeClock } from '../../engines/index.ts'
 import type { ApplicationPool } from './application-pool.ts'

@@ -1,10 +1,46 @@
-// Tables that exist once in a database. They are looked up in the catalog, because roles with different `search_path`s would
-// each find tables of their own, and would not see each other.
+// Creates fenbu's tables and schemas in PostgreSQL, where concurrent `create … if not exists` statements collide in the catalog.
 
-import type { PostgresEngine } from '../../engines/postgres/postgres.ts'
+import type { PostgresEngine } from '../../engines/postgres/index.ts'
+import type { Session } from '../session.ts'
 import { missingTable, type TableDefinition } from './definitions.ts'
 
-/** The tables that a module needs, and what it may do to get them. */
+/** The call that serialises creators until the end of the transaction. Released versions take the same keys, so a name never changes. */
+export function creationLock(name: string): string {
+  return `pg_advisory_xact_lock(hashtext('${name}'))`
+}
+
+/** Creates a module's tables in one implicit transaction, so that an error leaves none open. `setup` runs first, under the lock. */
+export function createTablesSql(tables: readonly TableDefinition[], setup: readonly string[] = []): string {
+  const lock = `select ${creationLock(tables[0]!.name)}`
+  return [lock, ...setup, ...tables.flatMap(({ create }) => create)].join(';\n')
+}
+
+/**
+ * Runs statements of which the first creates the table, unless another process has created it. `if not exists` is
+ * avoided because `create index` and `alter table` lock the table before they check. They would wait for prepared
+ * branches, and block all other writers of the table meanwhile.
+ */
+export async function createOnce(session: Session, table: string, statements: string): Promise<void> {
+  await session.query(`do $$ begin
+  perform ${creationLock(table.split('.').at(-1)!)};
+  ${statements};
+exception when duplicate_table then null;
+end $$`)
+}
+
+/** Looks first, because `if not exists` needs the privilege to create schemas even if the schema exists. */
+export function createSchemaSql(schema: string): string {
+  return `do $$ begin
+  perform ${creationLock('fenbu_schema')};
+  if not exists (select from pg_namespace where nspname = '${schema}') then create schema "${schema}"; end if;
+exception when duplicate_schema or unique_violation then null;
+end $$`
+}
+
+/**
+ * Tables that exist once in a database. They are looked up in the catalog, because roles with different `search_path`s would
+ * each find tables of their own, and would not see each other.
+ */
 export interface SharedTables {
   /** The module's name in `fenbu schema`. */
   readonly module: string
@@ -69,15 +105,13 @@ ${candidatesOf(wanted)} order by nspname`
 }
 
 /**
- * One implicit transaction, so that an error leaves none open. It searches again under the advisory lock, which needs read
- * committed to see the tables of a concurrent creator. New tables go to the current schema.
+ * Searches again under the lock, which needs read committed to see the tables of a concurrent creator. New tables go to the
+ * current schema.
  */
 function createStatement(wanted: SharedTables): string {
   const { tables, named } = wanted
-  return `set transaction isolation level read committed;
-select pg_advisory_xact_lock(hashtext('${tables[0]!.name}'));
-select set_config('search_path', coalesce(
+  const enterSchema = `select set_config('search_path', coalesce(
   (select quote_ident(nspname) ${candidatesOf(wanted)} limit 1),
-  ${named === undefined ? "current_setting('search_path')" : `quote_ident('${named}')`}), true);
-${tables.flatMap(({ create }) => create).join(';\n')}`
+  ${named === undefined ? "current_setting('search_path')" : `quote_ident('${named}')`}), true)`
+  return `set transaction isolation level read committed;\n${createTablesSql(tables, [enterSchema])}`
 }

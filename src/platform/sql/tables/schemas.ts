@@ -1,14 +1,14 @@
 // The option `schema`: the schema of fenbu's tables in a PostgreSQL database.
 
-import { withSession } from '../../../transaction/resource/operations.ts'
-import type { TableDatabase } from '../../../transaction/resource/resource-manager.ts'
 import { invalidOption } from '../../base/index.ts'
 import { classifySqlError } from '../../engines/index.ts'
 import { warn } from '../../telemetry/index.ts'
 import { readCommitted, selectJson } from '../dialects/postgres-queries.ts'
+import type { TableDatabase } from '../table-database.ts'
+import { withSession } from '../table-database.ts'
+import { SCHEMA_NAME } from './definitions.ts'
 import { TABLES } from './table-names.ts'
 
-const SCHEMA_NAME = /^[\p{L}\p{N}_-]+$/u
 /** PostgreSQL truncates a longer name. */
 const NAME_BYTES_MAX = 63
 
@@ -31,15 +31,6 @@ export function checkSchemaOption(where: string, schema: unknown, isPostgres: bo
       schema,
       'up to 63 bytes of letters, digits, _ and -, on PostgreSQL only',
     )
-}
-
-/** Looks first, because `if not exists` needs the privilege to create schemas even if the schema exists. */
-export function createSchemaSql(schema: string): string {
-  return `do $$ begin
-  perform pg_advisory_xact_lock(hashtext('fenbu_schema'));
-  if not exists (select from pg_namespace where nspname = '${schema}') then create schema "${schema}"; end if;
-exception when duplicate_schema or unique_violation then null;
-end $$`
 }
 
 /**

@@ -1,5 +1,7 @@
-import { withSession } from '../../../transaction/resource/operations.ts'
-import type { TableDatabase } from '../../../transaction/resource/resource-manager.ts'
+import type { Session } from '../session.ts'
+import type { TableDatabase } from '../table-database.ts'
+import { withSession } from '../table-database.ts'
+import { missingTable } from './definitions.ts'
 
 /** The tables that hold events and deduplication rows. */
 export const TABLES: readonly string[] = [
@@ -36,4 +38,15 @@ export async function locateTables(
 /** The name by which statements refer to one of those tables. */
 export function tableIn(database: TableDatabase, name: string): string {
   return qualifiedNames.get(database)?.get(name) ?? name
+}
+
+/** Creates one of fenbu's tables if absent. Fails with `ENGINE_TABLE_MISSING` instead if `createTables` is false. */
+export async function ensureTable(
+  database: TableDatabase,
+  session: Session,
+  { name, columns, index, module }: Readonly<Record<'name' | 'columns' | 'index' | 'module', string>>,
+): Promise<void> {
+  const { createTable, exists } = database.dialect.tables!
+  if (database.createsTables !== false) await createTable(session, name, columns, index)
+  else if (!(await exists(session, name))) throw missingTable(name, module)
 }

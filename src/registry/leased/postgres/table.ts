@@ -1,13 +1,12 @@
+import { engineError, POSTGRES_NOT_ON_STANDBY } from '../../../platform/engines/index.ts'
+import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
 import {
   checkSchemaName,
-  engineError,
   findOrCreateTables,
   type ModuleTables,
-  POSTGRES_NOT_ON_STANDBY,
   schemaParameterOf,
   type TableDefinition,
-} from '../../../platform/engines/index.ts'
-import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
+} from '../../../platform/sql/index.ts'
 import { registryError } from '../../errors.ts'
 
 /**

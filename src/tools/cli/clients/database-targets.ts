@@ -1,12 +1,12 @@
 // The parts that `fenbu outbox` and `fenbu workflow` share.
+
 import { isFenbuError, shown, shownError } from '../../../platform/base/index.ts'
 import { engineError, isSocketError, isSqlRefusal } from '../../../platform/engines/index.ts'
+import { SCHEMA_NAME } from '../../../platform/sql/index.ts'
 import { type DatabaseTarget, parseDatabaseTarget } from '../../inspect/transactions/index.ts'
 import { cliError } from '../errors.ts'
 import type { TlsFlags } from '../input/tls.ts'
 import { withDatabaseTls } from './database-tls.ts'
-
-const SCHEMA_NAME = /^[\p{L}\p{N}_-]{1,63}$/u
 
 /** The database of a `--url`, with the `--tls-…` flags in its URL. Throws `CLI_ARGUMENT_INVALID`. */
 export function targetOf(url: string, tls: TlsFlags): DatabaseTarget {

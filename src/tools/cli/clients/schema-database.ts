@@ -6,11 +6,12 @@ import {
   mysqlRows,
   mysqlStatement,
   type SqlDialect,
-  type TableDefinition,
 } from '../../../platform/engines/index.ts'
 import { mysqlSetup, openMysqlPool } from '../../../platform/engines/mysql/index.ts'
 import { openPostgres } from '../../../platform/engines/postgres/index.ts'
 import { sqliteOf } from '../../../platform/engines/sqlite/index.ts'
+import type { TableDefinition } from '../../../platform/sql/index.ts'
+import { createSchemaSql, creationLock } from '../../../platform/sql/index.ts'
 
 export interface TableStatus {
   readonly table: string
@@ -80,14 +81,10 @@ export class SchemaDatabase {
 
 async function postgres(url: string, schema: string | undefined): Promise<Connection> {
   const engine = await openPostgres(url)
-  // `if not exists` would need the privilege to create schemas even if the schema exists.
   const enterSchema =
     schema === undefined
       ? []
-      : [
-          `do $$ begin if to_regnamespace('"${schema}"') is null then create schema "${schema}"; end if; end $$`,
-          `select set_config('search_path', '"${schema}"', true)`,
-        ]
+      : [createSchemaSql(schema), `select set_config('search_path', '"${schema}"', true)`]
   return {
     columnsOf({ name, isOnePerDatabase }) {
       const inPlace = isOnePerDatabase ? `relpersistence <> 't'` : 'pg_table_is_visible(pg_class.oid)'
@@ -99,7 +96,7 @@ where relname = $1 and not attisdropped and ${schema === undefined ? inPlace : `
     // The statements of one message are one transaction. The lock serialises concurrent migrations.
     apply: (statements) =>
       engine.query(
-        [`select pg_advisory_xact_lock(hashtext('fenbu_schema'))`, ...enterSchema, ...statements].join(';\n'),
+        [`select ${creationLock('fenbu_schema')}`, ...enterSchema, ...statements].join(';\n'),
         [],
         { timeoutMs: APPLY_MS },
       ),

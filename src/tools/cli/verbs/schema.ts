@@ -1,6 +1,8 @@
 import { Command } from 'commander'
 import { shown } from '../../../platform/base/index.ts'
-import type { ModuleTables, SqlDialect, TableDefinition } from '../../../platform/engines/index.ts'
+import type { SqlDialect } from '../../../platform/engines/index.ts'
+import type { ModuleTables, TableDefinition } from '../../../platform/sql/index.ts'
+import { SCHEMA_NAME } from '../../../platform/sql/index.ts'
 import { withDatabaseTls } from '../clients/database-tls.ts'
 import type { SchemaDatabase, TableStatus } from '../clients/schema-database.ts'
 import { cliError } from '../errors.ts'
@@ -37,8 +39,6 @@ const DIALECTS: Readonly<Record<string, SqlDialect>> = {
   mariadb: 'mysql',
   sqlite: 'sqlite',
 }
-
-const SCHEMA_NAME = /^[\p{L}\p{N}_-]{1,63}$/u
 
 // `reset` would discard a search_path that the migration tool has set for its connection.
 const SAVE_SEARCH_PATH = `select set_config('fenbu.search_path', current_setting('search_path'), false)`

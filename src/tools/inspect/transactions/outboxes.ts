@@ -1,4 +1,5 @@
-import type { TableDatabase, WaitingEvent, WaitingEvents } from '../../../transaction/internal.ts'
+import type { TableDatabase } from '../../../platform/sql/internal.ts'
+import type { WaitingEvent, WaitingEvents } from '../../../transaction/internal.ts'
 import type { OutboxEvent, OutboxList, ProblemCause } from '../types.ts'
 import { LOOKAHEAD, shortText, shownValue } from '../values.ts'
 import { BUSY_MS, type DatabaseTarget, hasTable, openDatabase } from './targets.ts'
@@ -91,7 +92,7 @@ async function openPool(name: string, url: string, statementMs: number | undefin
 async function openFile(name: string, url: string): Promise<Opened> {
   if (await hasTable(url, 'fenbu_prepared')) return await openPool(name, url, undefined)
   const { sqliteOf } = await import('../../../platform/engines/sqlite/index.ts')
-  const { TABLE_SQL } = await import('../../../transaction/internal.ts')
+  const { TABLE_SQL } = await import('../../../platform/sql/internal.ts')
   const connection = (await sqliteOf(url)).connect()
   connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
   const session = {

@@ -1,7 +1,7 @@
 import { isFenbuError, shownError } from '../../../platform/base/index.ts'
 import { engineError, isSqlRefusal, type SqlDialect } from '../../../platform/engines/index.ts'
 import { sqliteOf } from '../../../platform/engines/sqlite/index.ts'
-import { LocalDatabase, TABLE_SQL } from '../../../transaction/internal.ts'
+import { LocalDatabase, TABLE_SQL } from '../../../platform/sql/internal.ts'
 import { WORKFLOW_TABLE, WorkflowOperator } from '../../../workflow/internal.ts'
 import { BUSY_MS, checkFile, type DatabaseTarget, openDatabase } from '../transactions/index.ts'
 

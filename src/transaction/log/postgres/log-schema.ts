@@ -2,8 +2,7 @@
 import { optionError } from '../../../platform/base/index.ts'
 import { classifySqlError } from '../../../platform/engines/index.ts'
 import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
-import { selectJson } from '../../../platform/sql/dialects/postgres-queries.ts'
-import { IS_DEDICATED, IS_READABLE } from '../../../platform/sql/tables/schemas.ts'
+import { IS_DEDICATED, IS_READABLE, selectJson } from '../../../platform/sql/internal.ts'
 import { warn } from '../../../platform/telemetry/index.ts'
 
 /** The connection of a log. */

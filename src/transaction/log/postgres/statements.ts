@@ -1,4 +1,6 @@
-import { POSTGRES_ON_DISK, type TableDefinition } from '../../../platform/engines/index.ts'
+import { POSTGRES_ON_DISK } from '../../../platform/engines/index.ts'
+import type { TableDefinition } from '../../../platform/sql/index.ts'
+import { CLOCK_MS, createTablesSql, STATEMENT_MS } from '../../../platform/sql/index.ts'
 import { isReusableSql, nextEpochSql } from '../epochs.ts'
 import { SAGA_COLUMNS, type SagaSql } from '../sql-saga-log.ts'
 
@@ -42,10 +44,7 @@ export const LOG_TABLES: readonly TableDefinition[] = [
   },
 ]
 
-export const SCHEMA: string = `begin;
-select pg_advisory_xact_lock(hashtext('fenbu_coordinator'));
-${LOG_TABLES.flatMap(({ create }) => create).join(';\n')};
-commit`
+export const SCHEMA: string = createTablesSql(LOG_TABLES)
 
 /** Checks for the latest additions to the schema. */
 export const IS_THERE = `select exists (
@@ -56,16 +55,13 @@ export const IS_THERE = `select exists (
 ) as there`
 
 export const SAGA_SQL: SagaSql = {
-  nowMs: '(extract(epoch from clock_timestamp()) * 1000)::bigint',
+  nowMs: CLOCK_MS,
   onDisk: POSTGRES_ON_DISK,
   entries: 'json_each_text($1::json)',
   isOpen: 'due_ms is null',
   // With `in`, the planner may join the list to a scan of the whole table.
   listed: 'where gid = any (array(select json_object_keys($1::json)))',
 }
-
-/** Unlike `clock_timestamp()`, it has one value throughout the statement. */
-const STATEMENT_MS = '(extract(epoch from statement_timestamp()) * 1000)::bigint'
 
 const LEASE_ENDS = `clock_timestamp() + $2::bigint * interval '1 ms'`
 

@@ -1,8 +1,8 @@
-import type { TableDefinition } from '../../../platform/engines/index.ts'
 import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
+import type { TableDefinition } from '../../../platform/sql/index.ts'
+import { NOW_MS } from '../../../platform/sql/index.ts'
 import type { CoordinatorRecord, TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
-import { NOW_MS } from '../../resource/sqlite/schema.ts'
 import { openSqlite, type SqliteFile } from '../../resource/sqlite/sqlite-file.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
 import { isReusableSql, newCoordinatorId, nextEpochSql } from '../epochs.ts'
@@ -28,7 +28,7 @@ export const LOG_TABLES: readonly TableDefinition[] = [
     create: [
       `create table if not exists fenbu_decision (
   gid text primary key, coordinator text not null references fenbu_coordinator (name), databases text not null,
-  decided_ms integer not null default (${NOW_MS})
+  decided_ms integer not null default (${NOW_MS.sqlite})
 )`,
       'create index if not exists fenbu_decision_coordinator on fenbu_decision (coordinator)',
     ],
@@ -46,14 +46,14 @@ const SCHEMA = LOG_TABLES.flatMap(({ create }) => create).join(';\n')
 
 const HAS_LEASE_MS = `select 1 from pragma_table_info('fenbu_coordinator') where name = 'lease_ms'`
 
-const LEASE_ENDS = `${NOW_MS} + $2`
+const LEASE_ENDS = `${NOW_MS.sqlite} + $2`
 
 /**
  * Acquires leases by raising the epoch, which fences the previous owner. Parameters: databases, lease in ms. Only
  * a process that has all databases of a coordinator can recover it.
  */
 function acquireSql(which: string, limit = -1): string {
-  return `update fenbu_coordinator as lease set epoch = ${nextEpochSql(NOW_MS)},
+  return `update fenbu_coordinator as lease set epoch = ${nextEpochSql(NOW_MS.sqlite)},
   databases = $1, lease_ends_ms = ${LEASE_ENDS}, lease_ms = $2
 where name in (
   select name from fenbu_coordinator as lease where ${which} and not exists (
@@ -64,24 +64,24 @@ where name in (
 
 /** Parameters: databases, lease in ms. */
 const ACQUIRE_ANY = acquireSql(
-  `(lease_ends_ms is null or lease_ends_ms < ${NOW_MS}) and ${isReusableSql(NOW_MS)}`,
+  `(lease_ends_ms is null or lease_ends_ms < ${NOW_MS.sqlite}) and ${isReusableSql(NOW_MS.sqlite)}`,
   1,
 )
 
 /** Parameters: databases, lease in ms, ids that have prepared branches, ids to skip. */
-const ACQUIRE_EXPIRED = acquireSql(`(lease_ends_ms < ${NOW_MS}
+const ACQUIRE_EXPIRED = acquireSql(`(lease_ends_ms < ${NOW_MS.sqlite}
   or (lease_ends_ms is null and name in (select value from json_each($3)))) and name not in (select value from json_each($4))`)
 
 /** Shortens leases that end more than their duration from now: they were granted before the clock was set back. */
-const CAP_LEASES = `update fenbu_coordinator set lease_ends_ms = ${NOW_MS} + lease_ms
-where lease_ends_ms > ${NOW_MS} + lease_ms`
+const CAP_LEASES = `update fenbu_coordinator set lease_ends_ms = ${NOW_MS.sqlite} + lease_ms
+where lease_ends_ms > ${NOW_MS.sqlite} + lease_ms`
 
 /** Parameters: databases, lease in ms, coordinator id. */
 const CREATE_COORDINATOR = `insert into fenbu_coordinator (name, epoch, databases, lease_ends_ms, lease_ms)
-values ($3, ${NOW_MS}, $1, ${LEASE_ENDS}, $2) returning name, epoch`
+values ($3, ${NOW_MS.sqlite}, $1, ${LEASE_ENDS}, $2) returning name, epoch`
 
 /** Parameter: databases. Returns each coordinator with the databases that it needs beyond those. */
-const COORDINATORS = `select name, epoch, coalesce(lease_ends_ms > ${NOW_MS}, 0) as lives,
+const COORDINATORS = `select name, epoch, coalesce(lease_ends_ms > ${NOW_MS.sqlite}, 0) as lives,
 lease_ends_ms is null as finished, (
   select json_group_array(value) from json_each(databases) where value not in (select value from json_each($1))
 ) as missing from fenbu_coordinator`
@@ -89,7 +89,7 @@ lease_ends_ms is null as finished, (
 /** Parameters: database name, identities that are removed from live leases too. */
 const FORGET_IDENTITY = `update fenbu_coordinator set databases = (
   select json_group_array(value) from json_each(databases)
-  where value not in (select value from json_each($2)) and (instr(value, $1 || '@') <> 1 or lease_ends_ms > ${NOW_MS})
+  where value not in (select value from json_each($2)) and (instr(value, $1 || '@') <> 1 or lease_ends_ms > ${NOW_MS.sqlite})
 )`
 
 /** Parameter: coordinator id. */
@@ -117,7 +117,7 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
     this.sagas = new SqlSagaLog(
       async <Row>(text: string, values: readonly unknown[]) => (await file.query<Row>(text, values)).rows,
       {
-        nowMs: NOW_MS,
+        nowMs: NOW_MS.sqlite,
         onDisk: 'null',
         entries: 'json_each($1)',
         // These forms keep the planner from a scan, with statistics from a time when the log had only a few open sagas.
@@ -285,7 +285,7 @@ class SqliteLease implements CoordinatorLease {
   }
 
   async release(isFinished: boolean): Promise<void> {
-    const text = `update fenbu_coordinator set lease_ends_ms = case when $3 then null else ${NOW_MS} end
+    const text = `update fenbu_coordinator set lease_ends_ms = case when $3 then null else ${NOW_MS.sqlite} end
 where name = $1 and epoch = $2`
     await this.#file.query(text, [this.name, this.#epoch, isFinished])
   }

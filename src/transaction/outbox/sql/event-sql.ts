@@ -1,5 +1,4 @@
-import type { EventRow, KeyedEventRow } from '../../../platform/sql/dialects/table-sql.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { EventRow, KeyedEventRow, Session } from '../../../platform/sql/internal.ts'
 import { dueRangesSql } from '../../log/work-lease.ts'
 
 /** The events that a relay may lease. */

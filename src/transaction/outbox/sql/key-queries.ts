@@ -1,5 +1,5 @@
-import { KEYED_EVENT_COLUMNS, type KeyedEventRow } from '../../../platform/sql/dialects/table-sql.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import { KEYED_EVENT_COLUMNS, type KeyedEventRow } from '../../../platform/sql/internal.ts'
 import { dueRangesSql, dueSql } from '../../log/work-lease.ts'
 import {
   type EventSql,

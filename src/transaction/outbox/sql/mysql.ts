@@ -1,7 +1,12 @@
 import { randomUUID } from 'node:crypto'
-import { BY_KEY, inOwnTransaction, mysqlTables, removeByKeys } from '../../../platform/sql/dialects/mysql.ts'
-import { KEYED_EVENT_COLUMNS } from '../../../platform/sql/dialects/table-sql.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import {
+  BY_KEY,
+  inOwnTransaction,
+  KEYED_EVENT_COLUMNS,
+  mysqlTables,
+  removeByKeys,
+} from '../../../platform/sql/internal.ts'
 import { dueSql } from '../../log/work-lease.ts'
 import {
   EVENT_COLUMNS,

@@ -1,7 +1,6 @@
-import { postgresTables } from '../../../platform/sql/dialects/postgres.ts'
-import { queryWithSettings } from '../../../platform/sql/dialects/postgres-queries.ts'
-import { KEYED_EVENT_COLUMNS } from '../../../platform/sql/dialects/table-sql.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import { POSTGRES_BY_INDEX } from '../../../platform/engines/index.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import { KEYED_EVENT_COLUMNS, postgresTables, queryWithSettings } from '../../../platform/sql/internal.ts'
 import { dueSql } from '../../log/work-lease.ts'
 import {
   EVENT_COLUMNS,
@@ -24,14 +23,6 @@ const UNLOCKED = 'for update skip locked'
  * match too. `is true` keeps the planner from using an index or a join for that.
  */
 const IS_TARGET = `ctid = any (array(select ctid from target)) and (message_id in (select message_id from target)) is true`
-
-/**
- * Leaves the planner only the index that has the order of a query's `order by`. The settings end with the transaction, so they
- * are safe behind a pooler. A disabled step that a plan still needs inflates its cost, which would start the JIT compiler.
- */
-const BY_INDEX = `select ${['enable_seqscan', 'enable_bitmapscan', 'enable_sort', 'jit'].map(
-  (name) => `set_config('${name}', 'off', true) as ${name}`,
-)}`
 
 const fragments: QueryFragments = {
   nowMs,
@@ -81,7 +72,7 @@ update ${table.name} set options = ${LEASED_PREFIX} || substr(options, 2) where 
 }
 
 function query<Row>(session: Session, text: string, values: readonly unknown[]): Promise<readonly Row[]> {
-  return queryWithSettings(session, BY_INDEX, text, values)
+  return queryWithSettings(session, POSTGRES_BY_INDEX, text, values)
 }
 
 /**

@@ -1,6 +1,5 @@
-import { KEYED_EVENT_COLUMNS } from '../../../platform/sql/dialects/table-sql.ts'
+import { KEYED_EVENT_COLUMNS, sqliteTables } from '../../../platform/sql/internal.ts'
 import { dueSql } from '../../log/work-lease.ts'
-import { sqliteTables } from '../../resource/sqlite/dialect.ts'
 import {
   EVENT_COLUMNS,
   type EventSql,

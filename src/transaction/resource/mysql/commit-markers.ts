@@ -1,5 +1,5 @@
-import type { TableDefinition } from '../../../platform/engines/index.ts'
-import { inOwnTransaction, removeBatch } from '../../../platform/sql/dialects/mysql.ts'
+import type { TableDefinition } from '../../../platform/sql/index.ts'
+import { inOwnTransaction, removeBatch } from '../../../platform/sql/internal.ts'
 import type { MarkerSql } from '../commit-markers.ts'
 import { checkPrimary } from './primary.ts'
 

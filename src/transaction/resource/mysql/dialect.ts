@@ -1,15 +1,8 @@
 import { isFenbuError } from '../../../platform/base/index.ts'
-import {
-  classifySqlError,
-  isSqlRefusal,
-  missingTable,
-  mysqlFindings,
-  type TableDefinition,
-  whyUnfit,
-} from '../../../platform/engines/index.ts'
-import { COMMIT, mysqlTables } from '../../../platform/sql/dialects/mysql.ts'
-import { txError } from '../../../platform/sql/errors.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import { classifySqlError, isSqlRefusal, mysqlFindings, whyUnfit } from '../../../platform/engines/index.ts'
+import { missingTable, type TableDefinition } from '../../../platform/sql/index.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import { COMMIT, mysqlTables, txError } from '../../../platform/sql/internal.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'
 import type { BranchLimits, Dialect, PreparedBranch } from '../resource-manager.ts'

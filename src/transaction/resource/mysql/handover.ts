@@ -2,7 +2,7 @@
 // complete it.
 import { createHash } from 'node:crypto'
 import { nodeClock } from '../../../platform/engines/index.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
 import type { BranchId } from '../branch-id.ts'
 import { xidOf } from './xid.ts'
 

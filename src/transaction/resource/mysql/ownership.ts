@@ -1,6 +1,6 @@
 import { classifySqlError } from '../../../platform/engines/index.ts'
-import { COMMIT } from '../../../platform/sql/dialects/mysql.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import { COMMIT } from '../../../platform/sql/internal.ts'
 import type { TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import { callerOf } from '../../remote/protocol.ts'
 import type { BranchId } from '../branch-id.ts'

@@ -1,5 +1,5 @@
-import { notPrimary } from '../../../platform/sql/errors.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import { notPrimary } from '../../errors.ts'
 
 /**
  * An expression that is 1 on a replica or a demoted primary. Only an administrator may ask whether a server replicates, so this

@@ -1,7 +1,6 @@
 import { classifySqlError, mysqlRows, mysqlStatement } from '../../../platform/engines/index.ts'
 import { mysqlConnectionProxy } from '../../../platform/orm/internal.ts'
-import { BranchGuard } from '../../../platform/sql/guards/branch-guard.ts'
-import { RELEASED, type Session } from '../../../platform/sql/session.ts'
+import { BranchGuard, RELEASED, type Session } from '../../../platform/sql/internal.ts'
 import type { MysqlPool } from '../handle.ts'
 
 interface PoolConnection {

@@ -6,8 +6,8 @@ import {
   releasePgClient,
   unsupported,
 } from '../../../platform/orm/internal.ts'
-import { inContext, NO_CONTEXT } from '../../../platform/sql/pool/context.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import { inContext, NO_CONTEXT } from '../../../platform/sql/internal.ts'
 import { mysqlSession } from '../mysql/session.ts'
 import { type PoolClient, postgresSession } from '../postgres/session.ts'
 

@@ -17,9 +17,8 @@ import {
   unsupported,
   untilAnswered,
 } from '../../../platform/orm/internal.ts'
-import { COMMIT } from '../../../platform/sql/dialects/mysql.ts'
-import type { BranchGuard } from '../../../platform/sql/guards/branch-guard.ts'
-import { RELEASED, type Session } from '../../../platform/sql/session.ts'
+import type { BranchGuard } from '../../../platform/sql/internal.ts'
+import { COMMIT, RELEASED, type Session } from '../../../platform/sql/internal.ts'
 import type { KyselyInstance } from '../handle.ts'
 import { mysqlGuard } from '../mysql/session.ts'
 import { postgresGuard } from '../postgres/session.ts'

@@ -1,7 +1,7 @@
-import type { TableDefinition } from '../../../platform/engines/index.ts'
-import { readCommitted, selectJson } from '../../../platform/sql/dialects/postgres-queries.ts'
+import type { TableDefinition } from '../../../platform/sql/index.ts'
+import { createOnce } from '../../../platform/sql/index.ts'
+import { readCommitted, selectJson } from '../../../platform/sql/internal.ts'
 import type { MarkerSql } from '../commit-markers.ts'
-import { createOnce } from './create-once.ts'
 import { selectOnPrimary } from './primary.ts'
 
 /** Most markers that one statement deletes. Each scans the table from its start, so the batches are large. */

@@ -6,16 +6,13 @@ import {
   postgresFindings,
   whyUnfit,
 } from '../../../platform/engines/index.ts'
-import { postgresTables } from '../../../platform/sql/dialects/postgres.ts'
-import { queryAfter, selectJson } from '../../../platform/sql/dialects/postgres-queries.ts'
-import type { Statement } from '../../../platform/sql/dialects/table-sql.ts'
-import { txError } from '../../../platform/sql/errors.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session, Statement } from '../../../platform/sql/internal.ts'
+import { ENDED, postgresTables, queryAfter, selectJson, txError } from '../../../platform/sql/internal.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'
 import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } from '../resource-manager.ts'
 import { gidOf, parseGid } from './gid.ts'
-import { ENDED, FAILS_IF_ENDED, IS_BEGUN, limitsSql, OWN_ROLE } from './limits.ts'
+import { FAILS_IF_ENDED, IS_BEGUN, limitsSql, OWN_ROLE } from './limits.ts'
 import { selectOnPrimary } from './primary.ts'
 import { completeAsOwner, IS_SWITCHED, TO_OWN_ROLE, withOwnRole } from './roles.ts'
 

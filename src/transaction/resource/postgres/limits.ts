@@ -1,3 +1,4 @@
+import { ENDED } from '../../../platform/sql/internal.ts'
 import type { BranchLimits } from '../resource-manager.ts'
 
 /** Largest timeout that the server accepts. */
@@ -8,9 +9,6 @@ export const OWN_ROLE = `nullif(current_setting('fenbu.begun', true), '')`
 
 /** SQL condition that is true while the transaction in which `limitsSql` ran is open. */
 export const IS_BEGUN: string = `(${OWN_ROLE} is not null)`
-
-/** The unknown setting that the error of `FAILS_IF_ENDED` names. */
-export const ENDED = 'fenbu.ended_within'
 
 /**
  * An expression that fails outside of that transaction. In the RETURNING clause of an insert, it keeps the row from

@@ -1,5 +1,5 @@
-import { notPrimary } from '../../../platform/sql/errors.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import { notPrimary } from '../../errors.ts'
 
 /**
  * False on a standby, and on a server that was made read-only, as a demoted primary is. True for a role or connection that is

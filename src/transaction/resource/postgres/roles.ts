@@ -2,10 +2,8 @@
 // still need the privileges of the branch's own role, which is the one that the connection had at `begin`. That role must also
 // prepare the branch, because PostgreSQL lets only the preparing role or a superuser complete it.
 
-import { selectJson } from '../../../platform/sql/dialects/postgres-queries.ts'
-import type { Statement } from '../../../platform/sql/dialects/table-sql.ts'
-import { txError } from '../../../platform/sql/errors.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session, Statement } from '../../../platform/sql/internal.ts'
+import { selectJson, txError } from '../../../platform/sql/internal.ts'
 import { OWN_ROLE } from './limits.ts'
 
 /** SQL condition: the application has switched to another role, and has not given up the right to switch back. */

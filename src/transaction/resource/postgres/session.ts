@@ -1,8 +1,7 @@
 import { classifySqlError, isSqlRefusal, postgresStatement } from '../../../platform/engines/index.ts'
 import { AS_TEXT, pgClientProxy } from '../../../platform/orm/internal.ts'
-import { BranchGuard } from '../../../platform/sql/guards/branch-guard.ts'
-import type { Revocation } from '../../../platform/sql/guards/statement-guard.ts'
-import { type OnRows, RELEASED, type Session } from '../../../platform/sql/session.ts'
+import type { Revocation } from '../../../platform/sql/internal.ts'
+import { BranchGuard, type OnRows, RELEASED, type Session } from '../../../platform/sql/internal.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 
 interface Result {

@@ -1,6 +1,6 @@
 import { ignoreRelease } from '../../../platform/orm/internal.ts'
-import { BranchGuard } from '../../../platform/sql/guards/branch-guard.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import { BranchGuard } from '../../../platform/sql/internal.ts'
 import type { SqliteClient } from '../sqlite/sqlite-file.ts'
 
 /** The guard and proxy of an SQLite session. One transaction writes at a time, so each is serializable. */

@@ -1,14 +1,13 @@
 import { isFenbuError } from '../../../platform/base/index.ts'
-import { isSqlRefusal, missingTable, type TableDefinition } from '../../../platform/engines/index.ts'
-import { standardTables } from '../../../platform/sql/dialects/standard.ts'
-import type { TableSql } from '../../../platform/sql/dialects/table-sql.ts'
-import type { Session } from '../../../platform/sql/session.ts'
+import { isSqlRefusal } from '../../../platform/engines/index.ts'
+import { missingTable, type TableDefinition } from '../../../platform/sql/index.ts'
+import type { Session, TableSql } from '../../../platform/sql/internal.ts'
+import { sqliteTables } from '../../../platform/sql/internal.ts'
 import { parseTransactionId, type TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import { toPromise } from '../../waiters.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'
 import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } from '../resource-manager.ts'
-import { NOW_MS } from './schema.ts'
 import type { SqliteWork } from './session.ts'
 import type { SqliteFile } from './sqlite-file.ts'
 
@@ -111,23 +110,6 @@ export const IDENTITY_TABLE: TableDefinition = {
   name: 'fenbu_identity',
   create: ['create table if not exists fenbu_identity as select hex(randomblob(16)) as id'],
 }
-
-export const sqliteTables: TableSql = standardTables({
-  dialect: 'sqlite',
-  nowMs: NOW_MS,
-  // With a single writer there are no locked rows to skip.
-  free: '',
-  hasRowLocks: false,
-  // With statistics of a few rows, the planner would rather scan than look up the list. The range bounds that scan.
-  isAmong: (source, column) =>
-    `rowid in (select rowid from ${source}) and ${column} <= (select max(${column}) from (select ${column} from ${source}))`,
-  exists: async (session, name) =>
-    (await session.query('select name from sqlite_schema where name = $1', [name])).length > 0,
-  async createTable(session, name, columns, index) {
-    await session.query(`create table if not exists ${name} (${columns})`)
-    await session.query(`create index if not exists ${name}_index on ${name} ${index}`)
-  },
-})
 
 /** A prepared branch locks all tables of the file. */
 const HELD = `select name from sqlite_schema

@@ -1,6 +1,6 @@
 import { shownError } from '../../../platform/base/index.ts'
 import { classifySqlError } from '../../../platform/engines/index.ts'
-import { txError } from '../../../platform/sql/errors.ts'
+import { txError } from '../../../platform/sql/internal.ts'
 
 /** Translates the drivers' errors for a full or failing disk, which differ and do not name the file. */
 export function onDisk<Result>(path: string, action: () => Result): Result {

@@ -1,7 +1,7 @@
 import { shownError } from '../../../platform/base/index.ts'
 import { classifySqlError, isSqlRefusal } from '../../../platform/engines/index.ts'
 import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
-import { txError } from '../../../platform/sql/errors.ts'
+import { txError } from '../../../platform/sql/internal.ts'
 import { decodeRedo, type Entry, redoOf } from './redo-record.ts'
 import { remapRedo } from './remap.ts'
 import { versionOf } from './schema.ts'

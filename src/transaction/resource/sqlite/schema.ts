@@ -4,13 +4,11 @@ import {
   type SqliteResult,
   sqliteObstacles,
 } from '../../../platform/engines/sqlite/index.ts'
+import { NOW_MS } from '../../../platform/sql/index.ts'
 import { type ForeignKey, foreignKeysOf } from './foreign-keys.ts'
 import { record } from './recording.ts'
 import { type Shape, shapeOf, TRACKER_PREFIX, trackers, trackTables } from './shape.ts'
 import { quoted } from './values.ts'
-
-/** Milliseconds since 1970. */
-export const NOW_MS: string = `cast((julianday('now') - 2440587.5) * 86400000 as integer)`
 
 /**
  * The prepared branch of the file. There is at most one, because it counts as SQLite's single writer until it is
@@ -18,7 +16,7 @@ export const NOW_MS: string = `cast((julianday('now') - 2440587.5) * 86400000 as
  */
 export const PREPARED: string = `create table if not exists fenbu_prepared (
   slot integer primary key default 1 check (slot = 1),
-  gid text not null, database text not null, redo text not null, since_ms integer not null default (${NOW_MS})
+  gid text not null, database text not null, redo text not null, since_ms integer not null default (${NOW_MS.sqlite})
 )`
 
 /**

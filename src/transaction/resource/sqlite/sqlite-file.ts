@@ -7,7 +7,7 @@ import {
   sqliteObstacles,
   sqliteOf,
 } from '../../../platform/engines/sqlite/index.ts'
-import { txError } from '../../../platform/sql/errors.ts'
+import { txError } from '../../../platform/sql/internal.ts'
 import { Busy, FileParticipant, type PreparedStore } from '../../core/index.ts'
 import { toPromise, toWaiter } from '../../waiters.ts'
 import { onDisk } from './disk.ts'

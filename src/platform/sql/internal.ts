@@ -1,0 +1,56 @@
+// Statements and local transactions on the application's own client.
+
+export { TABLE_SQL } from './dialects/all.ts'
+export {
+  BY_KEY,
+  COMMIT,
+  inOwnTransaction,
+  mysqlTables,
+  removeBatch,
+  removeByKeys,
+  UNLOCKED,
+} from './dialects/mysql.ts'
+export { postgresTables } from './dialects/postgres.ts'
+export {
+  ENDED,
+  queryAfter,
+  queryWithSettings,
+  readCommitted,
+  selectJson,
+} from './dialects/postgres-queries.ts'
+export { sqliteTables } from './dialects/sqlite.ts'
+export {
+  type EventRow,
+  failureColumns,
+  KEY_BYTES_MAX,
+  KEYED_EVENT_COLUMNS,
+  type KeyedEventRow,
+  type KeyedTableNames,
+  type Statement,
+  type TableSql,
+} from './dialects/table-sql.ts'
+export {
+  isConflict,
+  isSerializationFailure,
+  RELEASED,
+  type TransactionErrorCode,
+  TX_ERRORS,
+  txError,
+} from './errors.ts'
+export { BranchGuard } from './guards/branch-guard.ts'
+export type { Revocation } from './guards/statement-guard.ts'
+export { ISOLATION_LEVELS, isSingleDml } from './guards/transaction-control.ts'
+export { AbandonedAttempts } from './local/abandoned-attempts.ts'
+export { HandlerBypassWarning, isInHandlerOf, observeCheckouts } from './local/bypass-warning.ts'
+export { HandlerTransactions } from './local/handler-transactions.ts'
+export { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local/local-database.ts'
+export { checkReadsEvents } from './local/read-check.ts'
+export { ApplicationPool, declarePoolSize } from './pool/application-pool.ts'
+export { type Context, currentContext, inContext, NO_CONTEXT, OWN_CHECKOUT } from './pool/context.ts'
+export { admitted, isNested, TransactionHolder, type WorkLimits, waitingHolder } from './pool/holders.ts'
+export { type SharedPool, sharePool, withinShare } from './pool/shared-pool.ts'
+export type { LocalSession, OnRows, Session } from './session.ts'
+export { type SessionDialect, type TableDatabase, withSession } from './table-database.ts'
+export { checkSchemaOption, IS_DEDICATED, IS_READABLE, warnOfTablesLeftBehind } from './tables/schemas.ts'
+export { ensureTable, locateTables, tableIn } from './tables/table-names.ts'
+export { closeTask, IN_PROBLEM_LIST, PollDelay, RUN_TIMEOUT_MS } from './tasks.ts'
