@@ -173,7 +173,11 @@ describe('the source', () => {
       'platform/sql/clock.ts',
     ],
     ['the settings of the planner', /enable_bitmapscan/, 'platform/engines/postgres/fragments.ts'],
-    ['the replacement of a small file', /writeDurably\(0, new TextEncoder/, 'server/storage/shared.ts'],
+    [
+      'the replacement of a small file',
+      /writeDurably\(0, new TextEncoder.*\.rename\(/s,
+      'server/storage/shared.ts',
+    ],
   ])('has %s in one file', (_, pattern, home) => {
     expect([...sources.keys()].filter((file) => pattern.test(readFileSync(file, 'utf8')))).toEqual([
       `src/${home}`,
