@@ -136,7 +136,7 @@ export class FileProcess {
       if (real.inTransaction) real.exec('rollback')
       throw Object.assign(new Error('database or disk is full'), { code: 'SQLITE_FULL' })
     }
-    return text.replaceAll(NOW_MS, String(Math.floor(this.#time.clock.wallMs())))
+    return text.replaceAll(NOW_MS.sqlite, String(Math.floor(this.#time.clock.wallMs())))
   }
 }
 
