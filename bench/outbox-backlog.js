@@ -3,6 +3,7 @@ import { openOutbox } from 'fenbu/transaction'
 import pg from 'pg'
 import { table } from './harness/page.js'
 import { median, rounded } from './harness/statistics.js'
+import { backlogSql } from './outbox/backlog.js'
 import { startPostgres } from './transaction/postgres.js'
 
 const FULL = { small: 20_000, large: 200_000, rounds: 3 }
@@ -61,17 +62,6 @@ async function drainRate(pool, key, count) {
   await outbox.close()
   if (sent !== count) throw new Error(`${count} events were stored, but ${sent} were published`)
   return (count * 1000) / ms
-}
-
-/** Inserts the events as if one had been stored in each ms. */
-function backlogSql(key, count) {
-  const columns = 'message_id, topic, event, due_ms'
-  const values = `n || '/1', 'placed', json_build_object('order', n), ${Date.now() - count} + n`
-  const series = `from generate_series(1, ${count}) as n`
-  if (key === undefined) return `insert into fenbu_outbox (${columns}) select ${values} ${series}`
-
-  return `insert into fenbu_event (${columns}, options, key_hash, seq)
-    select ${values}, '{"key":"' || ${key} || '"}', encode(sha256((${key})::text::bytea), 'hex'), n ${series}`
 }
 
 export function report({ sizes, cases }) {

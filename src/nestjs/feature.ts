@@ -1,9 +1,15 @@
 import type { FactoryProvider, InjectionToken, ModuleMetadata, Provider, Type } from '@nestjs/common'
 import type { App } from '../app/index.ts'
-import type { QueueOptions, Topic, TopicOptions } from '../mq/index.ts'
+import type { QueueOptions, TopicOptions } from '../mq/index.ts'
 import { checkKnownOptions, invalidOption, optionError } from '../platform/base/index.ts'
 import type { AnyServiceDefinition, ServiceOptions } from '../rpc/index.ts'
-import type { InboxOptions, OutboxOptions, StepFunctions, Transactions } from '../transaction/index.ts'
+import type {
+  EventTopic,
+  InboxOptions,
+  OutboxOptions,
+  StepFunctions,
+  Transactions,
+} from '../transaction/index.ts'
 import {
   FENBU_APP,
   FENBU_INBOX,
@@ -18,6 +24,7 @@ import {
 import { Lifecycle } from './lifecycle.ts'
 import { listedWith } from './listed-handles.ts'
 import { dependenciesOf, type FenbuOptionsFactory, resolveOptions } from './options-factory.ts'
+import { isToken } from './workflows/provider.ts'
 
 /**
  * The handles that a module injects: each a name, or an object with the name and the handle's options. The `useFactory` of such
@@ -52,9 +59,13 @@ export interface FenbuFeatureOptions extends Pick<ModuleMetadata, 'imports'> {
   }[]
   /**
    * Opens an `Outbox` for `topics`. `client` is the token of the ORM's client, such as `PrismaService` or `DataSource`,
-   * from a global module or one in `imports`.
+   * from a global module or one in `imports`. `outbox.topics` has the tokens of further providers from there, each an
+   * `EventTopic` such as the result of `kafkaTopic`.
    */
-  readonly outbox?: { readonly client: InjectionToken } & Omit<OutboxOptions, 'topics'>
+  readonly outbox?: { readonly client: InjectionToken; readonly topics?: readonly InjectionToken[] } & Omit<
+    OutboxOptions,
+    'topics'
+  >
   /** Opens an `Inbox`, with `client` as for `outbox`. */
   readonly inbox?: { readonly client: InjectionToken } & InboxOptions
 }
@@ -74,10 +85,18 @@ export function featureProviders(options: FenbuFeatureOptions): Provider[] {
   ])
   const { services = [], queues = [], topics = [], steps = [] } = options
   const { locks, transactions, outbox, inbox } = options
-  if (outbox && topics.length === 0)
+  const providedTopics = outbox?.topics ?? []
+  if (!Array.isArray(providedTopics) || !providedTopics.every(isToken))
+    throw invalidOption(
+      'FenbuModule.forFeature',
+      'outbox.topics',
+      providedTopics,
+      'a list of injection tokens',
+    )
+  if (outbox && topics.length + providedTopics.length === 0)
     throw optionError(
       'OPTION_INVALID',
-      'FenbuModule.forFeature: outbox has no topics; list them in `topics` of the same call',
+      'FenbuModule.forFeature: outbox has no topics; list them in `topics` of the same call, or the tokens of their providers in `outbox.topics`',
     )
 
   const topicTokens = topics.map((entry) => topicToken(typeof entry === 'string' ? entry : entry.name))
@@ -108,7 +127,7 @@ export function featureProviders(options: FenbuFeatureOptions): Provider[] {
     ...(locks ? [fromApp(FENBU_LOCKS, (app) => app.locks)] : []),
     ...(transactions || steps.length > 0 ? [fromApp(FENBU_TRANSACTIONS, (app) => app.transactions)] : []),
     ...steps.flatMap(stepProviders),
-    ...(outbox ? [outboxProvider(outbox, topicTokens)] : []),
+    ...(outbox ? [outboxProvider(outbox, [...topicTokens, ...providedTopics])] : []),
     ...(inbox ? [inboxProvider(inbox)] : []),
   ]
   return providers.map((provider) => ('useFactory' in provider ? closingOnFailure(provider) : provider))
@@ -160,12 +179,12 @@ function stepProviders(step: NonNullable<FenbuFeatureOptions['steps']>[number]):
 
 function outboxProvider(
   { client, ...options }: NonNullable<FenbuFeatureOptions['outbox']>,
-  topicTokens: readonly string[],
+  topicTokens: readonly InjectionToken[],
 ): FactoryProvider {
   return {
     provide: FENBU_OUTBOX,
     inject: [Lifecycle, client, ...topicTokens],
-    useFactory: async (lifecycle: Lifecycle, orm: object, ...topics: Topic<unknown>[]) => {
+    useFactory: async (lifecycle: Lifecycle, orm: object, ...topics: EventTopic[]) => {
       const { openOutbox } = await import('../transaction/index.ts')
       const outbox = await openOutbox(orm, { ...options, topics })
       lifecycle.addOutboxMetrics(orm, options.schema, outbox.metrics)

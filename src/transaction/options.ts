@@ -41,7 +41,7 @@ export interface TransactionsOptions {
    * options.
    */
   readonly lastAgent?: string | undefined
-  /** Topics of `fenbu/mq` that `tx.publish` accepts. This process also publishes their events for dead processes. */
+  /** Topics that `tx.publish` accepts. This process also publishes their events for dead processes. */
   readonly topics?: readonly EventTopic[]
   /**
    * Largest message body that `publish` accepts, in bytes. Default 16 777 216, as in fenbu's broker and RabbitMQ 4. Above the
@@ -147,7 +147,12 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
   if (lastAgent !== undefined && !names.includes(lastAgent))
     throw invalidOption(WHERE, 'lastAgent', lastAgent, `one of ${names.join(', ')}`)
   if (!Array.isArray(topics) || topics.some((topic) => typeof topic?.publish !== 'function'))
-    throw invalidOption(WHERE, 'topics', topics, 'a list of topics of fenbu/mq')
+    throw invalidOption(
+      WHERE,
+      'topics',
+      topics,
+      'a list of topics of fenbu/mq, results of kafkaTopic or other EventTopic objects',
+    )
   checkTopicNames(WHERE, topics)
   const time = (name: keyof typeof TIMES, min: number): number =>
     wholeNumberOption(WHERE, name, options[name], TIMES[name], min, TIMER_MS_MAX)

@@ -157,6 +157,8 @@ describe('FenbuModule', () => {
       inject(Orders, undefined, at)
     const options = { imports: [Database], outbox: { client: 'DB' }, inbox: { client: 'DB' } }
     expect(() => FenbuModule.forFeature(options)).toThrow(/outbox has no topics/)
+    const byValue = { ...options.outbox, topics: [{ name: 'placed', publish() {} }] }
+    expect(() => FenbuModule.forFeature({ outbox: byValue })).toThrow(/a list of injection tokens/)
     const nest = await boot({
       imports: [FenbuModule.forFeature({ ...options, topics: ['placed'] })],
       providers: [Orders],

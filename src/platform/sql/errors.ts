@@ -10,6 +10,7 @@ export type TransactionErrorCode =
   | 'TX_STATEMENT_REFUSED'
   | 'TX_OVER'
   | 'TX_EVENT_TOO_LARGE'
+  | 'TX_EVENT_UNCONFIRMED'
   | 'TX_NOT_IN_TRANSACTION'
   | 'TX_NESTED'
   | 'TX_UNAVAILABLE'
@@ -105,10 +106,16 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     meaning: 'The disk of an SQLite file is full. run() reports this as the cause of its own error.',
     remedy: 'Free disk space. Prepared branches are then completed automatically.',
   },
+  TX_EVENT_UNCONFIRMED: {
+    outcome: 'unknown',
+    meaning:
+      'Kafka has refused a committed event, or has not answered. The event stays in the outbox, and the relay retries it.',
+    remedy: 'Remove the cause that the message names, or delete the event with fenbu outbox drop.',
+  },
   TX_EVENT_TOO_LARGE: {
     outcome: 'not-executed',
     meaning:
-      'An event is larger than maxEventBytes or than its database can take, so it was not stored in the outbox.',
+      'An event is larger than maxEventBytes, than maxBytes of its Kafka topic or than its database can take, so it was not stored in the outbox.',
     remedy:
       "Publish a reference to the data, or raise both maxEventBytes and the broker's message size limit. MySQL and MariaDB need a max_allowed_packet above twice the size.",
   },

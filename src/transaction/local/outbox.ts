@@ -31,7 +31,7 @@ import { NODE_WORLD, type TransactionWorld } from '../world.ts'
 
 /** Options of `openOutbox`. Times are in milliseconds. */
 export interface OutboxOptions extends LocalOptions {
-  /** Topics of `fenbu/mq` that `publish` accepts. This process also publishes their events for other processes. */
+  /** Topics that `publish` accepts. This process also publishes their events for other processes. */
   readonly topics: readonly EventTopic[]
   /** Poll interval for events that other processes have left. Default 1 000. */
   readonly pollMs?: number
@@ -113,7 +113,12 @@ export async function openOutbox<Client extends object>(
     topics.length === 0 ||
     topics.some((each) => typeof each?.publish !== 'function')
   )
-    throw invalidOption(where, 'topics', topics, 'a list of one or more topics of fenbu/mq')
+    throw invalidOption(
+      where,
+      'topics',
+      topics,
+      'a list of one or more topics of fenbu/mq, results of kafkaTopic or other EventTopic objects',
+    )
   checkTopicNames(where, topics)
   const maxEventBytes = resolveMaxEventBytes(where, options.maxEventBytes)
   const pollMs = wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, TIMER_MS_MAX)
@@ -200,7 +205,7 @@ export class LocalOutbox implements Outbox<unknown> {
       )
     if (haveDifferentRoutes(topic, known)) {
       const allowed =
-        'a handle with the exchange and routing options of the one of that name that was passed to openOutbox'
+        'a handle with the broker, exchange and routing options of the one of that name that was passed to openOutbox'
       throw invalidOption(where, 'topic', topic.name, allowed)
     }
     const { text, stored, pending } = checkEvent(where, known, event, options, this.#maxEventBytes)

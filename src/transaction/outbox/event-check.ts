@@ -17,7 +17,7 @@ export interface CheckedEvent {
   /** The event as JSON. */
   readonly text: string
   readonly stored: StoredOptions | undefined
-  /** The result of an asynchronous schema. The event must not be stored before it has resolved. */
+  /** The result of an asynchronous schema or `check`. The event must not be stored before it has resolved. */
   readonly pending: Promise<void> | undefined
 }
 
@@ -35,13 +35,13 @@ export function checkTopicNames(where: string, topics: readonly EventTopic[]): v
 
     if (topics.some((other) => other.name === name && haveDifferentRoutes(topic, other))) {
       const allowed =
-        'a different one for each exchange and route, because an event is stored with only this name; the option routingKey keeps the routing key'
+        'a different one for each exchange and route, and for Kafka, because an event is stored with only this name; the option routingKey keeps the routing key'
       throw invalidOption(where, 'the name of a topic', name, allowed)
     }
   }
 }
 
-/** Serialises and validates an event. Throws `OPTION_…`, `MQ_BODY_INVALID` or `TX_EVENT_TOO_LARGE`. */
+/** Serialises and validates an event. Throws `OPTION_…`, `MQ_BODY_INVALID` or `TX_EVENT_TOO_LARGE`, or the error of `topic.check`. */
 export function checkEvent(
   where: string,
   topic: EventTopic,
@@ -52,17 +52,27 @@ export function checkEvent(
   const check = topicCheckOf(topic)
   const text = jsonOf(where, 'event', event)
   const stored = storedOptionsOf(where, topic, options)
-  const checkSize = (bytes: number): void => {
-    if (bytes <= maxEventBytes) return
+  const checkBody = (bytes: number): Promise<void> | undefined => {
+    if (bytes <= maxEventBytes) return runOwnCheck(topic, text, stored)
     const what = `${where}: the event for ${shown(topic.name)} has ${bytes} bytes, and maxEventBytes is ${maxEventBytes}`
     throw txError('TX_EVENT_TOO_LARGE', `${what}: publish a reference to the data instead`)
   }
   const delayMs = stored?.atMs === undefined ? 0 : stored.atMs - Date.now()
   const bytes =
     check?.bodyBytes(text, { key: stored?.key, delayMs }, stored?.headers) ?? Buffer.byteLength(text)
-  if (typeof bytes !== 'number') return { text, stored, pending: bytes.then(checkSize) }
-  checkSize(bytes)
-  return { text, stored, pending: undefined }
+  return { text, stored, pending: typeof bytes === 'number' ? checkBody(bytes) : bytes.then(checkBody) }
+}
+
+/** Calls `topic.check` with the event as the relay will read it. */
+function runOwnCheck(topic: EventTopic, text: string, stored: StoredOptions = {}): Promise<void> | undefined {
+  if (typeof topic.check !== 'function') return undefined
+
+  const { atMs, ...options } = stored
+  const result = topic.check(JSON.parse(text) as never, {
+    ...options,
+    ...(atMs !== undefined && { at: new Date(atMs) }),
+  })
+  return result === undefined ? undefined : Promise.resolve(result)
 }
 
 /** Settles like `pending`, but after `previous`, so that the events of a transaction are stored in the order of their calls. */

@@ -1,23 +1,43 @@
 import { TOPIC_CHECK, type TopicCheck } from '../../mq/shared.ts'
 import type { StoredHeaders } from './event-headers.ts'
 
-/** The members that fenbu uses of a topic of `fenbu/mq`. */
+/** A destination of the outbox: a topic of `fenbu/mq`, the result of `kafkaTopic`, or an object of the application. */
 export interface EventTopic<Event = never> {
+  /** Stored with each event. It must mean the same destination in all processes that share the outbox tables. */
   readonly name: string
   /** True if each event needs a key. */
   readonly ordered?: boolean
+  /**
+   * Throws or rejects to refuse an event that could never be published. It gets the JSON form of the event before that is stored,
+   * while the transaction can still roll back.
+   */
+  check?(
+    event: Event,
+    options: { readonly key?: string; readonly at?: Date; readonly headers?: StoredHeaders },
+  ): void | Promise<void>
+  /**
+   * Resolves only when the destination has durably accepted the event, which the relay then deletes. After a rejection the relay
+   * retries it. Calls are concurrent, but an event with a key follows the confirm of the previous one.
+   */
   publish(
     event: Event,
     options: {
+      /** The same in each attempt. The receiver needs it to deduplicate. */
       readonly messageId: string
       readonly headers: StoredHeaders & { readonly 'fenbu-gid': string }
+      /** Time after which the call must reject, in ms. */
       readonly timeoutMs: number
       readonly key?: string
+      /** Earliest time of delivery. A destination without delays must refuse it in `check`. */
       readonly at?: Date
+      /** A hint only: an event without it can be a duplicate too. */
       readonly mayBeDuplicate?: boolean
     },
   ): Promise<void>
 }
+
+/** Marks the result of `kafkaTopic`. */
+export const IS_KAFKA: unique symbol = Symbol.for('fenbu.transaction.isKafka')
 
 /** Undefined for a topic that is not one of `fenbu/mq`. */
 export function topicCheckOf(topic: EventTopic): TopicCheck | undefined {
@@ -29,8 +49,10 @@ export function hasCustomRoute(topic: EventTopic): boolean {
   return topicCheckOf(topic)?.hasCustomRoute === true
 }
 
-/** True if two handles are known to publish to different exchanges, or with different routing keys or headers. */
+/** True if two handles are known to publish to different brokers or exchanges, or with different routing keys or headers. */
 export function haveDifferentRoutes(first: EventTopic, second: EventTopic): boolean {
+  if (IS_KAFKA in first !== IS_KAFKA in second) return true
+
   const routes = [first, second].map((topic) => topicCheckOf(topic)?.route)
   return !routes.includes(undefined) && routes[0] !== routes[1]
 }

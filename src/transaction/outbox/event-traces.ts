@@ -3,6 +3,9 @@ import { findOpenTelemetry, type OpenTelemetry, SDK } from '../../platform/telem
 import { HEADERS_BYTES_MAX } from './event-headers.ts'
 import type { TraceHeaders } from './stored-trace.ts'
 
+/** The context key that `suppressTracing` of `@opentelemetry/core` sets. The API package has no such function. */
+const SUPPRESS_TRACING = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING')
+
 /** Carries the trace context from `publish` to the relay. An exception from the application's SDK never fails an event. */
 export class EventTraces {
   readonly #api: OpenTelemetry['api']
@@ -35,6 +38,15 @@ export class EventTraces {
       this.#failures.report(error)
       return undefined
     }
+  }
+
+  /** Runs `publish` in a context in which instrumentation neither starts spans nor writes trace headers. */
+  suppressed(publish: () => Promise<void>): Promise<void> {
+    const { context, ROOT_CONTEXT } = this.#api
+    return this.#failures.around(
+      (action) => context.with(ROOT_CONTEXT.setValue(SUPPRESS_TRACING, true), action),
+      publish,
+    )
   }
 
   /** Runs `publish` in a stored context, so that its span belongs to that trace. */
