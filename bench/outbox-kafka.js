@@ -12,7 +12,7 @@ import { median, rounded } from './harness/statistics.js'
 import { backlogSql } from './outbox/backlog.js'
 import { startPostgres } from './transaction/postgres.js'
 
-const FULL = { events: 20_000, rounds: 5 }
+const FULL = { events: 20_000, rounds: 3 }
 const QUICK = { events: 1_000, rounds: 1 }
 const TOPIC = 'placed'
 /** The batch size of `openOutbox`. */
@@ -21,7 +21,7 @@ const BATCH = 500
 const SHAPES = {
   none: { title: 'no key', batch: true },
   keys: { title: '1,000 keys', batch: true, key: 'n % 1000' },
-  single: { title: 'no key, without `batch`', batch: false },
+  single: { title: 'no key, without `batch`, 5,000 events', batch: false, events: 5_000 },
 }
 
 export const title = 'Outbox to Kafka'
@@ -122,7 +122,11 @@ async function relayByHand({ pool, producer, events, key = 'null' }) {
         const { rows } = await tx.query(
           `select * from outbox order by seq limit ${BATCH} for update skip locked`,
         )
-        const messages = rows.map(({ id, key, value }) => ({ key, value, headers: { id } }))
+        const messages = rows.map(({ seq, id, key, value }) => ({
+          key,
+          value,
+          headers: { id, 'fenbu-gid': seq },
+        }))
         await producer.send({ topic: TOPIC, messages })
         await tx.query('delete from outbox where seq = any ($1)', [rows.map(({ seq }) => seq)])
         await tx.query('commit')
@@ -140,6 +144,6 @@ export function report({ sizes, versions, cases }) {
   return `${table(head, rows)}
 
 One relay drains ${sizes.events.toLocaleString('en')} small events from a local PostgreSQL to three partitions of one Kafka 4 broker, through kafkajs ${versions.kafkajs}. The relay by
-hand locks ${BATCH} rows of a table of its own, sends them as one batch with an id header, and deletes them in the same transaction. Unlike fenbu, it keeps
+hand locks ${BATCH} rows of a table of its own, sends them as one batch with the same two headers, and deletes them in the same transaction. Unlike fenbu, it keeps
 the order of a key only while it is the only relay, and one refused event stops it. Each figure is the median of ${sizes.rounds} alternating rounds.`
 }

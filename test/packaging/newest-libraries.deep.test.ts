@@ -34,6 +34,7 @@ const SUITES = [
   ['platform/engines/sentinel.interop', '.'],
   ['platform/async-context/user-code.long', '.'],
   ['nestjs/conventions.long', '.'],
+  ['transaction/kafka-topic', 'suppresses tracing'],
   ['session/frameworks.interop', '^(express|(with )?@fastify/session 11\\.2)'],
 ]
 

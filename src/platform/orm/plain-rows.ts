@@ -12,10 +12,13 @@ export function plainRows<Row>(rows: readonly object[], text: string): readonly 
   if (rows.length === 0) return []
   const columns = resultColumnsOf(text)
   return rows.map((row) => {
-    const entries = entriesOf(row, columns)
-    const parsed = entries.find(([name, value]) => isParsed(value) && columns.includes(name))
-    if (parsed) throw changedRows(`has parsed the column ${parsed[0]} into an object`)
-    return Object.fromEntries(entries.map(([name, value]) => [name, plain(value)])) as Row
+    const result: Record<string, unknown> = {}
+    for (const [name, value] of entriesOf(row, columns)) {
+      if (isParsed(value) && columns.includes(name))
+        throw changedRows(`has parsed the column ${name} into an object`)
+      result[name] = plain(value)
+    }
+    return result as Row
   })
 }
 

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { StoredHeaders } from '../event-headers.ts'
 import type { KafkaMessage } from './kafka-producer.ts'
 
@@ -15,7 +15,7 @@ export function messageOf(
   { key, headers = {} }: { readonly key?: string; readonly headers?: StoredHeaders },
 ): KafkaMessage {
   const texts: Record<string, string> = {}
-  for (const [name, header] of Object.entries(headers)) if (header !== null) texts[name] = String(header)
+  for (const name of Object.keys(headers)) if (headers[name] !== null) texts[name] = String(headers[name])
   return key === undefined ? { value, headers: texts } : { key, value, headers: texts }
 }
 
@@ -29,6 +29,6 @@ export function bytesOf({ key = '', value, headers }: KafkaMessage): number {
 
 /** A UUID of version 8 (RFC 9562 §5.8). Inboxes store it, so every release must derive the same one. */
 export function uuidOf(messageId: string): string {
-  const hex = createHash('sha256').update(messageId).digest('hex')
+  const hex = hash('sha256', messageId)
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20, 32)}`
 }
