@@ -45,7 +45,7 @@ const newest = (names) => names.map((name) => `${name}@latest`)
 beforeAll(() => {
   cloneWorkingTree(clone)
   cpSync('dist', join(clone, 'dist'), { recursive: true })
-  run('npm', [...INSTALL, '--save-dev', ...newest(PEERS)], clone)
+  run('npm', [...INSTALL, '--save-dev', ...newest([...PEERS, '@opentelemetry/core'])], clone)
 
   rmSync(join(interop, 'package-lock.json'))
   writeFileSync(join(interop, 'package.json'), '{ "private": true, "type": "module" }')
