@@ -34,6 +34,7 @@ const SUITES = [
   ['platform/engines/sentinel.interop', '.'],
   ['platform/async-context/user-code.long', '.'],
   ['nestjs/conventions.long', '.'],
+  ['transaction/kafka-topic', 'suppresses tracing'],
   ['session/frameworks.interop', '^(express|(with )?@fastify/session 11\\.2)'],
 ]
 
@@ -44,7 +45,7 @@ const newest = (names) => names.map((name) => `${name}@latest`)
 beforeAll(() => {
   cloneWorkingTree(clone)
   cpSync('dist', join(clone, 'dist'), { recursive: true })
-  run('npm', [...INSTALL, '--save-dev', ...newest(PEERS)], clone)
+  run('npm', [...INSTALL, '--save-dev', ...newest([...PEERS, '@opentelemetry/core'])], clone)
 
   rmSync(join(interop, 'package-lock.json'))
   writeFileSync(join(interop, 'package.json'), '{ "private": true, "type": "module" }')
