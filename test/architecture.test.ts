@@ -39,7 +39,7 @@ const PACKAGES = {
   'platform/config': ['@humanwhocodes/momoa'],
   'platform/installation': ['#thread-code'],
   'platform/telemetry': ['@opentelemetry/api'],
-  nestjs: ['@nestjs/common', '@nestjs/core', 'rxjs'],
+  nestjs: ['@nestjs/common', '@nestjs/core', '@nestjs/microservices', 'rxjs'],
   dal: ['kysely'],
   workflow: ['croner'],
   mq: ['@opentelemetry/api'],
@@ -88,6 +88,11 @@ describe('imports', () => {
       PACKAGES[moduleOf(file)]?.includes(target) || (isDynamic && moduleOf(file) === 'platform/engines')
     const packages = IMPORTS.filter(({ target }) => !/^(?:\.|node:)/.test(target))
     expect(shown(packages.filter((found) => !isListed(found)))).toEqual([])
+  })
+
+  it('of the NestJS transport and its optional peer stay inside that entry point', () => {
+    const outside = IMPORTS.filter(({ file }) => !file.startsWith('src/nestjs/microservices/'))
+    expect(shown(outside.filter(({ target }) => target.includes('microservices')))).toEqual([])
   })
 
   it('form no cycle between modules', () => {

@@ -82,6 +82,7 @@ export interface ConsumerSetup {
   /** True for the consumer of replies. It closes last, because other handlers may be waiting for a reply. */
   readonly isReplyConsumer?: boolean
   readonly onInterrupted?: BaseConsumerSetup['onInterrupted']
+  readonly onSubscribed?: BaseConsumerSetup['onSubscribed']
 }
 
 /** Minimum number of queues and exchanges for which the client does not repeat a warning. */

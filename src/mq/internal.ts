@@ -3,6 +3,7 @@
 export { tlsTargetsOf } from './connection/tls-targets.ts'
 export { parseMqUrl } from './connection/url.ts'
 export { flushAcks, UNBUFFERED_ACKS_MAX } from './consuming/acknowledgements.ts'
+export type { Delivery } from './consuming/delivery.ts'
 export { mqClientError } from './errors.ts'
 export { POSTPONE_DELAYS_MS, retryQueueName } from './failures/retry-policy.ts'
 export {
@@ -14,6 +15,9 @@ export {
   originHeaders,
 } from './messages/message-headers.ts'
 export { ORDERED_DEFAULTS, RETRY_DELAYS_MS_DEFAULT } from './messages/message-options.ts'
+export { tableOption } from './messages/table-option.ts'
+export type { QueueHandle } from './queue.ts'
+export type { RawQueue, TimeLimit } from './raw-queue.ts'
 export { delayQueueName } from './topology/delay-ladder.ts'
 export { membersName, partitionName, partitionOf } from './topology/partitions.ts'
 export { temporaryRetryQueueName } from './topology/temporary-queues.ts'

@@ -17,6 +17,7 @@ import { tableOption } from './messages/table-option.ts'
 import { shortText } from './options.ts'
 import { TARGET, type Target } from './publishing/outgoing-message.ts'
 import { type Requests, replyWithFailure, replyWithResult } from './publishing/requests.ts'
+import { RawQueue } from './raw-queue.ts'
 import { DelayLadder } from './topology/delay-ladder.ts'
 import { type QueueBinding, resolveBindings } from './topology/exchanges.ts'
 import { partitionOf } from './topology/partitions.ts'
@@ -159,6 +160,15 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
       this.#core.world,
     )
     return await this.#consume(batcher.handle, batcher.consumeOptions, batcher)
+  }
+
+  /** For other modules of fenbu; not part of `Queue`. */
+  raw(): RawQueue {
+    return new RawQueue(this.#core, {
+      queue: this.name,
+      declaration: this.#declaration,
+      layout: this.#layout,
+    })
   }
 
   #consume(

@@ -17,6 +17,7 @@ const MODULES_MAX = {
   'fenbu/lock': 180,
   'fenbu/mq': 175,
   'fenbu/nestjs': 518,
+  'fenbu/nestjs/microservices': 190,
   'fenbu/registry': 135,
   'fenbu/rpc': 420,
   'fenbu/server': 120,
@@ -41,7 +42,11 @@ const CLIENTS = {
 }
 
 /** The entry points that are themselves the client of an engine. */
-const OWN_CLIENTS = { 'fenbu/coordination': ['zookeeper'], 'fenbu/mq': ['amqp'] }
+const OWN_CLIENTS = {
+  'fenbu/coordination': ['zookeeper'],
+  'fenbu/mq': ['amqp'],
+  'fenbu/nestjs/microservices': ['amqp'],
+}
 
 const OF_SERVERS = /^(?:server|tools|protocols\/consensus|platform\/host\/disk)\//
 

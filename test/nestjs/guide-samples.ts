@@ -18,8 +18,8 @@ const CHECKS = '--strict --skipLibCheck --types node'
 const TARGET = '--target es2023 --module nodenext --experimentalDecorators --emitDecoratorMetadata'
 
 /** Returns the `typescript` blocks of the guides, as complete programs and fragments. */
-export function guideSamples(): { programs: Sample[]; fragments: Sample[] } {
-  const samples = PAGES.flatMap((page) =>
+export function guideSamples(pages = PAGES): { programs: Sample[]; fragments: Sample[] } {
+  const samples = pages.flatMap((page) =>
     codeBlocks(page).flatMap(({ language, line, code }, at, blocks) => {
       const output = blocks[at + 1]?.language === 'text' ? `${blocks[at + 1].code}\n` : undefined
       return language === 'typescript' ? [{ title: `${page}:${line}`, code, output }] : []

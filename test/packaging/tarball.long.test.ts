@@ -28,7 +28,7 @@ const manifest = JSON.parse(readFileSync('package.json', 'utf8')) as {
 }
 /** The entry points that need no optional peer. */
 const entryPoints = Object.keys(manifest.exports)
-  .filter((path) => !['./package.json', './dal', './nestjs'].includes(path))
+  .filter((path) => !['./package.json', './dal', './nestjs', './nestjs/microservices'].includes(path))
   .map((path) => path.replace(/^\./, 'fenbu'))
 const programs = codeBlocks('README.md').filter(({ language }) => language === 'ts')
 

@@ -52,7 +52,7 @@ export class Acknowledgements {
     channel.beforeWrite = this.#flush
   }
 
-  /** Returns the argument for `ack` or `requeue`. */
+  /** Returns the argument for `ack` or `nack`. */
   delivered(deliveryTag: number): ListNode<number> {
     return this.#unsettled.add(deliveryTag)
   }
@@ -73,8 +73,8 @@ export class Acknowledgements {
   }
 
   /** The channel must be open. */
-  requeue(tag: ListNode<number>): void {
-    this.#channel.send('basic.nack', { deliveryTag: tag.value, requeue: true })
+  nack(tag: ListNode<number>, requeue: boolean): void {
+    this.#channel.send('basic.nack', { deliveryTag: tag.value, requeue })
     // Only now: the acknowledgements that `send` writes first must not cover this delivery.
     this.#unsettled.remove(tag)
   }

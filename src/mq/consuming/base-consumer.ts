@@ -33,6 +33,8 @@ export interface BaseConsumerSetup extends ProcessorSetup {
   readonly claim?: SubscriptionClaim
   /** Called whenever the consumer has lost a channel, or has failed to subscribe. */
   readonly onInterrupted?: (() => void) | undefined
+  /** Called whenever the consumer has subscribed, also after an interruption. */
+  readonly onSubscribed?: (() => void) | undefined
 }
 
 /** The arguments of `BaseConsumer.run`. */
@@ -224,6 +226,7 @@ export abstract class BaseConsumer implements ConnectionListener {
     await (this.#wasAccepted ? this.#topology.restore(link) : this.#topology.declare(link))
     await this.subscribe(link)
     this.accepted()
+    if (!this.#isClosing) this.setup.onSubscribed?.()
   }
 
   /** A task that makes requests on the current link, and is repeated until the broker accepts them. */

@@ -442,6 +442,11 @@ export class DeliveryProcessor {
   }
 
   #finish(delivery: Delivery): void {
+    // Not recorded as finished: if the rejection is lost, the redelivery must not be acknowledged without a run.
+    if (delivery.isRejected) {
+      delivery.reject()
+      return
+    }
     delivery.ack()
     if (delivery.identity) this.#attempts.finished(delivery.identity)
   }

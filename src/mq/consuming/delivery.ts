@@ -65,6 +65,8 @@ export class Delivery implements MessageContext {
   /** Monotonic time of arrival. */
   readonly receivedMs: number
   isAcknowledged = false
+  /** Set by a handler of a `RawQueue` before it returns, so that the message is rejected instead of acknowledged. */
+  isRejected = false
   /** True if the consumer knows of another copy of the message. */
   hasKnownCopy = false
   /** True if the message must not share a batch, because it may be the cause of an earlier failure. */
@@ -232,7 +234,12 @@ export class Delivery implements MessageContext {
 
   /** Returns the message to its queue, if its channel is still open. */
   requeue(): void {
-    if (this.canSettle) this.#source.acknowledgements.requeue(this.#tag)
+    if (this.canSettle) this.#source.acknowledgements.nack(this.#tag, true)
+  }
+
+  /** Leaves the message to its queue's dead-letter exchange, if its channel is still open. */
+  reject(): void {
+    if (this.canSettle) this.#source.acknowledgements.nack(this.#tag, false)
   }
 
   #hasFlag(header: string): boolean {

@@ -212,7 +212,7 @@ function meansUndefined({ headers, messageId = '' }: MessageProperties): boolean
 }
 
 /** Calls the handler, unless the message has expired or the broker has taken it back. */
-function start<Body>(body: Body, delivery: Delivery, handler: DeliveryHandler<Body>): unknown {
+export function start<Body>(body: Body, delivery: Delivery, handler: DeliveryHandler<Body>): unknown {
   const probe = delivery.probe()
   if (probe) return probe.then(() => start(body, delivery, handler))
   const { startError } = delivery

@@ -173,10 +173,13 @@ export async function replyWithResult(
     warn(what, { type: 'FenbuConsumer' })
     replyWithFailure(core, format, delivery, Object.assign(new Error(what), { code: codeOf(cause) }))
   })
+  await waitForReply(core, delivery.message.properties.replyTo!, sent)
+}
 
+/** Waits for `sent`, the confirm of a reply to `queue`, unless that queue alone is stalled. `sent` must not reject. */
+export async function waitForReply(core: ClientCore, queue: string, sent: Promise<void>): Promise<void> {
   // A reply queue on a node that hangs confirms nothing, and the requests of other clients must not wait for it.
   const { stalledReplyQueues, publishing, world } = core
-  const queue = delivery.message.properties.replyTo!
   // While the whole connection is down or blocked, the wait keeps replies from filling the send buffer.
   while (publishing.state !== 'connected' || !stalledReplyQueues.has(queue)) {
     const isOverdue = await withTimeout<unknown>(world.unrefTimers, REPLY_WAIT_MS, sent, () => true)
@@ -210,14 +213,6 @@ async function reply(
 ): Promise<void> {
   const { replyTo, correlationId, messageId } = message.properties
   if (replyTo === undefined) return
-  const destination: Destination = {
-    name: `reply to ${JSON.stringify(replyTo)}`,
-    exchange: '',
-    routingKey: replyTo,
-    // The requester may have gone.
-    mandatory: false,
-    steps: [],
-  }
   const correlation = correlationId ?? messageId
   const properties: MessageProperties = {
     contentType: format.contentType,
@@ -226,9 +221,28 @@ async function reply(
     ...('error' in answer && { headers: failureHeaders(answer.error) }),
   }
   const body = format.encode('value' in answer ? answer.value : undefined)
-  await core.publisher.send({
+  const all = 'value' in answer ? format.propertiesFor(answer.value, body, properties) : properties
+  await publishReply(core, replyTo, body, all)
+}
+
+/** Replies to one queue are sent in the order of the calls. Settles as `Publisher.send` does. */
+export function publishReply(
+  core: ClientCore,
+  replyTo: string,
+  body: Uint8Array,
+  properties: MessageProperties,
+): Promise<void> {
+  const destination: Destination = {
+    name: `reply to ${JSON.stringify(replyTo)}`,
+    exchange: '',
+    routingKey: replyTo,
+    // The requester may have gone.
+    mandatory: false,
+    steps: [],
+  }
+  return core.publisher.send({
     destination,
-    properties: 'value' in answer ? format.propertiesFor(answer.value, body, properties) : properties,
+    properties,
     body,
     timeoutMs: core.timeoutMs(destination.name, {}),
   })

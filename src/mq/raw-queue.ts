@@ -1,0 +1,46 @@
+import type { MessageProperties } from '../protocols/amqp/index.ts'
+import type { ClientCore, Consumer, ConsumerSetup } from './client-core.ts'
+import type { Delivery } from './consuming/delivery.ts'
+import { start } from './messages/message-format.ts'
+import type { ConsumeOptions } from './messages/message-options.ts'
+import { publishReply, waitForReply } from './publishing/requests.ts'
+
+/** Runs `work` within `handlerTimeoutMs`, with the signal of the attempt. */
+export type TimeLimit = (work: (signal: AbortSignal) => Promise<void>) => unknown
+
+interface RawHandlers extends Pick<ConsumerSetup, 'onDeadLetter' | 'onInterrupted' | 'onSubscribed'> {
+  /** Settles the message as a `MessageHandler` does. */
+  readonly handle: (delivery: Delivery, limit: TimeLimit) => Promise<void>
+}
+
+type QueueSetup = Pick<ConsumerSetup, 'queue' | 'declaration' | 'layout'>
+
+/** An unordered queue whose messages and replies have another framework's format. Retries and dead letters work as usual. */
+export class RawQueue {
+  readonly #core: ClientCore
+  readonly #setup: QueueSetup
+
+  constructor(core: ClientCore, setup: QueueSetup) {
+    this.#core = core
+    this.#setup = setup
+  }
+
+  /** As `Queue.consume`, but it neither decodes nor replies. */
+  consume(handlers: RawHandlers, options: ConsumeOptions): Promise<Consumer> {
+    const handle: ConsumerSetup['handle'] = (delivery, limit) => {
+      const timeLimit: TimeLimit = (work) => limit((_body, { signal }) => work(signal))(undefined, delivery)
+      return start(undefined, delivery, () => handlers.handle(delivery, timeLimit))
+    }
+    return this.#core.consume({ ...this.#setup, ...handlers, handle }, options)
+  }
+
+  /** See `publishReply`. */
+  publishReply(replyTo: string, body: Uint8Array, properties: MessageProperties): Promise<void> {
+    return publishReply(this.#core, replyTo, body, properties)
+  }
+
+  /** See `waitForReply`. */
+  waitForReply(replyTo: string, sent: Promise<void>): Promise<void> {
+    return waitForReply(this.#core, replyTo, sent)
+  }
+}

@@ -1,0 +1,171 @@
+import { type MessageHandler, RmqContext, type Server, Transport } from '@nestjs/microservices'
+import { nonRetryable } from '../../mq/index.ts'
+import { type Delivery, mqClientError, type RawQueue, type TimeLimit } from '../../mq/internal.ts'
+import { isFenbuError, shownError } from '../../platform/base/index.ts'
+import { runEventHandlers } from './event-handlers.ts'
+import type { ResolvedTransportOptions } from './options.ts'
+import { INTERNAL_ERROR, Replies } from './replies.ts'
+import { CHANNEL, RmqMessage } from './rmq-message.ts'
+import { Settlement, warnOfTransport } from './settlement.ts'
+
+/** A hook of Nest's instrumentation, which calls `run` in the context of a trace. */
+export type StartHook = (
+  transportId: Transport | symbol,
+  context: unknown,
+  run: () => Promise<unknown>,
+) => unknown
+export type EndHook = (transportId: Transport | symbol, context: unknown) => void
+
+/** A decoded message with the handler of its pattern. */
+interface Packet {
+  /** Present in a request. */
+  readonly id: unknown
+  readonly data: unknown
+  readonly pattern: string
+  readonly handler: MessageHandler | null
+}
+
+/** The text with which `Transport.RMQ` answers an unknown pattern. */
+const NO_HANDLER = 'There is no matching message handler defined in the remote service.'
+/** The reasons for which the consumer dead-letters a message without calling `handle`. */
+const UNANSWERED_CODES = ['MQ_CONSUMER_CRASHED', 'MQ_CONSUMER_TIMEOUT', 'MQ_MESSAGE_EXPIRED']
+
+/** Passes each delivery to the handler that Nest has registered, which includes the guards, pipes, interceptors and filters. */
+export class Dispatcher {
+  startHook: StartHook | undefined
+  endHook: EndHook | undefined
+  readonly #server: Server
+  readonly #queue: RawQueue
+  readonly #options: ResolvedTransportOptions
+
+  constructor(server: Server, queue: RawQueue, options: ResolvedTransportOptions) {
+    this.#server = server
+    this.#queue = queue
+    this.#options = options
+  }
+
+  /** Rejects if the message must be retried or dead-lettered. */
+  async handle(delivery: Delivery, limit: TimeLimit): Promise<void> {
+    const { where, deserializer } = this.#options
+    const settlement = new Settlement(where)
+    const message = new RmqMessage(delivery, settlement)
+    let packet: Packet
+    try {
+      const value = parsed(message.content.toString())
+      packet = this.#packetOf(
+        deserializer ? await deserializer.deserialize(value, message.properties) : value,
+      )
+    } catch (error) {
+      return await this.#refuseMalformed(delivery, error)
+    }
+
+    const { id, data, pattern, handler } = packet
+    const replies = id === undefined ? undefined : this.#repliesTo(delivery)
+    if (!handler) {
+      if (replies) return await replies.end({ id, err: NO_HANDLER, status: 'error' })
+      throw mqClientError(
+        'MQ_MESSAGE_REFUSED',
+        `${where}: no handler has the pattern ${JSON.stringify(pattern)}`,
+      )
+    }
+
+    const context = new RmqContext([message, CHANNEL, pattern])
+    try {
+      await this.#withHooks(context, () =>
+        replies
+          ? this.#answer(() => handler(data, context), replies, limit)
+          : limit(async (signal) => {
+              await runEventHandlers(handler, data, context)
+              if (this.#options.waitsForAck && !settlement.decision) await settlement.wait(pattern, signal)
+            }),
+      )
+    } catch (error) {
+      if (!settlement.decision) throw error
+      return this.#settle(delivery, settlement, error)
+    }
+    this.#settle(delivery, settlement, undefined)
+  }
+
+  /** Tells the caller of a dead-lettered request, because Nest's client has no timeout. */
+  deadLettered(delivery: Delivery, error: unknown): void {
+    if (UNANSWERED_CODES.some((code) => isFenbuError(error, code)))
+      void this.#repliesTo(delivery)?.end(INTERNAL_ERROR)
+  }
+
+  #packetOf(value: unknown): Packet {
+    const { id, data, pattern: given } = Object(value)
+    if (given === undefined) throw new TypeError('it is not of the form { pattern, data }')
+    const pattern = typeof given === 'string' ? given : JSON.stringify(given)
+    return { id, data, pattern, handler: this.#server.getHandlerByPattern(pattern) }
+  }
+
+  async #refuseMalformed(delivery: Delivery, cause: unknown): Promise<void> {
+    const problem = `${this.#options.where}: a message cannot be decoded: ${shownError(cause)}`
+    const replies = this.#repliesTo(delivery)
+    if (!replies) throw mqClientError('MQ_MESSAGE_REFUSED', problem, { cause })
+    warnOfTransport(problem)
+    await replies.end({
+      err: { status: 'error', message: 'The request cannot be decoded' },
+      isDisposed: true,
+    })
+  }
+
+  async #answer(call: () => Promise<unknown>, replies: Replies, limit: TimeLimit): Promise<void> {
+    let last = INTERNAL_ERROR
+    try {
+      await limit(async (signal) => {
+        last = await replies.begin(await call(), signal)
+      })
+    } catch (error) {
+      if (replies.isInterrupted) throw error
+      // The handler has timed out, or an exception filter has thrown. Nest logs neither.
+      warnOfTransport(`${this.#options.where}: a request failed: ${shownError(error)}`)
+      return await replies.end(INTERNAL_ERROR)
+    }
+    await replies.end(last)
+  }
+
+  /** Applies the application's decision. `error` is that of the handler, if it has failed too. */
+  #settle(delivery: Delivery, settlement: Settlement, error: unknown): void {
+    const { decision = 'ack' } = settlement
+    if (decision === 'ack') settlement.isAcknowledged = true
+    else if (decision === 'reject' && this.#options.hasDeadLetterExchange) delivery.isRejected = true
+    else {
+      const reason = error ?? new Error('the handler called nack or reject')
+      throw decision === 'requeue' ? reason : nonRetryable(reason)
+    }
+  }
+
+  #withHooks(context: RmqContext, work: () => unknown): unknown {
+    const { startHook, endHook } = this
+    if (!startHook && !endHook) return work()
+
+    const { transportId = Transport.RMQ } = this.#server
+    const run = async (): Promise<void> => {
+      try {
+        await work()
+      } finally {
+        endHook?.(transportId, context)
+      }
+    }
+    if (!startHook) return run()
+    // The hook need not return the promise of its callback.
+    return new Promise((resolve, reject) => {
+      Promise.resolve(startHook(transportId, context, () => run().then(resolve, reject))).catch(reject)
+    })
+  }
+
+  #repliesTo(delivery: Delivery): Replies | undefined {
+    const { replyTo } = delivery.message.properties
+    return replyTo ? new Replies(this.#queue, this.#options, delivery, replyTo) : undefined
+  }
+}
+
+/** As in `Transport.RMQ`, a deserializer gets the text of a body that is not JSON. */
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return text
+  }
+}

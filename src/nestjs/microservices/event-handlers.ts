@@ -1,0 +1,52 @@
+import type { MessageHandler, RmqContext } from '@nestjs/microservices'
+import { isObservable, lastValueFrom } from 'rxjs'
+
+/** The handlers that have been started for each event that has several. */
+const runsOf = new WeakMap<object, Promise<void>[]>()
+
+/** Settles when all handlers of an event and their Observables have ended. Rejects with the error of one that failed. */
+export function runEventHandlers(first: MessageHandler, data: unknown, context: RmqContext): Promise<void> {
+  return first.next ? runSeveral(first, data, context) : completionOf(first(data, context))
+}
+
+/**
+ * Makes the handlers of one pattern report to `runEventHandlers` separately. Nest 10 joins them with `forkJoin`, which ends as
+ * soon as one fails or is empty, so the event would be settled while another still runs. Each handler still starts its successor,
+ * which gives them one request scope.
+ */
+export function separateResults(handler: MessageHandler): void {
+  const { next } = handler
+  if (next === undefined) return
+  separateResults(next)
+
+  const separated: MessageHandler = async (...args) => {
+    const result = next(...args)
+    const runs = runsOf.get(args.at(-1))
+    // A request is answered with the joined results.
+    return runs === undefined ? result : addRun(runs, result)
+  }
+  handler.next = separated
+}
+
+async function runSeveral(first: MessageHandler, data: unknown, context: RmqContext): Promise<void> {
+  const runs: Promise<void>[] = []
+  runsOf.set(context, runs)
+  addRun(runs, first(data, context))
+
+  // The list may grow meanwhile, because a request-scoped handler starts its successor only once it has an instance.
+  for (const run of runs) await run.catch(() => undefined)
+  await Promise.all(runs)
+}
+
+function addRun(runs: Promise<void>[], returned: Promise<unknown>): void {
+  const run = completionOf(returned)
+  // It may fail before it is awaited.
+  run.catch(() => undefined)
+  runs.push(run)
+}
+
+/** Nest's exception filter turns a thrown error into an Observable that fails. */
+async function completionOf(returned: Promise<unknown>): Promise<void> {
+  const result = await returned
+  if (isObservable(result)) await lastValueFrom(result, { defaultValue: undefined })
+}

@@ -1,0 +1,3 @@
+export { isFenbuError } from '../../platform/base/index.ts'
+export type { FenbuTransportOptions } from './options.ts'
+export { FenbuTransport } from './transport.ts'
