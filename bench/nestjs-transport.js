@@ -27,6 +27,10 @@ export async function run({ log, quick, only = Object.keys(BROKERS) }) {
   if (unknown !== undefined) throw new Error(`no broker ${unknown}`)
   const versions = await peers(['@nestjs/microservices', 'amqplib', 'amqp-connection-manager'], log)
 
+  // Nest's client logs to stdout, where the report goes.
+  const { Logger } = await import('@nestjs/common')
+  Logger.overrideLogger(false)
+
   const rows = {}
   for (const { label, start } of only.map((name) => BROKERS[name])) {
     const broker = await start()

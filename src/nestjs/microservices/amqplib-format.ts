@@ -12,7 +12,7 @@ export interface PublishOptions extends Omit<MessageProperties, 'headers' | 'exp
 
 /** `headers` is always present, as it is in a message of Nest's client. */
 export function amqplibPropertiesOf(properties: MessageProperties): Record<string, unknown> {
-  return { ...properties, headers: properties.headers ? objectOf(properties.headers) : {} }
+  return { ...properties, headers: properties.headers?.size ? objectOf(properties.headers) : {} }
 }
 
 /** Throws `OPTION_INVALID` for a header that AMQP cannot carry. */

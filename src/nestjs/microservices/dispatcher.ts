@@ -70,14 +70,13 @@ export class Dispatcher {
     }
 
     const context = new RmqContext([message, CHANNEL, pattern])
+    const runEvent = async (signal: AbortSignal): Promise<void> => {
+      await runEventHandlers(handler, data, context)
+      if (this.#options.waitsForAck && !settlement.decision) await settlement.wait(pattern, signal)
+    }
     try {
       await this.#withHooks(context, () =>
-        replies
-          ? this.#answer(() => handler(data, context), replies, limit)
-          : limit(async (signal) => {
-              await runEventHandlers(handler, data, context)
-              if (this.#options.waitsForAck && !settlement.decision) await settlement.wait(pattern, signal)
-            }),
+        replies ? this.#answer(() => handler(data, context), replies, limit) : limit(runEvent),
       )
     } catch (error) {
       if (!settlement.decision) throw error
@@ -96,7 +95,9 @@ export class Dispatcher {
     const { id, data, pattern: given } = Object(value)
     if (given === undefined) throw new TypeError('it is not of the form { pattern, data }')
     const pattern = typeof given === 'string' ? given : JSON.stringify(given)
-    return { id, data, pattern, handler: this.#server.getHandlerByPattern(pattern) }
+    // Before Nest 12, `getHandlerByPattern` parses every pattern as JSON, and so creates an exception for each message.
+    const handler = this.#server.getHandlers().get(pattern) ?? this.#server.getHandlerByPattern(pattern)
+    return { id, data, pattern, handler }
   }
 
   async #refuseMalformed(delivery: Delivery, cause: unknown): Promise<void> {

@@ -40,10 +40,10 @@ export class Replies {
   }
 
   /** Sends the last reply. Never rejects, because the handler has done its work and must not run again. */
-  async end(packet: WritePacket & { readonly id?: unknown }): Promise<void> {
+  end(packet: WritePacket & { readonly id?: unknown }): Promise<void> {
     // `close` has abandoned the handler, and another process answers the request.
-    if (isFenbuError(this.#delivery.signal.reason, 'MQ_CLOSED')) return
-    await this.#queue.waitForReply(this.#replyTo, this.#sendLast(packet))
+    if (isFenbuError(this.#delivery.signal.reason, 'MQ_CLOSED')) return Promise.resolve()
+    return this.#queue.waitForReply(this.#replyTo, this.#sendLast(packet))
   }
 
   /**
