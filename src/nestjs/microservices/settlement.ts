@@ -1,4 +1,5 @@
 import { abortableWait } from '../../platform/base/index.ts'
+import { nodeUnrefTimers } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 
 /** The effect of `ack`, and of `nack` or `reject` with and without `requeue`. */
@@ -34,8 +35,8 @@ export class Settlement {
     return abortableWait<void>(signal, (resolve) => {
       this.#decided = resolve
       const problem = `${this.#where}: an event ${pattern} is unacknowledged ${ACK_WARNING_MS} ms after its handler returned, and counts against concurrency; call ack, nack or reject on every path, or remove noAck: false`
-      const timer = setTimeout(warnOfTransport, ACK_WARNING_MS, problem).unref()
-      return () => clearTimeout(timer)
+      const timer = nodeUnrefTimers.after(ACK_WARNING_MS, () => warnOfTransport(problem))
+      return () => timer.cancel()
     })
   }
 }

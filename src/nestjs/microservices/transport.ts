@@ -49,6 +49,10 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
     return this.#client.close()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   /** Returns the client of `fenbu/mq`, whose `status` has the consumer's counters and problem. */
   unwrap<Client = MqClient>(): Client {
     return this.#client as Client
