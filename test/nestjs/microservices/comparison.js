@@ -17,7 +17,7 @@ export function comparison({ common, microservices, rxjs }) {
     echo: [(data) => data],
     promise: [async () => 'later'],
     undefined: [() => undefined],
-    null: [() => null],
+    nothing: [() => null],
     zero: [() => 0],
     date: [() => ({ at: new Date(0), bytes: Buffer.from('ab'), large: 2 ** 60 })],
     empty: [() => rxjs.EMPTY],
