@@ -81,6 +81,7 @@ export class Scene {
       await this.#given.core.NestFactory.createMicroservice(root, { ...transport, logger: false }),
     )
     await server.listen()
+    if (!transport.strategy) closeInOrder(server.serverInstance ?? server.server)
     return server
   }
 
@@ -131,4 +132,17 @@ export class Scene {
 /** The counters of a result of `Scene.fenbu`. */
 export function countersOf({ strategy }) {
   return strategy.unwrap().status.consumers[0]
+}
+
+/**
+ * Nest's `ServerRMQ` causes an unhandled rejection if it closes before a reply is confirmed. In Nest 10 it also does not wait
+ * for its channel to close, and could take a message from the next server.
+ */
+function closeInOrder(server) {
+  const { channel, close } = server
+  server.close = async () => {
+    await until(() => channel._unconfirmedMessages.length === 0)
+    await channel.close()
+    await close.call(server)
+  }
 }
