@@ -1,6 +1,7 @@
 // Places the orders of one variant: one local transaction takes the stock, and another writes the order.
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
+import { buildRelease, importFrom } from '../../test/release/released-build.js'
 import { answerRounds } from '../transaction/turns.js'
 
 /** Interval at which the variant by hand deletes its finished sagas, in ms, as fenbu does. */
@@ -11,7 +12,15 @@ const pools = [1, 2, 3].map(
   () => new pg.Pool({ connectionString: url, max: connections, idleTimeoutMillis: 0 }),
 )
 const [orders, stock, log] = pools
-const { place, close } = await { fenbu, byHand, dbos, plain, workflowSteps, workflowTransactions }[way]()
+const { place, close } = await {
+  fenbu,
+  byHand,
+  dbos,
+  plain,
+  workflowSteps,
+  releasedWorkflowSteps,
+  workflowTransactions,
+}[way]()
 
 let placed = 0
 answerRounds(
@@ -65,11 +74,15 @@ async function fenbu() {
   }
 }
 
-function workflowSteps() {
+async function releasedWorkflowSteps() {
+  return workflowSteps(await importFrom(await buildRelease('d5e4cd65'), 'fenbu/workflow'))
+}
+
+function workflowSteps(module) {
   return workflow(async (flow, line) => {
     await flow.step('take', () => commit(stock, (client) => take(client, line)))
     await flow.step('write', () => commit(orders, (client) => write(client, line)))
-  })
+  }, module)
 }
 
 function workflowTransactions() {
@@ -80,8 +93,8 @@ function workflowTransactions() {
 }
 
 /** As in DBOS, the runs have a pool of their own, with the driver's default size. */
-async function workflow(run) {
-  const { openWorkflows } = await import('fenbu/workflow')
+async function workflow(run, module = import('fenbu/workflow')) {
+  const { openWorkflows } = await module
   pools.push(new pg.Pool({ connectionString: url }))
   const workflows = await openWorkflows(pools.at(-1))
   const order = workflows.define(way, run)

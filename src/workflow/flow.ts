@@ -1,12 +1,13 @@
 import type { TransactionOf } from '../platform/orm/internal.ts'
 import type { StepCall } from '../transaction/index.ts'
+import type { ChildOutcome } from './status.ts'
 
 /**
  * The operations of a run. Await each before the next begins. After a wait or a crash, the function runs again from its beginning,
  * and the operations that have finished return their stored results. So the code between them must be deterministic and without
  * effects. A name has up to 200 bytes, and may repeat.
  */
-export interface Flow<Client = unknown> {
+export interface Flow<Client = unknown, Input = unknown> {
   /** The id of the run. */
   readonly id: string
   /**
@@ -20,7 +21,7 @@ export interface Flow<Client = unknown> {
    */
   step<Result>(
     name: string,
-    action: (call: FlowCall) => Result | PromiseLike<Result>,
+    action: (call: ActionCall) => Result | PromiseLike<Result>,
     options?: StepOptions<NoInfer<Result>>,
   ): Promise<Result>
   /**
@@ -34,16 +35,58 @@ export interface Flow<Client = unknown> {
   ): Promise<Result>
   /** Waits for up to 100 years, without using memory or a connection. */
   sleep(name: string, durationMs: number): Promise<void>
-  /** Waits for the signal of this name, which may have arrived earlier, and returns its value. */
+  /** Waits for the next signal of this name, which may have arrived earlier, and returns its value. */
   waitFor<Value = unknown>(name: string): Promise<Value>
   /** Returns undefined after the timeout. Either the wait returns a signal, or its sender gets `WORKFLOW_TOO_LATE`. */
   waitFor<Value = unknown>(name: string, options: WaitOptions): Promise<Value | undefined>
+  /**
+   * Starts a child run, and waits for its end without holding a slot. Returns its result, or rejects with its error or with
+   * `WORKFLOW_CANCELLED`. Cancelling this run cancels an unfinished child, but nothing undoes a completed one.
+   */
+  call<ChildInput, Result>(
+    name: string,
+    workflow: ChildWorkflow<ChildInput, Result>,
+    input: NoInfer<ChildInput>,
+  ): Promise<Result>
+  /** Like `call`, for up to 10,000 children in parallel. It waits for all, and returns their outcomes in the order of the inputs. */
+  all<ChildInput, Result>(
+    name: string,
+    workflow: ChildWorkflow<ChildInput, Result>,
+    inputs: readonly NoInfer<ChildInput>[],
+  ): Promise<ChildOutcome<Result>[]>
+  /**
+   * Begins the function again with this input, and never resolves: write `return flow.continueWith(state)`. The run keeps its id and
+   * its unread signals. It drops its operations, which are never compensated afterwards.
+   */
+  continueWith(input: Input, options?: ContinueOptions): Promise<never>
+}
+
+/** A workflow of the same database, as `define` or `handle` returns it. */
+export interface ChildWorkflow<Input, Result> {
+  readonly name: string
+  readonly version: number
+  start(id: string, input: Input): Promise<void>
+  result(id: string): Promise<Result>
+}
+
+/** Options of `flow.continueWith`. */
+export interface ContinueOptions {
+  /** The version of the workflow that continues the run. Default: its present one. */
+  readonly version?: number
 }
 
 /** The argument of a step's functions. Pass it as the options of a `fenbu/rpc` call: `stock.with(call).reserve(order)`. */
 export interface FlowCall extends StepCall {
   /** Aborts at the attempt's timeout, and when this process no longer executes the run. */
   readonly signal: AbortSignal
+}
+
+/** The argument of a step's action. */
+export interface ActionCall extends FlowCall {
+  /** Reports plain data for `status` and for later attempts. The latest value is stored once a second, and when the attempt fails. */
+  readonly progress: (value: unknown) => void
+  /** The last progress that an earlier attempt has stored, or undefined. */
+  readonly lastProgress: unknown
 }
 
 /** Options that steps and transactions share. Times are in milliseconds. */
@@ -73,6 +116,8 @@ export interface StepOptions<Result> extends AttemptOptions {
   readonly compensate?: (result: Result | undefined, call: FlowCall) => unknown
   /** False if the step relies on no barrier. Only then is it repeated or compensated after more than 29 days. Default true. */
   readonly guarded?: boolean
+  /** True if the action's `signal` also aborts with `flow.signal`. A cancellation then reaches it in about a second. Default false. */
+  readonly interruptible?: boolean
 }
 
 /** Options of `flow.transaction`. */

@@ -10,7 +10,7 @@ import {
   started,
   workflowError,
 } from './core/index.ts'
-import { checkName, idOf } from './options.ts'
+import { checkName, idOf, signalKeyOf } from './options.ts'
 import type { Runtime } from './runtime.ts'
 import { statusOf } from './status.ts'
 import { request } from './store/database.ts'
@@ -64,7 +64,7 @@ export function workflowOf<Input, Result, Client>(
       )
 
       const existing = await (options.tx === undefined ? insertAlone(run) : insertWithin(options.tx, run))
-      if (existing && !isEqual(existing.record.input, input)) {
+      if (existing && !isEqual(existing.record.continued?.firstInput ?? existing.record.input, input)) {
         const text = `${runLabel(key)} exists with another input: give the new run another id, or repeat the same input`
         throw workflowError('WORKFLOW_ID_REUSED', text)
       }
@@ -89,9 +89,10 @@ export function runsOf<Result>(
   return {
     name,
 
-    async signal(id, signal, value) {
+    async signal(id, signal, value, options = {}) {
       const where = `${name}.signal`
-      await apply(where, id, sending(where, signal, value))
+      checkKnownOptions(where, options, ['key'])
+      await apply(where, id, sending(where, signal, value, options.key))
     },
 
     cancel: (id) => apply(`${name}.cancel`, id, cancelled),
@@ -141,13 +142,14 @@ export function triggerOf(
 }
 
 /** Checks a signal, and returns the change that adds it to a run. */
-export function sending(where: string, name: string, given: unknown): Change {
+export function sending(where: string, name: string, given: unknown, givenKey: unknown): Change {
   checkName(where, name)
+  const key = signalKeyOf(where, givenKey)
   if (given === undefined) {
     const text = `${where}: the signal ${shown(name)} has no value, which its wait would take for a timeout: pass one, such as true`
     throw workflowError('WORKFLOW_VALUE_INVALID', text)
   }
 
   const value = encode(`the signal ${shown(name)}`, given)
-  return (run, sentMs) => signalled(run, { name, value, sentMs }, isEqual)
+  return (run, sentMs) => signalled(run, { name, key, value, sentMs }, isEqual)
 }

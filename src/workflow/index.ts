@@ -1,7 +1,10 @@
 export { isFenbuError } from '../platform/base/index.ts'
 export { WORKFLOW_ERRORS, type WorkflowErrorCode } from './core/index.ts'
 export type {
+  ActionCall,
   AttemptOptions,
+  ChildWorkflow,
+  ContinueOptions,
   Flow,
   FlowCall,
   FlowTransactionOptions,
@@ -10,11 +13,12 @@ export type {
 } from './flow.ts'
 export { openWorkflows } from './open.ts'
 export type { DefineOptions, HandleOptions, ScheduleOptions, WorkflowsOptions } from './options.ts'
-export type { OperationStatus, RunError, RunState, RunStatus, SignalStatus } from './status.ts'
+export type { ChildOutcome, OperationStatus, RunError, RunState, RunStatus, SignalStatus } from './status.ts'
 export type {
   ResultOptions,
   RunId,
   ScheduledJob,
+  SignalOptions,
   StartOptions,
   Tick,
   TriggerOptions,

@@ -3,7 +3,14 @@ import { type BackgroundTask, shown, shownError } from '../platform/base/index.t
 import { nodeTimers } from '../platform/engines/index.ts'
 import { closeTask } from '../platform/sql/internal.ts'
 import { isLogging, log, warn } from '../platform/telemetry/index.ts'
-import { hasFailedUnexpectedly, type Run, type RunRecord, reasonOf, runLabel, wasRead } from './core/index.ts'
+import {
+  hasFailedUnexpectedly,
+  type Run,
+  type RunRecord,
+  reasonOf,
+  runLabel,
+  unreadSignals,
+} from './core/index.ts'
 import type { WorkflowDatabase } from './store/database.ts'
 import { countProblems, examplesOf, type ProblemGroup } from './store/reports.ts'
 import { healthOf } from './store/schedules.ts'
@@ -137,9 +144,7 @@ function describe(row: RunRow, { kind, version }: ProblemGroup): string {
     const { record } = runOf(row)
     if (kind === 'failed') return `${label} ${failureOf(record)}`
     if (record.problem === undefined) {
-      const unread = record.signals
-        .filter(({ name }) => !wasRead(record, name))
-        .map(({ name }) => shown(name))
+      const unread = [...new Set(unreadSignals(record).map(({ name }) => shown(name)))]
       return `${label} has ended without reading the signal ${unread.join(', ')}: deal with it by hand, and then resolve the run`
     }
 

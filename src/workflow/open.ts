@@ -4,6 +4,7 @@ import { parseCron } from './cron.ts'
 import { runsOf, triggerOf, workflowOf } from './handles.ts'
 import {
   checkName,
+  concurrencyOf,
   drainTimeOf,
   resolveRetry,
   resolveScheduleOptions,
@@ -44,7 +45,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
       const where = `workflows.define(${shown(name)})`
       checkName(where, name)
       checkFunction(where, 'run', run)
-      checkKnownOptions(where, options, ['version', 'retry'])
+      checkKnownOptions(where, options, ['version', 'retry', 'concurrency'])
 
       const version = versionOf(where, options)
       runtime.define(where, {
@@ -52,6 +53,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
         version,
         run: run as WorkflowFunction,
         retry: resolveRetry(where, options.retry),
+        concurrency: concurrencyOf(where, options),
       })
       return workflowOf(runtime, name, version)
     },
@@ -77,7 +79,13 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
       const run: WorkflowFunction = async (flow, tick) => void (await watched(flow, tick))
       runtime.define(
         where,
-        { name, version: resolved.version, run, retry: resolveRetry(where, options.retry) },
+        {
+          name,
+          version: resolved.version,
+          run,
+          retry: resolveRetry(where, options.retry),
+          concurrency: concurrencyOf(where, options),
+        },
         { ...resolved, name, retentionMs, next },
       )
       return { ...runsOf(runtime, name), trigger: triggerOf(runtime, name, undefined) }

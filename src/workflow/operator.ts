@@ -203,8 +203,12 @@ export class WorkflowOperator {
     return this.#change(key, cancelled, signal)
   }
 
-  async sendSignal(key: RunKey, name: string, value: unknown, signal: AbortSignal): Promise<RunState> {
-    return this.#change(key, sending(`${WHERE} signal`, name, value), signal)
+  async sendSignal(
+    key: RunKey,
+    sent: { readonly name: string; readonly value: unknown; readonly key: string | undefined },
+    signal: AbortSignal,
+  ): Promise<RunState> {
+    return this.#change(key, sending(`${WHERE} signal`, sent.name, sent.value, sent.key), signal)
   }
 
   /** Fails as `resolve` would, and changes nothing. */

@@ -43,6 +43,8 @@ export interface DefineOptions {
   readonly version?: number
   /** The defaults of the option `retry` for all of its steps and transactions. `{ exhausted: 'stuck' }` is recommended. */
   readonly retry?: NonNullable<AttemptOptions['retry']>
+  /** Most runs of this version that each process executes at once. Waiting runs do not count. Default: only the limit of the process. */
+  readonly concurrency?: number
 }
 
 /** Options of `schedule`. */
@@ -100,8 +102,8 @@ export function resolveScheduleOptions(
   where: string,
   options: ScheduleOptions,
   retentionMs: number,
-): Required<Omit<ScheduleOptions, 'retry'>> {
-  checkKnownOptions(where, options, ['timeZone', 'catchUpMs', 'overlap', 'version', 'retry'])
+): Required<Omit<ScheduleOptions, 'retry' | 'concurrency'>> {
+  checkKnownOptions(where, options, ['timeZone', 'catchUpMs', 'overlap', 'version', 'retry', 'concurrency'])
   const catchUpMs = wholeNumberOption(where, 'catchUpMs', options.catchUpMs, HOUR_MS, 0)
   if (catchUpMs >= retentionMs) {
     const allowed = `less than retentionMs, ${retentionMs}, because a tick whose run was deleted would start again`
@@ -128,6 +130,10 @@ export function resolveRetry(
   }
 }
 
+export function concurrencyOf(where: string, { concurrency }: DefineOptions): number {
+  return wholeNumberOption(where, 'concurrency', concurrency, Number.POSITIVE_INFINITY, 1)
+}
+
 export function drainTimeOf(where: string, options: WorkflowsOptions | undefined, defaultMs: number): number {
   return wholeNumberOption(where, 'drainTimeoutMs', options?.drainTimeoutMs, defaultMs, 0, TIMER_MS_MAX)
 }
@@ -143,14 +149,17 @@ export function checkName(where: string, name: unknown): void {
 }
 
 export function idOf(where: string, given: unknown): string {
-  const id = typeof given === 'bigint' || Number.isSafeInteger(given) ? String(given) : given
-  if (isStorable(id, KEY_BYTES_MAX)) return id
-  throw invalidOption(
-    where,
-    'id',
-    given,
-    `an integer, or a text of 1 to ${KEY_BYTES_MAX} bytes without a NUL`,
-  )
+  return identifierOf(where, 'id', given, KEY_BYTES_MAX)
+}
+
+export function signalKeyOf(where: string, given: unknown): string | undefined {
+  return given === undefined ? undefined : identifierOf(where, 'key', given, NAME_BYTES_MAX)
+}
+
+function identifierOf(where: string, name: string, given: unknown, bytesMax: number): string {
+  const text = typeof given === 'bigint' || Number.isSafeInteger(given) ? String(given) : given
+  if (isStorable(text, bytesMax)) return text
+  throw invalidOption(where, name, given, `an integer, or a text of 1 to ${bytesMax} bytes without a NUL`)
 }
 
 function isStorable(text: unknown, bytesMax: number): text is string {

@@ -4,13 +4,14 @@ import {
   FAILURE_REPORT_MS,
   isOverdue,
   labelOf,
+  pendingChildren,
   type Run,
   repairOf,
   reportedFailureMs,
   restartObstacleOf,
   runLabel,
   stateOf,
-  wasRead,
+  unreadSignals,
   workflowError,
 } from './core/index.ts'
 import { type RunError, type RunState, type RunStatus, statusOf } from './status.ts'
@@ -81,8 +82,8 @@ export function repairReportOf(run: Run, nowMs: number): RepairReport | undefine
   const uid = run.record.uid.slice(0, 8)
 
   if (type === 'signals') {
-    const unread = run.record.signals.filter(({ name }) => !wasRead(run.record, name))
-    const text = `each unread signal (${unread.map(({ name }) => shown(name)).join(', ')}) was handled by hand`
+    const unread = new Set(unreadSignals(run.record).map(({ name }) => shown(name)))
+    const text = `each unread signal (${[...unread].join(', ')}) was handled by hand`
     return { type, key: `${type}-${uid}`, text }
   }
   const text = `${labelOf(repair.entry)} (operation ${repair.index + 1}) was ${type === 'step' ? 'completed' : 'undone'} by hand`
@@ -99,7 +100,7 @@ function attentionOf(run: Run, nowMs: number): ProblemKind | undefined {
 }
 
 function actionsOf(run: Run, nowMs: number): readonly RunAction[] {
-  const { outcome, journal, signals } = run.record
+  const { outcome, journal } = run.record
   const attention = attentionOf(run, nowMs)
   const hasRepair = repairOf(run, nowMs) !== undefined
   const actions: RunAction[] = []
@@ -108,12 +109,13 @@ function actionsOf(run: Run, nowMs: number): readonly RunAction[] {
   if (hasRepair) actions.push({ type: 'resolve' })
 
   // A second cancellation finishes a run that no worker has claimed since the first, if there is nothing to compensate.
-  const needsSecondCancel = outcome?.type === 'cancelled' && isOverdue(run, nowMs) && !hasRepair
+  const needsSecondCancel =
+    outcome?.type === 'cancelled' && isOverdue(run, nowMs) && !hasRepair && !pendingChildren(run.record)
   if ((attention && !outcome) || needsSecondCancel) actions.push({ type: 'cancel' })
 
   const last = journal.at(-1)
   const isWaiting = !attention && !outcome && last?.kind === 'wait' && last.state === 'waiting'
-  if (isWaiting && !signals.some(({ name }) => name === last.name))
+  if (isWaiting && !unreadSignals(run.record).some(({ name }) => name === last.name))
     actions.push({ type: 'signal', signal: last.name })
   return actions
 }

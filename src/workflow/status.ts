@@ -1,9 +1,18 @@
-import { type Entry, isOverdue, NEVER_MS, type Run, type StoredError, wasRead } from './core/index.ts'
+import {
+  childKeys,
+  type Entry,
+  isOverdue,
+  NEVER_MS,
+  type Run,
+  type StoredError,
+  type StoredOutcome,
+  unreadSignals,
+} from './core/index.ts'
 import { decode } from './values.ts'
 
 /**
  * - `queued`: the run is due, and waits for a worker.
- * - `waiting`: it sleeps, waits for a signal, or waits for a retry.
+ * - `waiting`: it sleeps, or waits for a signal, its children or a retry.
  * - `stuck`: it cannot continue, for the reason in `problem`.
  * - `failed` and `cancelled`: it has finished, and all of its compensations have run.
  */
@@ -26,6 +35,10 @@ export interface RunStatus {
   readonly state: RunState
   /** True if the run has been due for more than a minute. No process may define its version, or all may be busy. */
   readonly isOverdue: boolean
+  /** The run that has started this one with `flow.call` or `flow.all`. */
+  readonly parent?: { readonly name: string; readonly id: string }
+  /** Number of calls of `continueWith`, if there was one. The input, the operations and the signals are those since the last. */
+  readonly continuations?: number
   readonly input: unknown
   readonly result?: unknown
   /** The error that the function has thrown. */
@@ -41,13 +54,17 @@ export interface RunStatus {
 
 /** One operation of a run. That of a cancelled run may have stayed `running` or `waiting`. */
 export interface OperationStatus {
-  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait'
+  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all'
   readonly name: string
   /** `result-lost`: the step has committed behind a barrier without a stored result, and is compensated and repeated. */
   readonly state: 'running' | 'waiting' | 'result-lost' | 'completed' | 'failed' | 'timed-out'
   /** Number of failed attempts. */
   readonly failures: number
   readonly result?: unknown
+  /** The last value of `call.progress`, until the step has completed. */
+  readonly progress?: unknown
+  /** The workflow of the children, and their ids in the order of the inputs. */
+  readonly children?: { readonly name: string; readonly ids: readonly string[] }
   /** The error of the last attempt. */
   readonly error?: RunError
   /** Absent without `compensate`. `resolved` means that an operator has undone the operation by hand. */
@@ -59,10 +76,16 @@ export interface OperationStatus {
 /** A signal that a run has accepted. */
 export interface SignalStatus {
   readonly name: string
+  readonly key?: string
   readonly value: unknown
   readonly sentAt: Date
   readonly isRead: boolean
 }
+
+/** The end of one child of `flow.all`. A cancelled child has failed with the code `WORKFLOW_CANCELLED`. */
+export type ChildOutcome<Result> =
+  | { readonly state: 'completed'; readonly result: Result }
+  | { readonly state: 'failed'; readonly error: RunError }
 
 /** A stored error. */
 export interface RunError {
@@ -76,13 +99,16 @@ export interface RunError {
 
 export function statusOf(run: Run, nowMs: number): RunStatus {
   const { name, id, version, dueMs, record } = run
-  const { outcome, problem, endedMs } = record
+  const { outcome, problem, endedMs, parent, continued } = record
+  const unread = new Set(unreadSignals(record))
   return {
     name,
     id,
     version,
     state: runStateOf(run, nowMs),
     isOverdue: isOverdue(run, nowMs),
+    ...(parent && { parent: { name: parent.name, id: parent.id } }),
+    ...(continued && { continuations: continued.count }),
     input: decode(record.input),
     ...(outcome?.type === 'completed' && { result: decode(outcome.value) }),
     ...(outcome?.type === 'failed' && { error: runErrorOf(outcome.error) }),
@@ -93,11 +119,18 @@ export function statusOf(run: Run, nowMs: number): RunStatus {
     operations: record.journal.map(operationOf),
     signals: record.signals.map((signal) => ({
       name: signal.name,
+      ...(signal.key !== undefined && { key: signal.key }),
       value: decode(signal.value),
       sentAt: new Date(signal.sentMs),
-      isRead: wasRead(record, signal.name),
+      isRead: !unread.has(signal),
     })),
   }
+}
+
+export function childOutcomeOf(outcome: StoredOutcome): ChildOutcome<unknown> {
+  return typeof outcome === 'string'
+    ? { state: 'completed', result: decode(outcome) }
+    : { state: 'failed', error: runErrorOf(outcome) }
 }
 
 function runStateOf({ owner, dueMs, record: { outcome, endedMs, problem } }: Run, nowMs: number): RunState {
@@ -108,13 +141,28 @@ function runStateOf({ owner, dueMs, record: { outcome, endedMs, problem } }: Run
 }
 
 function operationOf(entry: Entry): OperationStatus {
-  const { kind, name, state, failures = 0, value, error, compensation, endedMs } = entry
+  const {
+    kind,
+    name,
+    state,
+    failures = 0,
+    value,
+    error,
+    compensation,
+    endedMs,
+    progress,
+    children,
+    outcomes,
+  } = entry
   return {
     kind,
     name,
     state,
     failures,
     ...(value !== undefined && { result: decode(value) }),
+    ...(outcomes && { result: outcomes.map(childOutcomeOf) }),
+    ...(progress !== undefined && { progress: decode(progress) }),
+    ...(children && { children: { name: children.name, ids: childKeys(children).map(({ id }) => id) } }),
     ...(error && { error: runErrorOf(error) }),
     ...(compensation && { compensation }),
     startedAt: new Date(entry.startedMs),

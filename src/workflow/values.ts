@@ -5,8 +5,8 @@ import { ByteWriter } from '../platform/bytes/index.ts'
 import { nestAnswerOf } from '../platform/frameworks/index.ts'
 import { driverErrorOf } from '../platform/orm/internal.ts'
 import { codecNamed } from '../rpc/internal.ts'
-import { bytesOf, type Encoded, type StoredError, workflowError } from './core/index.ts'
-import { restoredOf } from './driver-results.ts'
+import { bytesOf, type Defect, type Encoded, type StoredError, workflowError } from './core/index.ts'
+import { restoredOf, storableOf } from './driver-results.ts'
 import { describeUnstorable } from './unstorable.ts'
 
 const MESSAGE_LENGTH_MAX = 1_000
@@ -19,6 +19,15 @@ export function encode(what: string, value: unknown): Encoded {
   } catch (cause) {
     const text = `${what} cannot be stored, because ${describeUnstorable(value, encodeChecked)}; allowed: objects, arrays, strings, numbers, booleans, bigint, Date, Map, Set and bytes, without functions, cycles or a key __proto__: return or pass only the fields that you need`
     throw workflowError('WORKFLOW_VALUE_INVALID', text, { cause })
+  }
+}
+
+/** Like `encode`, for a value of a workflow function, which makes its run stuck if it cannot be stored. */
+export function encodeResult(what: string, result: unknown): Encoded | Defect {
+  try {
+    return encode(what, storableOf(result))
+  } catch (error) {
+    return { code: 'WORKFLOW_VALUE_INVALID', message: (error as Error).message }
   }
 }
 

@@ -13,7 +13,7 @@ export interface Workflows<Client = unknown> extends AsyncClosable {
   /** Defines a workflow, whose runs this process executes from now on. Throws `OPTION_INVALID` if the version is defined already. */
   define<Input = void, Result = void>(
     name: string,
-    run: (flow: Flow<Client>, input: Input) => Result | PromiseLike<Result>,
+    run: (flow: Flow<Client, NoInfer<Input>>, input: Input) => Result | PromiseLike<Result>,
     options?: DefineOptions,
   ): Workflow<Input, Result, Client>
   /**
@@ -92,7 +92,7 @@ export interface WorkflowRuns<Result> {
    * Stores a value for the run's `waitFor` of this name. It must not be undefined, which means a timeout. A repeat with an equal
    * value does nothing. Fails with `WORKFLOW_TOO_LATE`, `WORKFLOW_SIGNAL_REUSED` or `WORKFLOW_NOT_FOUND`.
    */
-  signal<Value>(id: RunId, name: string, value: Value): Promise<void>
+  signal<Value>(id: RunId, name: string, value: Value, options?: SignalOptions): Promise<void>
   /**
    * Waits until the run has finished, including its compensations. Rejects with the error of a failed run, or with
    * `WORKFLOW_CANCELLED`, `WORKFLOW_NOT_FOUND`, `WORKFLOW_TIMEOUT` or `WORKFLOW_CLOSED`. By default it has no time limit.
@@ -110,6 +110,15 @@ export interface WorkflowRuns<Result> {
    * `WORKFLOW_NOT_RESTARTABLE` if the run has not failed or has compensated anything, and with `WORKFLOW_NOT_FOUND`.
    */
   restart(id: RunId): Promise<void>
+}
+
+/** Options of `signal`. */
+export interface SignalOptions {
+  /**
+   * Identifies one of several signals of a name, such as by the id of an event, in up to 200 bytes. A repeat of the name and the key
+   * does nothing, whatever its value. Without a key, a run accepts one signal per name.
+   */
+  readonly key?: string | number | bigint
 }
 
 /** Options of `result`. They end only the wait, and never the run. */

@@ -13,6 +13,30 @@ const STANDBY = {
 
 export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
+    id: 'workflow child does not wake an owned parent',
+    file: `${CORE}/changes.ts`,
+    find: 'if (!pendingChildren(parent.record))',
+    replace: 'if (parent.owner)',
+    why: 'The parent would be suspended after the end of its child.',
+    ...SIMULATED,
+  },
+  {
+    id: 'workflow child overwrites the mark of its parent',
+    file: `${CORE}/owned-run.ts`,
+    find: '...this.record, signals, outcome, parent }',
+    replace: '...this.record, signals, outcome }',
+    why: 'The child would end without waking its parent.',
+    ...SIMULATED,
+  },
+  {
+    id: 'workflow continuation drops unread signals',
+    file: `${CORE}/continuation.ts`,
+    find: 'signals: [...unread]',
+    replace: 'signals: []',
+    why: 'An accepted event would be lost.',
+    ...SIMULATED,
+  },
+  {
     id: 'workflow restarts a compensated run',
     file: `${CORE}/changes.ts`,
     find: 'if (undone) return',
@@ -124,16 +148,16 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     id: 'workflow overwrites a concurrent signal',
     file: `${CORE}/owned-run.ts`,
-    find: '...this.record, signals, outcome }',
-    replace: '...this.record, outcome }',
+    find: '...this.record, signals, outcome, parent }',
+    replace: '...this.record, outcome, parent }',
     why: 'An accepted payment would be neither read nor reported.',
     ...SIMULATED,
   },
   {
     id: 'workflow overwrites a concurrent cancellation',
     file: `${CORE}/owned-run.ts`,
-    find: '...this.record, signals, outcome }',
-    replace: '...this.record, signals }',
+    find: '...this.record, signals, outcome, parent }',
+    replace: '...this.record, signals, parent }',
     why: 'A run would complete although cancel has resolved.',
     ...SIMULATED,
   },
@@ -183,8 +207,8 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     id: 'workflow transaction waits for its commit without a limit',
     file: 'src/workflow/worker/transactions.ts',
-    find: 'writeOf(result), this.#leaseMs)',
-    replace: 'writeOf(result))',
+    find: 'query, write, this.#leaseMs)',
+    replace: 'query, write)',
     why: 'After the loss of its machine, a run would stay locked until TCP keepalive ends the connection.',
     tests: [`${FAULTS}/lost-commit.interop.test.ts`],
     title: 'goes silent just before the commit',

@@ -49,6 +49,32 @@ export function itRunsWorkflows(name: string, dialect: string): void {
     ])
   })
 
+  it('keeps children until their parent has the outcomes, cancels them, and continues a run', async () => {
+    const { workflows, query } = await openWithShop({ retentionMs: HOUR_MS })
+    const child = workflows.define(TEXTS.join(''), async (flow, hours) => {
+      if (hours < 0) throw Declined('no')
+      await flow.sleep('work', hours * HOUR_MS)
+      return hours
+    })
+    const parent = workflows.define(
+      'parent',
+      async (flow, outcomes) => outcomes ?? flow.continueWith(await flow.all('work', child, [5, -1, 0])),
+    )
+    for (const id of [1, 2]) await parent.start(id)
+    await workflows.advance(2 * HOUR_MS)
+    await parent.cancel(2)
+    expect(await codeOf(parent.result(2))).toBe('WORKFLOW_CANCELLED')
+
+    await workflows.advance(3 * HOUR_MS + MINUTE_MS)
+    expect(await parent.result(1)).toMatchObject([
+      { result: 5 },
+      { error: { code: 'SHOP_DECLINED' } },
+      { result: 0 },
+    ])
+    await workflows.advance(2 * HOUR_MS)
+    expect(await query('select id from fenbu_workflow')).toEqual([])
+  })
+
   it('triggers and restarts a tick, but not beside an unfinished one', async () => {
     recordWarnings()
     const { workflows } = await openWithShop()
@@ -206,6 +232,26 @@ export function itRunsWorkflows(name: string, dialect: string): void {
   })
 
   if (dialect === 'sqlite') return
+
+  it('commits a transaction during which a signal arrives, and keeps the signal', async () => {
+    const { workflows, insert, ids } = await openWithShop()
+    const begun = latch()
+    const sent = latch()
+    let attempts = 0
+    const order = workflows.define('order', async (flow) => {
+      await flow.transaction('insert', (tx) =>
+        insert(tx, ++attempts)
+          .then(begun.resolve)
+          .then(() => sent),
+      )
+      return flow.waitFor('change')
+    })
+    await order.start(1)
+    await begun
+    await order.signal(1, 'change', 5, { key: 'a' })
+    sent.resolve()
+    expect([await order.result(1), await ids()]).toEqual([5, [1]])
+  })
 
   it('rolls back the transaction of a worker whose run was taken over', async () => {
     const { workflows, another, insert, ids } = await openWithShop()

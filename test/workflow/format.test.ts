@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
+import { defineAlbum } from './fixtures/album.mjs'
 import { orderWith } from './fixtures/order.mjs'
 import { codeOf, MINUTE_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
 
@@ -52,4 +53,19 @@ it('failures of version 2 are reported unless they were declared, and their runs
 
   await mail.restart('bug')
   expect([await mail.result('bug'), await mail.result('stuck')]).toEqual(['sent', 'sent'])
+})
+
+it('runs of format 2 continue with their children, their first input and their signal keys', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  await workflows.advance(Date.parse('2090-01-01') - Date.now())
+  db.exec(readFileSync(new URL('fixtures/runs-2.sql', import.meta.url), 'utf8'))
+
+  const { album, resize } = defineAlbum(workflows)
+  await album.start(1)
+  await album.signal(1, 'file', 'a', { key: 'a' })
+  const { operations, signals } = await album.status(1)
+  expect(signals).toMatchObject([{ key: 'b' }])
+  await resize.signal(operations[1].children.ids[0], 'done', 'late')
+  expect(await album.result(1)).toEqual(['a', 'late', 'quick', 'b'])
 })

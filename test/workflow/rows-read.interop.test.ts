@@ -48,8 +48,8 @@ function backlogOf(nowMs) {
     const values = Object.values(columns).map((value) =>
       typeof value === 'string' ? `'${value}'` : (value ?? 'null'),
     )
-    return `insert into fenbu_workflow (name, id, version, format, ${Object.keys(columns)})
-      select '${name}', concat('2020-01-01T00:00:0', ${number}, 'Z'), 1, 1, ${values}
+    return `insert into fenbu_workflow (name, id, ${Object.keys(columns)})
+      select '${name}', concat('2020-01-01T00:00:0', ${number}, 'Z'), ${values}
       from ${[...'abcde'].map((alias) => `${digits} as ${alias}`)} limit ${count}`
   }
   const completed = { endedMs: nowMs, outcome: { type: 'completed', value: encode('', 1) } }
@@ -104,7 +104,7 @@ it.each([
   const store = new RunStore(database)
   const operator = await WorkflowOperator.open(client, undefined)
   const monitor = await closing(new Monitor(database, () => ['report']))
-  const queues = ['mail', 'asleep', 'unused'].map((name) => queueOf({ name, version: 1 }))
+  const queues = ['mail', 'asleep', 'unused'].map((name) => queueOf({ name, version: 1 }, 1))
 
   await within(200, () => monitor.check(signal))
   expect(monitor.problems).toHaveLength(3)
@@ -132,6 +132,14 @@ it.each([
   }
   expect(await within(100, () => store.findFinished(keys, signal))).toHaveLength(10)
   await within(20, () => store.change(keys[0], cancelled, signal))
+  const many = (await query(`select id from fenbu_workflow where name = 'report' limit 128`)).map(
+    ({ id }) => ({ name: 'report', id: String(id) }),
+  )
+  const [run] = await within(5 * 128, () => store.findAll(many, signal))
+  const children = { type: 'expire', keys: many, dueMs: nowMs + DAY_MS }
+  expect(await within(5 * 128, () => store.replace({ run, expected: run.stamp, children }, signal))).toBe(
+    true,
+  )
   expect(await within(10 * 1_000, () => store.removeExpired(signal))).toBe(true)
 })
 
@@ -141,6 +149,8 @@ it('on sqlite, no statement scans the table, even with the statistics of a singl
   const prepare = vi.spyOn(db, 'prepare')
   const workflows = await open(db)
   await workflows.schedule('report', '0 0 29 2 *', () => {}).trigger()
+  const child = workflows.define('child', () => {})
+  await workflows.define('parent', (flow) => flow.call('work', child)).start(1)
   await workflows.advance(1)
   await (await WorkflowOperator.open(db, undefined)).counts(new AbortController().signal)
 

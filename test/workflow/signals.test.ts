@@ -85,3 +85,41 @@ it('a loop cannot receive one signal twice', async () => {
   await workflows.advance(MINUTE_MS)
   expect([handled, (await order.status(1)).problem.code]).toEqual([1, 'WORKFLOW_FUNCTION_INVALID'])
 })
+
+it('a continuation keeps unread signals, remembers 500 read ones, and can change the version', async () => {
+  const { workflows, order } = await started(async (flow) => {
+    await flow.waitFor('go')
+    for (let count = 0; count < 500; count++) await flow.waitFor('event')
+    return flow.continueWith('second', { version: 2 })
+  })
+  workflows.define('order', (flow) => flow.waitFor('never'), { version: 2 })
+  for (let key = 0; key <= 500; key++) await order.signal(1, 'event', true, { key })
+  await order.signal(1, 'go', true)
+  await workflows.advance(0)
+
+  for (const key of [0, 1, 500]) await order.signal(1, 'event', 'repeat', { key })
+  await order.signal(1, 'go', true)
+  expect(await codeOf(order.signal(1, 'go', false))).toBe('WORKFLOW_SIGNAL_REUSED')
+  expect(await order.status(1)).toMatchObject({
+    version: 2,
+    input: 'second',
+    continuations: 1,
+    signals: [{ key: '500', value: true }, { key: '0' }],
+  })
+})
+
+it('a backlog of signals is refused before it leaves no room for results, and so is a bad key', async () => {
+  const { order } = await started((flow) => flow.sleep('busy', HOUR_MS))
+  const send = (key) => codeOf(order.signal(1, 'event', 'x'.repeat(100_000), { key }))
+  expect([await send(1), await send(2)]).toEqual(['succeeded', 'WORKFLOW_TOO_LARGE'])
+  for (const key of ['', null, 1.5, 'x'.repeat(201)]) expect(await send(key)).toBe('OPTION_INVALID')
+})
+
+it.each([
+  [(flow) => flow.continueWith(() => {}), 'WORKFLOW_VALUE_INVALID'],
+  [(flow) => flow.continueWith('x'.repeat(300_000)), 'WORKFLOW_TOO_LARGE'],
+  [(flow) => void flow.continueWith(1), 'WORKFLOW_FUNCTION_INVALID'],
+])('an invalid continuation makes the run stuck: %s', async (run, code) => {
+  const { order } = await started(async (flow, input) => input ?? run(flow))
+  expect((await order.status(1)).problem.code).toBe(code)
+})

@@ -24,3 +24,21 @@ it('the types of inputs, results, signals and transactions follow from the defin
   expectTypeOf(result).toEqualTypeOf<{ pieces: number; isOpen: boolean; paid: string }>()
   expect(result).toEqual({ pieces: 2, isOpen: true, paid: 'cash' })
 })
+
+it('the types of children and continuations follow from the definitions', async () => {
+  await using workflows = await openWorkflows(new Libsql(':memory:'))
+  const measure = workflows.define('measure', (_, text: string) => text.length)
+  const parent = workflows.define('parent', async (flow, state: { total: number }) => {
+    // @ts-expect-error The child takes a text.
+    if (state.total < 0) await flow.call('wrong', measure, 1)
+    // @ts-expect-error The input has another type.
+    if (state.total < 0) return flow.continueWith('wrong')
+    if (state.total === 0) return flow.continueWith({ total: await flow.call('one', measure, 'a') })
+
+    const [outcome] = await flow.all('many', measure, ['bc'])
+    return outcome?.state === 'completed' ? state.total + outcome.result : outcome?.error.message
+  })
+  await parent.start(1, { total: 0 })
+  expectTypeOf(parent.result).returns.resolves.toEqualTypeOf<number | string | undefined>()
+  expect(await parent.result(1)).toBe(3)
+})

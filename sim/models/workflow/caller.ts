@@ -11,7 +11,7 @@ import {
   started,
 } from '../../../src/workflow/core/index.ts'
 import type { Process } from './process.ts'
-import { SIGNAL, scriptOf } from './script.ts'
+import { EVENT, SIGNAL, scriptOf } from './script.ts'
 import { type ChangeType, LEASE_MS, type Order } from './workflow-types.ts'
 
 /** Starts the run of an order, and then sends its changes. With `execute`, the insert also claims the run. */
@@ -36,17 +36,19 @@ export function startOrder(
     else caller.simulation.saw('repeated start')
 
     host.answer(request, 'executed')
-    for (const { type, afterMs } of order.changes) host.after(afterMs, () => change(caller, id, type))
+    for (const { type, afterMs } of order.changes)
+      host.after(afterMs, () => change(caller, id, type, `${EVENT} ${afterMs % 3}`))
   })
 }
 
-function change(caller: Process, id: string, type: ChangeType): void {
+/** `key` is that of an event. There are few, so that some repeat. */
+function change(caller: Process, id: string, type: ChangeType, key: string): void {
   const { connections, ledger } = caller
   connections.read(id, (found) => {
     assert(found !== undefined, 'an acknowledged start is durable')
     let changed: Run
     try {
-      changed = changedBy(type, found, connections.nowMs())
+      changed = changedBy(type, key, found, connections.nowMs())
     } catch (error) {
       if (isFenbuError(error, 'WORKFLOW_TOO_LATE')) return ledger.observed(id, `${type} too late`)
       if (isFenbuError(error, 'WORKFLOW_NOT_STUCK')) return
@@ -58,15 +60,17 @@ function change(caller: Process, id: string, type: ChangeType): void {
     const run = { ...changed, stamp: connections.token() }
     if (type === 'restart') ledger.expectRestart(run)
     connections.query({ type: 'replace', run, expected: found.stamp }, (rows) =>
-      rows?.length ? ledger.observed(id, `${type} stored`) : change(caller, id, type),
+      rows?.length ? ledger.observed(id, `${type} stored`) : change(caller, id, type, key),
     )
   })
 }
 
-function changedBy(type: ChangeType, run: Run, nowMs: number): Run {
+function changedBy(type: ChangeType, key: string, run: Run, nowMs: number): Run {
   switch (type) {
     case 'signal':
       return signalled(run, { name: SIGNAL, value: run.id, sentMs: nowMs }, Object.is)
+    case 'event':
+      return signalled(run, { name: EVENT, key, value: key, sentMs: nowMs }, Object.is)
     case 'cancel':
       return cancelled(run, nowMs)
     case 'retry':

@@ -1,5 +1,5 @@
 import { unreachable } from '../../../src/platform/base/index.ts'
-import type { Run } from '../../../src/workflow/core/index.ts'
+import { parentToWake, type Run, type Write, woken } from '../../../src/workflow/core/index.ts'
 import type { Host, ModelNode, Run as Simulation } from '../../simulator/index.ts'
 import type { Statement } from './statements.ts'
 import { LEASE_MS, type WorkflowTypes } from './workflow-types.ts'
@@ -54,12 +54,31 @@ export class DatabaseNode implements ModelNode<WorkflowTypes> {
     return isInGrace
   }
 
+  /** The further rows that change in the transaction of a write. */
+  #relativesOf({ run, children }: Write, nowMs: number): readonly Run[] {
+    const { stamp } = run
+    if (children?.type === 'insert') return children.runs
+    if (children)
+      return children.keys
+        .flatMap(({ id }) => this.#runs.get(id) ?? [])
+        .map((child) => ({ ...child, stamp, dueMs: children.dueMs }))
+
+    const key = parentToWake(run.record)
+    const parent = key && this.#runs.get(key.id)
+    if (parent === undefined) return []
+    if (parent.owner !== undefined) this.#simulation.saw('owned parent woken')
+    const changed = woken(parent, nowMs)
+    return changed === parent ? [] : [{ ...changed, stamp }]
+  }
+
   #rowsOf(statement: Statement, nowMs: number): readonly Run[] {
     switch (statement.type) {
       case 'insert':
         return this.#runs.has(statement.run.id) ? [] : [statement.run]
       case 'replace':
-        return this.#runs.get(statement.run.id)?.stamp === statement.expected ? [statement.run] : []
+        return this.#runs.get(statement.run.id)?.stamp === statement.expected
+          ? [statement.run, ...this.#relativesOf(statement, nowMs)]
+          : []
       case 'read': {
         const row = this.#runs.get(statement.id)
         return row ? [row] : []

@@ -8,13 +8,14 @@ import {
   OwnedRun,
   type Request,
   type Run,
+  type RunKey,
   type Settlement,
   type WorkerWorld,
   type Write,
 } from '../../../src/workflow/core/index.ts'
 import { between, chance } from '../../simulator/index.ts'
 import type { Process } from './process.ts'
-import { nextRequest, type Script, scriptOf } from './script.ts'
+import { EVENT, eventsReceived, nextRequest, type Script, scriptOf } from './script.ts'
 import type { Effect } from './statements.ts'
 import { LEASE_MS } from './workflow-types.ts'
 
@@ -26,6 +27,7 @@ export class Driver {
   readonly #worker: Process
   readonly #world: WorkerWorld
   readonly #id: string
+  readonly #uid: string
   readonly #script: Script
   readonly #execution: ReturnType<typeof execute>
   readonly #settlements: Settlement[] = []
@@ -39,6 +41,7 @@ export class Driver {
     this.#worker = worker
     this.#world = world
     this.#id = claimed.id
+    this.#uid = claimed.record.uid
     this.#script = scriptOf(claimed)
     this.#execution = execute(new OwnedRun(claimed, world))
   }
@@ -57,11 +60,19 @@ export class Driver {
       case 'read':
         connections.read(this.#id, (run) => this.advance(run))
         break
+      case 'read-children':
+        this.#readChildren(command.keys, [])
+        break
+      case 'change-child':
+        this.#changeChild(command)
+        break
       case 'resume':
         if (command.settlement) this.#settle(command.settlement)
         this.#startWork((end) => end(nextRequest(this.#script, this.#settlements)))
         break
       case 'call':
+        if (command.step.operation === 'action' && chance(this.#worker.random, 0.5))
+          command.progress.report(connections.token())
         this.#startWork((end) => this.#call(command, end))
         break
       case 'await':
@@ -82,12 +93,36 @@ export class Driver {
     }
   }
 
+  #readChildren([key, ...others]: readonly RunKey[], found: readonly (Run | undefined)[]): void {
+    if (key === undefined) this.advance(found)
+    else this.#worker.connections.read(key.id, (child) => this.#readChildren(others, [...found, child]))
+  }
+
+  #changeChild(command: Extract<Command, { type: 'change-child' }>): void {
+    const { connections, simulation } = this.#worker
+    connections.read(command.key.id, (found) => {
+      assert(found !== undefined, 'a child commits with the entry of its parent')
+      const changed = command.change(found, connections.nowMs())
+      if (changed === found) return this.advance(found)
+
+      const run = { ...changed, stamp: connections.token() }
+      simulation.saw(run.record.outcome === found.record.outcome ? 'child awaited' : 'child cancelled')
+      this.#write({ run, expected: found.stamp }, undefined, (isWritten) =>
+        isWritten ? this.advance(run) : this.#changeChild(command),
+      )
+    })
+  }
+
   #settle(settlement: Settlement): void {
     const operation = this.#script.operations[this.#settlements.length]
     this.#settlements.push(settlement)
+    const { ledger } = this.#worker
+    if (operation && 'scripts' in operation)
+      ledger.families.settled(this.#uid, this.#settlements.length - 1, settlement)
     if (operation?.kind !== 'wait') return
 
-    const { ledger } = this.#worker
+    if (operation.name === EVENT && 'value' in settlement && settlement.value)
+      ledger.events.returned(this.#id, eventsReceived(this.#script, this.#settlements), settlement.value)
     if ('value' in settlement && settlement.value === this.#id) ledger.observed(this.#id, 'wait returned')
     else if (!operation.keepOpen) ledger.observed(this.#id, 'wait timed out')
   }
@@ -120,7 +155,7 @@ export class Driver {
     const { connections, subjectOf } = this.#worker
     const { gid, number, operation } = call.step
     const token = `${number} ${gid}`
-    const effect = { id: this.#id, index: call.index, operation, token: call.value ?? token }
+    const effect = { id: this.#id, uid: this.#uid, index: call.index, operation, token: call.value ?? token }
     connections.call({ type: 'call', subject: subjectOf(token), op: operation, effect }, (verdict) => {
       const crashes = operation === 'action' && this.#script.operations[call.index]?.fault === 'crashes'
       if (verdict === 'do' && crashes) this.#hasCrashed = true
@@ -137,11 +172,24 @@ export class Driver {
       return
     }
 
-    const token = call.value ?? connections.token()
-    const write = call.commitOf(token)
+    this.#commit(call, call.value ?? connections.token())
+  }
+
+  /** After a conflict it tries once more, with the row that it has `found`. */
+  #commit(call: Extract<Command, { type: 'transact' }>, token: string, found?: Run): void {
+    const { connections, simulation } = this.#worker
+    const write = call.commitOf(token, found)
+    if (write === undefined) {
+      this.advance(failed('conflict'))
+      return
+    }
+
     assert('run' in write, 'the results of the model are within the limits')
-    const effect = { id: this.#id, index: call.index, operation: call.step.operation, token }
+    if (found) simulation.saw('transaction merged')
+    const effect = { id: this.#id, uid: this.#uid, index: call.index, operation: call.step.operation, token }
     this.#write(write, effect, (isWritten) => {
+      if (isWritten === false && !found)
+        return connections.read(this.#id, (run) => this.#commit(call, token, run))
       const failure = failed(isWritten === false ? 'conflict' : 'transient')
       this.advance(this.#orInterrupted(isWritten ? { type: 'succeeded', value: token } : failure))
     })
@@ -167,6 +215,7 @@ export class Driver {
       type: 'replace',
       run: write.run,
       expected: write.expected,
+      children: write.children,
       ...(effect && { effect }),
     } as const
     const replied = (rows: readonly Run[] | undefined): void => {

@@ -1,7 +1,9 @@
 import { assert } from '../../../src/platform/base/index.ts'
 import { type Entry, type Run, stateOf } from '../../../src/workflow/core/index.ts'
 import type { Run as Simulation } from '../../simulator/index.ts'
-import { type Script, scriptOf } from './script.ts'
+import { EventLedger } from './event-ledger.ts'
+import { FamilyLedger } from './family-ledger.ts'
+import { type Script, SIGNAL, scriptOf } from './script.ts'
 import type { Effect } from './statements.ts'
 import type { ChangeType } from './workflow-types.ts'
 
@@ -10,7 +12,7 @@ type Observation = `${ChangeType} ${'stored' | 'unchanged' | 'too late'}` | 'wai
 
 interface RunHistory {
   row: Run
-  readonly script: Script
+  script: Script
   /** The actions that have committed and are not undone, oldest first. */
   remaining: readonly Effect[]
   readonly observed: Set<Observation>
@@ -20,6 +22,8 @@ interface RunHistory {
 
 /** Checks the invariants against the committed effects and the answers, not against the journal's account of them. */
 export class Ledger {
+  readonly families: FamilyLedger
+  readonly events: EventLedger
   readonly #simulation: Pick<Simulation, 'saw' | 'violated'>
   readonly #histories = new Map<string, RunHistory>()
   /** The stamps of the writes that restart a run. */
@@ -27,11 +31,18 @@ export class Ledger {
 
   constructor(simulation: Pick<Simulation, 'saw' | 'violated'>) {
     this.#simulation = simulation
+    this.families = new FamilyLedger(simulation)
+    this.events = new EventLedger(simulation)
   }
 
-  /** True if each run has finished, is stuck for a lasting reason, or waits for a signal that was never sent. */
+  /** True if each run has finished, is stuck for a lasting reason, or waits for a signal that was never sent or for such a child. */
   get isSettled(): boolean {
-    return [...this.#histories.values()].every(isSettled)
+    return [...this.#histories.values()].every((history) => {
+      const { id, record } = history.row
+      const children = this.families.unfinishedOf(id)
+      if (children.length === 0) return isSettled(history)
+      return !record.outcome || children.every((child) => child.record.outcome !== undefined)
+    })
   }
 
   expectRestart({ stamp }: Run): void {
@@ -50,6 +61,15 @@ export class Ledger {
     const { outcome, journal, problem, endedMs } = row.record
     this.#histories.set(row.id, history)
     history.row = row
+
+    const hasContinued = row.record.input !== before.input
+    if (hasContinued) {
+      history.script = scriptOf(row)
+      history.remaining = []
+      history.resolved.clear()
+    }
+    this.families.stored(row)
+    this.events.stored(row, history.script, hasContinued)
     for (const [index, { compensation }] of journal.entries())
       if (compensation === 'resolved') history.resolved.add(index)
 
@@ -70,10 +90,12 @@ export class Ledger {
 
   committed(effect: Effect): void {
     const history = this.#historyOf(effect.id)
+    if (effect.uid !== history.row.record.uid) return
     const { remaining, resolved } = history
     const latest = remaining.findLast(({ index }) => isReversible(history, index))
 
     if (effect.operation === 'cancel') {
+      this.families.checkJoined(effect.id)
       if (!remaining.some(({ token }) => token === effect.token))
         this.#violated('an effect is undone once', history)
       if (latest?.token !== effect.token) this.#violated('effects are undone in reverse order', history)
@@ -121,6 +143,7 @@ export class Ledger {
     const isMissing = (result: string | null, index: number): boolean =>
       result !== null &&
       script.operations[index]?.kind !== 'wait' &&
+      script.operations[index]?.kind !== 'call' &&
       !remaining.some(({ token }) => token === result)
     if (results.some(isMissing)) this.#violated('the effects of a completed run remain', history)
   }
@@ -166,5 +189,7 @@ function isSettled({ row, script }: RunHistory): boolean {
   if (problem) return problem.code === 'WORKFLOW_RESULT_LOST'
 
   const last = script.operations[journal.length - 1]
-  return last?.kind === 'wait' && last.durationMs === undefined && signals.length === 0
+  return (
+    last?.kind === 'wait' && last.durationMs === undefined && !signals.some(({ name }) => name === SIGNAL)
+  )
 }

@@ -1,16 +1,36 @@
 // The workflow function of the model. The input of a run is a script, which lists the operations that the function requests.
-import type { Operation, Request, Run, Settlement } from '../../../src/workflow/core/index.ts'
+import type {
+  EffectOperation,
+  Operation,
+  Request,
+  Run,
+  Settlement,
+  WaitOperation,
+} from '../../../src/workflow/core/index.ts'
 import { below, chance, pick, type RandomSource } from '../../simulator/index.ts'
 
 export const SIGNAL = 'paid'
+/** The name of the signals with a key. The value of each is its key. */
+export const EVENT = 'event'
 const OPERATIONS_MAX = 5
+const CHILDREN_MAX = 4
+const DEPTH_MAX = 2
 
 export interface Script {
   readonly operations: readonly ScriptedOperation[]
   readonly throws: boolean
+  /** The script with which the run continues instead of returning. */
+  readonly next?: Script
+  /** Number of events that the run has received before its last continuation. */
+  readonly received?: number
 }
 
-export type ScriptedOperation = Operation & {
+interface ScriptedChildren {
+  readonly kind: 'call' | 'all'
+  readonly scripts: readonly Script[]
+}
+
+export type ScriptedOperation = (EffectOperation | WaitOperation | ScriptedChildren) & {
   /** True if the function continues after a failure of the operation. */
   readonly isCaught?: boolean
   /** A fault of every attempt. A step that `crashes` ends its execution once the service has committed. */
@@ -22,22 +42,55 @@ export function scriptOf({ record }: Run): Script {
 }
 
 /** The request that follows these settlements. The result lists the value of each operation, or null. */
-export function nextRequest({ operations, throws }: Script, settlements: readonly Settlement[]): Request {
+export function nextRequest(script: Script, settlements: readonly Settlement[]): Request {
+  const { operations, throws, next } = script
   const last = settlements.at(-1)
   if (last && 'error' in last && !operations[settlements.length - 1]?.isCaught)
     return { type: 'threw', error: last.error, isBug: false }
 
   const operation = operations[settlements.length]
-  if (operation) return { type: 'operation', operation }
+  if (operation) return { type: 'operation', operation: operationOf(operation) }
+  if (next) {
+    const input = JSON.stringify({ ...next, received: eventsReceived(script, settlements) })
+    return { type: 'operation', operation: { kind: 'continuation', name: 'order', version: 1, input } }
+  }
   if (throws) return { type: 'threw', error: { name: 'Error', message: 'declined' }, isBug: false }
 
   const values = settlements.map((settlement) => ('value' in settlement ? settlement.value : null))
   return { type: 'returned', value: JSON.stringify(values) }
 }
 
+export function eventsReceived({ received = 0 }: Script, settlements: readonly Settlement[]): number {
+  return received + settlements.filter((each) => 'value' in each && each.value?.startsWith(EVENT)).length
+}
+
 export function randomScript(random: RandomSource, timeoutMs: number, hasCrashingSteps: boolean): Script {
-  const length = 1 + below(random, OPERATIONS_MAX)
-  const waitIndex = below(random, OPERATIONS_MAX)
+  let script = randomPart(random, timeoutMs, hasCrashingSteps, 0)
+
+  // Only the last part waits for the single signal, which the continuations before it must keep.
+  while (chance(random, 0.2)) {
+    const { operations } = randomPart(random, timeoutMs, false, DEPTH_MAX)
+    const wait = { kind: 'wait', name: EVENT, durationMs: 40, keepOpen: true } as const
+    script = { operations: [wait, ...operations, wait], throws: false, next: script }
+  }
+  return script
+}
+
+function operationOf(scripted: ScriptedOperation): Operation {
+  if (!('scripts' in scripted)) return scripted
+  const { kind, scripts } = scripted
+  const inputs = (): readonly string[] => scripts.map((script) => JSON.stringify(script))
+  return { kind, name: kind, workflow: { name: 'order', version: 1 }, count: scripts.length, inputs }
+}
+
+function randomPart(
+  random: RandomSource,
+  timeoutMs: number,
+  hasCrashingSteps: boolean,
+  depth: number,
+): Script {
+  const length = depth === 0 ? 1 + below(random, OPERATIONS_MAX) : below(random, 3)
+  const waitIndex = depth === 0 ? below(random, OPERATIONS_MAX) : -1
   // Only a run that has compensated nothing can be restarted.
   const compensatedShare = chance(random, 0.15) ? 0 : 0.95
   const faults = ['refused', 'compensation fails', hasCrashingSteps ? 'crashes' : 'refused'] as const
@@ -46,6 +99,13 @@ export function randomScript(random: RandomSource, timeoutMs: number, hasCrashin
     if (index === waitIndex) {
       const durationMs = pick(random, [0, 20, 60, undefined])
       return { kind: 'wait', name: SIGNAL, durationMs, keepOpen: chance(random, 0.2) }
+    }
+
+    if (depth < DEPTH_MAX && chance(random, 0.08)) {
+      const kind = pick(random, ['call', 'all', 'all'] as const)
+      const count = kind === 'call' ? 1 : below(random, CHILDREN_MAX + 1)
+      const scripts = Array.from({ length: count }, () => randomPart(random, timeoutMs, false, depth + 1))
+      return { kind, scripts, isCaught: chance(random, 0.3) }
     }
 
     // Names repeat on purpose, so that only the number distinguishes the keys of two steps.
@@ -60,6 +120,7 @@ export function randomScript(random: RandomSource, timeoutMs: number, hasCrashin
       timeoutMs,
       hasCompensation: chance(random, compensatedShare),
       isGuarded: kind === 'step',
+      isInterruptible: false,
       isCaught: chance(random, 0.3),
       fault: chance(random, 0.1) ? pick(random, faults) : undefined,
     }

@@ -4,6 +4,8 @@ import type { BarrierCall } from '../barrier/barrier-call.ts'
 /** A change of the application's data by the operation at `index` of a run. */
 export interface Effect {
   readonly id: string
+  /** The `uid` of the run, which a continuation replaces. */
+  readonly uid: string
   readonly index: number
   readonly operation: 'action' | 'cancel'
   /** Identifies the work of an action, which returns it as its result. A compensation names the work that it undoes. */

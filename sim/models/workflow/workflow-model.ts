@@ -7,6 +7,8 @@ import { WRITE_COUNTERS } from './write-coverage.ts'
 /** The share of orders that get each change, and the bounds of its delay after the start. */
 const CHANGES = [
   { type: 'signal', share: 0.7, withinMs: [20, 100, 400] },
+  { type: 'event', share: 0.4, withinMs: [20, 100] },
+  { type: 'event', share: 0.4, withinMs: [100, 400] },
   { type: 'cancel', share: 0.35, withinMs: [20, 100, 400] },
   { type: 'retry', share: 0.3, withinMs: [1_000] },
   { type: 'resolve', share: 0.5, withinMs: [1_000] },
@@ -29,6 +31,13 @@ const SHARES = {
   'resolve stored': 0.1,
   'restart stored': 0.3,
   'restart refused': 0.8,
+  'event returned': 0.5,
+  'event unchanged': 0.5,
+  'event kept by a continuation': 0.1,
+  'child awaited': 0.3,
+  'child cancelled': 0.2,
+  'owned parent woken': 0.1,
+  'transaction merged': 0.3,
   'slot given up': 0.3,
   'work interrupted': 0.2,
   'takeover delayed': 0.3,
@@ -42,7 +51,7 @@ const SHARES = {
 
 export const workflowModel: Model<WorkflowTypes> = {
   name: 'workflow',
-  about: 'workflows on two workers, with guarded steps, transactions, signals and cancellations',
+  about: 'workflows on two workers, with guarded steps, transactions, children, signals and cancellations',
   nodes: [4],
   tickMs: 25,
   timeoutMs: 200,

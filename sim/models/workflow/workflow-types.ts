@@ -34,4 +34,4 @@ export interface Order {
   readonly changes: readonly { readonly type: ChangeType; readonly afterMs: number }[]
 }
 
-export type ChangeType = 'signal' | 'cancel' | 'retry' | 'resolve' | 'restart'
+export type ChangeType = 'signal' | 'event' | 'cancel' | 'retry' | 'resolve' | 'restart'

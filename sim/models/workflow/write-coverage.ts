@@ -1,6 +1,6 @@
 import type { Run, Write } from '../../../src/workflow/core/index.ts'
 import type { Run as Simulation } from '../../simulator/index.ts'
-import { OWNER_WRITES, ownerWriteOf } from './write-kinds.ts'
+import { OWNER_WRITES, ownerWriteOf, parentWriteOf } from './write-kinds.ts'
 
 const EVENTS = [
   'killed before',
@@ -12,11 +12,28 @@ const EVENTS = [
   'cancelled',
 ] as const
 
+const RELEASING = [
+  'finish',
+  'waking finish',
+  'suspension',
+  'continuation',
+  'start of children',
+  'wait for a child',
+]
+
 /** One counter for each write of an owner and each event that can interfere with it. */
-export const WRITE_COUNTERS: readonly string[] = [...OWNER_WRITES, 'release', 'problem']
+export const WRITE_COUNTERS: readonly string[] = [
+  ...OWNER_WRITES,
+  'release',
+  'problem',
+  'mark of a child',
+  'cancellation of a child',
+]
   .flatMap((kind) => EVENTS.map((event) => `${kind}: ${event}`))
   // A transaction is compensated only after the outcome is stored, and the run then accepts no signal or cancellation.
   .filter((counter) => !/^compensating transaction: (?:signalled|cancelled)/.test(counter))
+  // Only its parent changes a child in the model.
+  .filter((counter) => !/^(?:waking finish: signalled|\w+ of a child: (?:signalled|cancelled))/.test(counter))
 
 /** Counts the faults and the races that have hit each kind of write. */
 export class WriteCoverage {
@@ -69,13 +86,17 @@ export class WriteCoverage {
     const index = versions.findIndex(({ stamp }) => stamp === write.expected)
     const expected = versions[index]
     const event = expected && eventOf(expected, versions[index + 1])
-    if (event) this.#simulation.saw(`${kindOf(expected, write.run)}: ${event}`)
+    const counter = event && `${kindOf(expected, write.run)}: ${event}`
+    if (counter && WRITE_COUNTERS.includes(counter)) this.#simulation.saw(counter)
   }
 }
 
 function kindOf(before: Run, { owner, record }: Run): string {
+  const ofParent = parentWriteOf(before.record, record)
+  if (ofParent) return ofParent
+
   const kind = ownerWriteOf(before.record, record)
-  if (owner !== undefined) return kind === 'suspension' ? 'renewal' : kind
+  if (owner !== undefined) return kind === 'suspension' || kind === 'wait for a child' ? 'renewal' : kind
   if (record.problem && record.problem !== before.record.problem) return 'problem'
-  return kind === 'finish' || kind === 'suspension' ? kind : 'release'
+  return RELEASING.includes(kind) ? kind : 'release'
 }

@@ -582,6 +582,8 @@ export interface RunRow {
 
 /** Its values are JSON. */
 export interface RunDetail extends RunRow {
+  readonly parent: { readonly workflow: string; readonly id: string } | undefined
+  readonly continuations: number | undefined
   readonly dueMs: number | undefined
   readonly endedMs: number | undefined
   readonly input: Value
@@ -590,6 +592,7 @@ export interface RunDetail extends RunRow {
   readonly operations: readonly RunOperation[]
   readonly signals: readonly {
     readonly name: string
+    readonly key: string | undefined
     readonly value: Value
     readonly sentMs: number
     readonly isRead: boolean
@@ -604,11 +607,13 @@ export interface RunDetail extends RunRow {
 export interface RunOperation {
   /** From 1. */
   readonly position: number
-  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait'
+  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all'
   readonly name: string
   readonly state: 'running' | 'waiting' | 'result-lost' | 'completed' | 'failed' | 'timed-out'
   readonly failures: number
   readonly compensation?: 'declared' | 'done' | 'resolved'
+  readonly progress: Value | undefined
+  readonly children: { readonly name: string; readonly ids: readonly string[] } | undefined
   readonly result: Value | undefined
   readonly error: string | undefined
   readonly startedMs: number

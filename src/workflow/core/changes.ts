@@ -3,7 +3,7 @@
 import { shown } from '../../platform/base/index.ts'
 import { labelOf } from './entries.ts'
 import { workflowError } from './errors.ts'
-import { excessOf } from './limits.ts'
+import { backlogExcessOf, excessOf } from './limits.ts'
 import {
   type Encoded,
   type Entry,
@@ -11,7 +11,9 @@ import {
   isOverdue,
   isSignalClosed,
   isWaitFor,
+  knownSignals,
   nextCompensation,
+  pendingChildren,
   type Run,
   type RunKey,
   type RunRecord,
@@ -21,7 +23,7 @@ import {
 } from './run.ts'
 
 export type RunStart = Pick<Run, 'name' | 'id' | 'version'> &
-  Pick<RunRecord, 'uid' | 'input' | 'retentionMs' | 'trace' | 'overlap'>
+  Pick<RunRecord, 'uid' | 'input' | 'retentionMs' | 'trace' | 'overlap' | 'parent'>
 
 /** Creates the row of a run that is due now. */
 export function started({ name, id, version, ...given }: RunStart, nowMs: number): Run {
@@ -39,10 +41,11 @@ export function signalled(run: Run, signal: Signal, isEqual: (a: Encoded, b: Enc
   const { journal, signals, outcome } = run.record
   const what = `the signal ${shown(signal.name)}`
 
-  const earlier = signals.find(({ name }) => name === signal.name)
-  if (earlier && isEqual(earlier.value, signal.value)) return run
+  const earlier = knownSignals(run.record, signal.name).find(({ key }) => key === signal.key)
+  if (earlier?.key !== undefined) return run
+  if (earlier?.value !== undefined && isEqual(earlier.value, signal.value)) return run
   if (earlier) {
-    const text = `${runLabel(run)} has accepted ${what} with another value: a run accepts one signal per name`
+    const text = `${runLabel(run)} has accepted ${what} with another value: a run accepts one signal per name, unless each has its own key`
     throw workflowError('WORKFLOW_SIGNAL_REUSED', text)
   }
   if (outcome || isSignalClosed(journal, signal.name)) {
@@ -51,6 +54,8 @@ export function signalled(run: Run, signal: Signal, isEqual: (a: Encoded, b: Enc
   }
 
   const accepted = withinLimits({ ...run, record: { ...run.record, signals: [...signals, signal] } }, what)
+  if (signal.key !== undefined) withinLimits(accepted, what, backlogExcessOf)
+
   const last = journal.at(-1)
   const isAwaited = last?.state === 'waiting' && isWaitFor(last, signal.name)
 
@@ -69,10 +74,30 @@ export function cancelled(run: Run, nowMs: number): Run {
 
   // The definition of an overdue run may have been removed, and then no worker would ever finish it.
   const record: RunRecord = { ...run.record, outcome: { type: 'cancelled' } }
-  if (isOverdue(run, nowMs) && nextCompensation(record) < 0) return finished({ ...run, record }, nowMs)
+  if (isOverdue(run, nowMs) && hasNothingToUndo(record)) return finished({ ...run, record }, nowMs)
 
   if (outcome) return run
   return run.owner === undefined ? dueNow({ ...run, record }, nowMs) : { ...run, record }
+}
+
+/** Passes a parent's cancellation on. A child that has nothing to undo ends at once, even if no process defines it. */
+export function cancelledByParent(child: Run, nowMs: number): Run {
+  if (child.record.outcome) return child
+  const run = cancelled(child, nowMs)
+  return run.owner === undefined && hasNothingToUndo(run.record) ? finished(run, nowMs) : run
+}
+
+/** Makes the end of an unfinished child wake its parent. */
+export function awaited(child: Run): Run {
+  const { parent, endedMs } = child.record
+  if (parent === undefined || parent.isWaiting || endedMs !== undefined) return child
+  return { ...child, record: { ...child.record, parent: { ...parent, isWaiting: true } } }
+}
+
+/** An owned parent keeps its lease. Its new stamp makes the write fail with which the owner would suspend it. */
+export function woken(parent: Run, nowMs: number): Run {
+  if (!pendingChildren(parent.record)) return parent
+  return { ...parent, dueMs: parent.owner === undefined ? Math.min(parent.dueMs, nowMs) : parent.dueMs }
 }
 
 /** Ends the backoff of a stuck run. */
@@ -101,10 +126,18 @@ export function restartObstacleOf({
   endedMs,
   journal,
   areSignalsResolved,
+  parent,
 }: RunRecord): string | undefined {
   if (outcome === undefined) return 'it is unfinished'
   if (outcome.type !== 'failed') return `its outcome is "${outcome.type}"`
   if (endedMs === undefined) return 'it is being compensated'
+
+  // A parent may have undone its own work because of the failure, so the outcome of a child is final.
+  if (parent)
+    return `it is a child of ${runLabel(parent)}, which acts on its failure: start a run with another id`
+  const last = journal.at(-1)
+  if (last?.children && last.state === 'failed')
+    return `the child of ${labelOf(last)} has failed, which is final: start a run with another id`
 
   // The function would continue as if the undone work, or the refunded payment, were still in effect.
   const undone = journal.find(({ compensation }) => compensation === 'done' || compensation === 'resolved')
@@ -130,11 +163,17 @@ export function repairOf(run: Run, nowMs: number): Repair | undefined {
   if (state === 'unread') return { type: 'signals' }
   if (state !== 'stuck' && !isOverdue(run, nowMs)) return undefined
 
+  // Outcomes that are too large cannot be changed by a deploy, so an operator may replace them.
+  const last = record.journal.at(-1)
+  if (last && pendingChildren(record)) {
+    const isTooLarge = record.problem?.code === 'WORKFLOW_TOO_LARGE'
+    return isTooLarge ? { type: 'step', index: record.journal.length - 1, entry: last } : undefined
+  }
+
   const index = nextCompensation(record)
   const entry = record.journal[index]
   if (entry) return { type: 'compensation', index, entry }
 
-  const last = record.journal.at(-1)
   const isStepOpen = last?.kind === 'step' && (last.state === 'running' || last.state === 'waiting')
   if (state !== 'stuck' || record.outcome || !isStepOpen) return undefined
   return { type: 'step', index: record.journal.length - 1, entry: last }
@@ -156,7 +195,16 @@ export function resolved(run: Run, value: Encoded | undefined, nowMs: number): R
 
   const { index, entry } = repair
   if (repair.type === 'step') {
-    const completed: Entry = { ...entry, state: 'completed', value, error: undefined, endedMs: nowMs }
+    // A worker ends an entry with children, because that write also begins their retention.
+    const endedMs = entry.children ? undefined : nowMs
+    const completed: Entry = {
+      ...entry,
+      state: 'completed',
+      value,
+      error: undefined,
+      progress: undefined,
+      endedMs,
+    }
     return withinLimits(
       dueNow({ ...run, record: withEntry(run.record, index, completed) }, nowMs),
       'the result',
@@ -173,6 +221,10 @@ export function runLabel({ name, id }: RunKey): string {
   return `the run ${shown(id)} of ${shown(name)}`
 }
 
+function hasNothingToUndo(record: RunRecord): boolean {
+  return nextCompensation(record) < 0 && !pendingChildren(record)
+}
+
 function dueNow(run: Run, nowMs: number): Run {
   const record = { ...run.record, problem: undefined }
   return { ...run, owner: undefined, takeovers: 0, dueMs: Math.min(run.dueMs, nowMs), record }
@@ -187,8 +239,8 @@ function refusal(run: Run, verb: string, reason: string): Error {
   return workflowError('WORKFLOW_NOT_STUCK', `${runLabel(run)} cannot be ${verb}, because ${reason}`)
 }
 
-function withinLimits(run: Run, what: string): Run {
-  const excess = excessOf(run.record, what)
+function withinLimits(run: Run, what: string, check = excessOf): Run {
+  const excess = check(run.record, what)
   if (excess) throw workflowError(excess.code, `${runLabel(run)}: ${excess.message}`)
   return run
 }

@@ -1,6 +1,6 @@
 // The interface between the core and its driver. The core is a generator: it yields one command at a time, and the driver passes
 // the reply to `next`. The driver of the product runs SQL and the application's functions; the simulator has its own.
-import type { Defect, Encoded, Run, StoredError } from './run.ts'
+import type { Defect, Encoded, Run, RunKey, StoredError, StoredOutcome } from './run.ts'
 
 /** A part of an execution, which ends with a `Result`. */
 export type Procedure<Result> = Generator<Command, Result, unknown>
@@ -10,26 +10,44 @@ export type Command =
   | ({ readonly type: 'write' } & Write)
   /** Reads the row on the primary, and retries until that succeeds. Reply: the `Run`, or undefined if there is none. */
   | { readonly type: 'read' }
+  /** Like `read`, but an unfinished child may be out of date. Reply: for each key, its `Run` or undefined. */
+  | { readonly type: 'read-children'; readonly keys: readonly RunKey[] }
+  /** Reads a child on the primary and writes its change, until that succeeds. Reply: the `Run` after it, or undefined. */
+  | { readonly type: 'change-child'; readonly key: RunKey; change(child: Run, nowMs: number): Run }
   /** Starts the workflow function, or settles its pending operation. `await` then replies with a `Request`. */
   | { readonly type: 'resume'; readonly settlement: Settlement | undefined }
   /** Starts the action or the compensation of a step. `await` then replies with an `Attempt`. */
-  | ({ readonly type: 'call' } & Call)
+  | ({ readonly type: 'call'; readonly progress: Progress } & Call)
   /** Waits for the work that was started last. Reply: undefined if it is still running after `timeoutMs`. */
   | { readonly type: 'await'; readonly timeoutMs: number }
   /**
    * Runs the action or the compensation of a transaction, and then the write of `commitOf` in the same database transaction. It
    * rolls back if it gets a defect, or if the write changes no row, which is a `conflict`. Reply: an `Attempt`.
+   * Before it gives up, it may read the row and ask for a write that replaces `found`, which is undefined if there can be none.
    * The driver must not call `commitOf` after it has replied.
    */
-  | ({ readonly type: 'transact'; commitOf(value: Encoded): Write | Defect } & Call)
+  | ({ readonly type: 'transact'; commitOf(value: Encoded, found?: Run): Write | Defect | undefined } & Call)
   | { readonly type: 'sleep'; readonly delayMs: number }
   /** Ends the execution, and gets no reply. `released` is the row that this worker has left, or undefined if it has lost the run. */
   | { readonly type: 'stop'; readonly released: Run | undefined }
 
-/** Replaces the row by `run` if its stamp is still `expected`. */
+/** Replaces the row by `run` if its stamp is still `expected`. The same transaction then changes the children, and wakes `parentToWake`. */
 export interface Write {
   readonly run: Run
   readonly expected: string
+  readonly children?: ChildrenWrite | undefined
+}
+
+export type ChildrenWrite =
+  | { readonly type: 'insert'; readonly runs: readonly Run[] }
+  /** Sets the time at which finished children are deleted. */
+  | { readonly type: 'expire'; readonly keys: readonly RunKey[]; readonly dueMs: number }
+
+export interface Progress {
+  /** The last value of the earlier attempts. */
+  readonly last: Encoded | undefined
+  /** Takes a value for the next write, unless it returns a defect. */
+  report(value: Encoded): Defect | undefined
 }
 
 export interface Call {
@@ -42,7 +60,10 @@ export interface Call {
 }
 
 /** The result of an operation, as the function gets it. */
-export type Settlement = { readonly value: Encoded | undefined } | { readonly error: StoredError }
+export type Settlement =
+  | { readonly value: Encoded | undefined }
+  | { readonly error: StoredError }
+  | { readonly outcomes: readonly StoredOutcome[] }
 
 /** The next thing that the workflow function has done. */
 export type Request =
@@ -63,7 +84,7 @@ interface Interruption {
   readonly type: 'interrupted'
 }
 
-export type Operation = EffectOperation | WaitOperation
+export type Operation = EffectOperation | WaitOperation | ChildrenOperation | Continuation
 
 export interface EffectOperation {
   readonly kind: 'step' | 'transaction'
@@ -76,6 +97,24 @@ export interface EffectOperation {
   readonly hasCompensation: boolean
   /** True if the operation may rely on a barrier, whose rows expire. */
   readonly isGuarded: boolean
+  /** True if the action stops at a cancellation, for which its worker then checks more often. */
+  readonly isInterruptible: boolean
+}
+
+export interface ChildrenOperation {
+  readonly kind: 'call' | 'all'
+  readonly name: string
+  readonly workflow: Pick<Run, 'name' | 'version'>
+  readonly count: number
+  /** Encodes the inputs, which a replay does not need. */
+  inputs(): readonly Encoded[] | Defect
+}
+
+export interface Continuation {
+  readonly kind: 'continuation'
+  readonly name: string
+  readonly version: number
+  readonly input: Encoded | Defect
 }
 
 export interface WaitOperation {

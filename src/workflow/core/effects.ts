@@ -4,12 +4,14 @@ import type { Attempt, Call, EffectOperation, Procedure, Settlement, Write } fro
 import { labelOf, newEntry, reasonOf } from './entries.ts'
 import { excessOf } from './limits.ts'
 import { BACKOFF_MS_MAX, type OwnedRun } from './owned-run.ts'
-import { type Defect, type Encoded, type Entry, needsCompensation, withEntry } from './run.ts'
+import { type Defect, type Encoded, type Entry, needsCompensation, type Run, withEntry } from './run.ts'
 
 /** A barrier keeps its rows for 30 days. After that it would run a repeat again, and skip a compensation as empty. */
 const GUARDED_DAYS_MAX = 29
 const DAY_MS = 86_400_000
-/** Conflicts in a row after which a transaction's attempt counts as failed. */
+/** Interval at which a step's progress is stored, and an interruptible one looks for a cancellation, in ms. */
+const HEARTBEAT_MS = 1_000
+/** Conflicts with other transactions after which a transaction's attempt counts as failed. */
 const CONFLICTS_MAX = 20
 const CONFLICT_BACKOFF_MS = 5
 const CONFLICT_BACKOFF_MS_MAX = 500
@@ -144,6 +146,7 @@ export class Effect {
       state: 'completed',
       value,
       error: undefined,
+      progress: undefined,
       endedMs: world.nowMs(),
     }
     return excessOf(withEntry(record, this.#index, entry), `the result of ${labelOf(entry)}`) ?? entry
@@ -189,20 +192,45 @@ export class Effect {
     const { name, number, value } = this.#entry
     const gid = `${this.#run.record.uid}/${encodeURIComponent(name)}`
     const call = { index: this.#index, step: { gid, number, operation }, value }
-    if (this.#operation.kind === 'transaction') return yield* this.#transact(call, entryOf)
+    return yield* this.#operation.kind === 'transaction' ? this.#transact(call, entryOf) : this.#call(call)
+  }
 
-    yield { type: 'call', ...call }
-    for (;;) {
-      const attempt = yield* this.#run.awaitOrRenew<Attempt>()
+  *#call(call: Call): Procedure<Attempt> {
+    const run = this.#run
+    let { progress } = this.#entry
+
+    // The step may report while a write is in flight, so the value enters the record only between commands.
+    const report = (value: Encoded): Defect | undefined => {
+      const record = withEntry(run.record, this.#index, { ...this.#entry, progress: value })
+      const excess = excessOf(record, `the progress of ${labelOf(this.#operation)}`)
+      if (!excess) progress = value
+      return excess
+    }
+    yield { type: 'call', ...call, progress: { last: progress, report } }
+
+    // The delay is counted down, because the database's clock may step back or, in a test, stand still.
+    for (let delayMs = run.renewalDelayMs; ; ) {
+      const timeoutMs = Math.min(HEARTBEAT_MS, delayMs)
+      const attempt = (yield { type: 'await', timeoutMs }) as Attempt | undefined
+      const hasReported = progress !== this.#entry.progress
+      if (hasReported) run.amend(this.#index, { ...this.#entry, progress })
       if (attempt) return attempt
+
+      delayMs = Math.min(delayMs - timeoutMs, run.renewalDelayMs)
+      const awaitsCancellation = this.#operation.isInterruptible && !run.record.outcome
+      if (delayMs > 0 && !hasReported && !awaitsCancellation) continue
+      yield* run.renew()
+      delayMs = run.renewalDelayMs
     }
   }
 
   *#transact(call: Call, entryOf: (value: Encoded) => Entry | Defect): Procedure<Attempt | undefined> {
     const run = this.#run
     const before = this.#entry
+    const { mergedChanges } = run
     let write: Write | undefined
-    const commitOf = (value: Encoded): Write | Defect => {
+    const commitOf = (value: Encoded, found?: Run): Write | Defect | undefined => {
+      if (found && !run.tryMerge(found)) return undefined
       const entry = entryOf(value)
       if ('code' in entry) return entry
       write = run.writeOf(withEntry(run.record, this.#index, entry))
@@ -221,8 +249,11 @@ export class Effect {
     if (this.#entry.state !== before.state || this.#entry.compensation !== before.compensation)
       return undefined
 
-    if (attempt.type !== 'failed' || attempt.reason !== 'conflict' || this.#conflicts === CONFLICTS_MAX)
-      return attempt
+    if (attempt.type !== 'failed' || attempt.reason !== 'conflict') return attempt
+
+    // A conflict with a signal says nothing about the transaction, however often it occurs.
+    if (run.mergedChanges > mergedChanges) return undefined
+    if (this.#conflicts === CONFLICTS_MAX) return attempt
     const delayMs = run.backoffMs(CONFLICT_BACKOFF_MS, CONFLICT_BACKOFF_MS_MAX, this.#conflicts++)
     yield { type: 'sleep', delayMs }
     return undefined

@@ -8,7 +8,7 @@ import { type Entry, type EntryState, type StoredError, withEntry } from './run.
 export function* newEntry(
   run: OwnedRun,
   index: number,
-  { kind, name }: Operation,
+  { kind, name }: Pick<Entry, 'kind' | 'name'>,
   state: EntryState,
 ): Procedure<Entry> {
   const number = (run.record.journal.at(-1)?.number ?? 0) + 1
@@ -19,8 +19,8 @@ export function* newEntry(
 }
 
 /** Names an operation in a message. */
-export function labelOf({ kind, name }: Pick<Entry, 'kind' | 'name'>): string {
-  return `the ${kind} ${shown(name)}`
+export function labelOf({ kind, name }: Pick<Operation, 'kind' | 'name'>): string {
+  return `the ${kind === 'all' ? 'parallel call' : kind} ${shown(name)}`
 }
 
 /** Describes a stored error in a message. */

@@ -36,7 +36,7 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The run has accepted a signal of this name with another value.',
     remedy:
-      'Treat the value as refused, for example by refunding a second payment. Give each expected signal its own name.',
+      'Treat the value as refused, for example by refunding a second payment. Give each expected signal its own name or key.',
   },
   WORKFLOW_TOO_LATE: {
     outcome: 'not-executed',
@@ -87,7 +87,7 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_NOT_RESTARTABLE: {
     outcome: 'not-executed',
     meaning:
-      'The run has not failed, a part of it was undone, or another tick of its schedule is unfinished.',
+      'The run has not failed, a part of it was undone, it is a child or has failed through one, or another tick of its schedule is unfinished.',
     remedy:
       'Start a run with another id to repeat undone work. Restart a tick when the other one has ended. Use retry for a stuck run.',
   },
@@ -116,9 +116,9 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_TOO_LARGE: {
     outcome: 'not-executed',
     meaning:
-      'A run would exceed 1,000 operations, 1,000 signals or 256 KiB of values. An input or a signal is refused; otherwise the run is stuck.',
+      'A run would exceed 1,000 operations, 1,000 signals, 256 KiB of values, or 10,000 children in one operation. An input or a signal is refused; otherwise the run is stuck.',
     remedy:
-      'Pass keys instead of large values, and continue a long loop in a new run. A stuck run can be cancelled.',
+      'Pass keys instead of large values, and continue a long loop with continueWith. A stuck run can be cancelled.',
   },
   WORKFLOW_REPLAY_MISMATCH: {
     outcome: 'unknown',

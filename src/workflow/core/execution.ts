@@ -1,4 +1,7 @@
-import type { Operation, Procedure, Request, Settlement, WaitOperation } from './commands.ts'
+import { shown } from '../../platform/base/index.ts'
+import { joinChildren, performChildren } from './children.ts'
+import type { Operation, Procedure, Request, Settlement } from './commands.ts'
+import { performContinuation } from './continuation.ts'
 import { Effect } from './effects.ts'
 import { labelOf } from './entries.ts'
 import { excessOf } from './limits.ts'
@@ -22,6 +25,8 @@ export function* execute(run: OwnedRun): Procedure<never> {
 
   // After a takeover the lease gets its backoff before any code of the application runs. A late claim may have expired already.
   if (run.takeovers > 0 || run.leaseEndMs <= run.world.nowMs()) yield* run.renew()
+
+  yield* joinChildren(run)
 
   // A run that completes has stopped in here, so what follows undoes a failed or cancelled one.
   const effects = yield* runFunction(run)
@@ -50,16 +55,35 @@ function* runFunction(run: OwnedRun): Procedure<readonly Effect[]> {
       return effects
     }
 
-    const { operation } = request
-    if (isWait(operation)) settlement = yield* performWait(run, index, operation)
-    else {
-      const effect = new Effect(run, index, operation)
-      settlement = yield* effect.perform()
-      if (index < run.record.journal.length) effects.push(effect)
-    }
-
+    settlement = yield* perform(run, index, request.operation, effects)
     if (settlement === undefined) return effects
     if (run.world.isTesting && run.hasProgressed) yield* run.release()
+  }
+}
+
+/** Adds an announced step or transaction to `effects`. Undefined if the run is cancelled first. */
+function* perform(
+  run: OwnedRun,
+  index: number,
+  operation: Operation,
+  effects: Effect[],
+): Procedure<Settlement | undefined> {
+  switch (operation.kind) {
+    case 'sleep':
+    case 'wait':
+      return yield* performWait(run, index, operation)
+    case 'call':
+    case 'all':
+      return yield* performChildren(run, index, operation)
+    case 'continuation':
+      return yield* performContinuation(run, operation)
+    case 'step':
+    case 'transaction': {
+      const effect = new Effect(run, index, operation)
+      const settlement = yield* effect.perform()
+      if (index < run.record.journal.length) effects.push(effect)
+      return settlement
+    }
   }
 }
 
@@ -104,10 +128,15 @@ function defectOf(
   if (request.type === 'returned') return mismatch('has returned')
   if (request.type === 'threw') return mismatch(`has thrown ${request.error.name} (${request.error.message})`)
 
-  const { kind, name } = request.operation
-  return kind === entry.kind && name === entry.name
-    ? undefined
-    : mismatch(`requests ${labelOf({ kind, name })}`)
+  const { operation } = request
+  if (operation.kind !== entry.kind || operation.name !== entry.name)
+    return mismatch(`requests ${labelOf(operation)}`)
+  if (!('workflow' in operation)) return undefined
+
+  // The function would assign the stored outcomes to other inputs.
+  const { workflow, count } = operation
+  const isSame = workflow.name === entry.children?.name && count === entry.children.count
+  return isSame ? undefined : mismatch(`requests other children, ${count} of ${shown(workflow.name)}`)
 }
 
 /** Stores the end of the function, unless a cancellation comes first. Finishes the run if there is nothing to compensate. */
@@ -124,8 +153,4 @@ function* storeOutcome(run: OwnedRun, request: Request): Procedure<void> {
     if (record.journal.some(needsCompensation)) yield* run.tryStore(record)
     else yield* run.tryFinish(record)
   }
-}
-
-function isWait(operation: Operation): operation is WaitOperation {
-  return operation.kind === 'sleep' || operation.kind === 'wait'
 }

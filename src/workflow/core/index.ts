@@ -10,11 +10,15 @@ export {
   signalled,
   skipped,
   started,
+  woken,
 } from './changes.ts'
 export type {
   Attempt,
   Call,
+  ChildrenOperation,
+  ChildrenWrite,
   Command,
+  Continuation,
   EffectOperation,
   FailureReason,
   Operation,
@@ -31,22 +35,27 @@ export { retryDelayMsMax, TakeoverGrace } from './leases.ts'
 export { bytesOf } from './limits.ts'
 export { OwnedRun } from './owned-run.ts'
 export {
+  childKeys,
   type Defect,
   type Encoded,
   type Entry,
   FAILURE_REPORT_MS,
+  formatOf,
   hasFailedUnexpectedly,
   isOverdue,
   mutexOf,
   NEVER_MS,
   OVERDUE_MS,
-  RECORD_FORMAT,
+  parentToWake,
+  pendingChildren,
+  RECORD_FORMATS,
   type Run,
   type RunKey,
   type RunRecord,
   reportedFailureMs,
   type StoredError,
+  type StoredOutcome,
   stateOf,
-  wasRead,
+  unreadSignals,
 } from './run.ts'
 export { latestTick, type NextTick } from './ticks.ts'

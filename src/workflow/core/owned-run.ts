@@ -1,7 +1,16 @@
 import { AssertionError, backoffMs } from '../../platform/base/index.ts'
-import type { Procedure, WorkerWorld, Write } from './commands.ts'
+import type { ChildrenWrite, Procedure, WorkerWorld, Write } from './commands.ts'
 import { RENEWALS_PER_LEASE, retryDelayMsMax } from './leases.ts'
-import { type Defect, type Entry, finished, NEVER_MS, type Run, type RunRecord, withEntry } from './run.ts'
+import {
+  type Defect,
+  type Entry,
+  finished,
+  NEVER_MS,
+  type Run,
+  type RunKey,
+  type RunRecord,
+  withEntry,
+} from './run.ts'
 
 /** A write extends a lease only by more than this share of `leaseMs`. */
 const LEASE_SLACK = 0.02
@@ -14,9 +23,9 @@ export const BACKOFF_MS_MAX = 600_000
  * A run that this worker has claimed, with its lease and all writes to its row.
  *
  * Progress is kept in memory until the next write, so that one write stores the last result and announces the next operation.
- * Other processes may add signals or a cancellation at any time. A method whose name begins with `try` returns without having
- * written if they have, and its caller decides again from the new `record`. A method that releases the run, or finds it lost,
- * stops the execution and never returns.
+ * Other processes may add signals, a cancellation or the mark of a waiting parent at any time.
+ * A method whose name begins with `try` returns without having written if they have, and its caller decides again from
+ * the new `record`. A method that releases the run, or finds it lost, stops the execution and never returns.
  */
 export class OwnedRun {
   readonly world: WorkerWorld
@@ -25,12 +34,17 @@ export class OwnedRun {
   readonly #claimedMs: number
   #renewalMs: number
   #hasProgressed = false
+  #mergedChanges = 0
 
   constructor(claimed: Run, world: WorkerWorld) {
     this.world = world
     this.#run = claimed
     this.#claimedMs = world.nowMs()
     this.#renewalMs = claimed.dueMs - world.leaseMs + world.leaseMs / RENEWALS_PER_LEASE
+  }
+
+  get key(): RunKey {
+    return { name: this.#run.name, id: this.#run.id }
   }
 
   get record(): RunRecord {
@@ -43,6 +57,19 @@ export class OwnedRun {
 
   get leaseEndMs(): number {
     return this.#run.dueMs
+  }
+
+  /** Time until the lease must be renewed. The upper bound matters after the database's clock has stepped back. */
+  get renewalDelayMs(): number {
+    return Math.min(
+      this.world.leaseMs / RENEWALS_PER_LEASE,
+      Math.max(0, this.#renewalMs - this.world.nowMs()),
+    )
+  }
+
+  /** Number of times that this execution has found the row changed by another process. */
+  get mergedChanges(): number {
+    return this.#mergedChanges
   }
 
   /** True if an attempt or a wait has ended during this execution. */
@@ -63,10 +90,7 @@ export class OwnedRun {
 
   /** Waits for the work that was started last, and renews the lease meanwhile. Undefined after each renewal. */
   *awaitOrRenew<Reply>(): Procedure<Reply | undefined> {
-    // The upper bound matters after the database's clock has stepped back.
-    const intervalMs = this.world.leaseMs / RENEWALS_PER_LEASE
-    const timeoutMs = Math.min(intervalMs, Math.max(0, this.#renewalMs - this.world.nowMs()))
-    const reply = (yield { type: 'await', timeoutMs }) as Reply | undefined
+    const reply = (yield { type: 'await', timeoutMs: this.renewalDelayMs }) as Reply | undefined
     if (reply === undefined) yield* this.renew()
     return reply
   }
@@ -77,8 +101,8 @@ export class OwnedRun {
   }
 
   /** Stores a record with a new lease, which needs no renewal for `busyMs`. */
-  *tryStore(record: RunRecord, busyMs = 0): Procedure<boolean> {
-    return yield* this.#tryWrite(this.#leased({ ...this.#run, record }, busyMs))
+  *tryStore(record: RunRecord, busyMs = 0, children?: ChildrenWrite): Procedure<boolean> {
+    return yield* this.#tryWrite(this.#leased({ ...this.#run, record }, busyMs), children)
   }
 
   /** Like `tryStore`, before an effect. True if the effect may begin. */
@@ -99,14 +123,33 @@ export class OwnedRun {
     return this.#stamped(this.#leased(progressed(this.#run, record), 0))
   }
 
+  /** Takes over the changes that have made a write within a transaction fail. False if they forbid its commit. */
+  tryMerge(found: Run): boolean {
+    const { revision, outcome } = found.record
+    const isOwned = this.#run.owner === found.owner && revision === this.record.revision
+    if (!isOwned || outcome?.type !== this.record.outcome?.type) return false
+    this.#merge(found)
+    return true
+  }
+
   committed({ run }: Write): void {
     this.#adopt(run)
     this.#hasProgressed = true
   }
 
   /** Releases the run until `dueMs`. */
-  *trySuspend(record: RunRecord, dueMs: number): Procedure<void> {
-    yield* this.#tryWrite({ ...progressed(this.#run, record), owner: undefined, dueMs })
+  *trySuspend(record: RunRecord, dueMs: number, children?: ChildrenWrite): Procedure<void> {
+    yield* this.#tryWrite({ ...progressed(this.#run, record), owner: undefined, dueMs }, children)
+  }
+
+  /** Releases the run to the workers of `version`. */
+  *tryContinue(record: RunRecord, version: number): Procedure<void> {
+    yield* this.#tryWrite({
+      ...progressed(this.#run, record),
+      version,
+      owner: undefined,
+      dueMs: this.world.nowMs(),
+    })
   }
 
   /** Releases the run, which any worker may continue at once. */
@@ -153,13 +196,13 @@ export class OwnedRun {
     return isFresh ? run : { ...run, dueMs }
   }
 
-  #stamped(run: Run): Write {
+  #stamped(run: Run, children?: ChildrenWrite): Write {
     const record = { ...run.record, revision: this.record.revision + 1 }
-    return { run: { ...run, stamp: this.world.token(), record }, expected: this.#run.stamp }
+    return { run: { ...run, stamp: this.world.token(), record }, expected: this.#run.stamp, children }
   }
 
-  *#tryWrite(changed: Run): Procedure<boolean> {
-    const write = this.#stamped(changed)
+  *#tryWrite(changed: Run, children?: ChildrenWrite): Procedure<boolean> {
+    const write = this.#stamped(changed, children)
     const found = yield* this.#writeUntilDecided(write)
     const isWritten = found?.record.revision === write.run.record.revision
 
@@ -173,9 +216,13 @@ export class OwnedRun {
     // An asynchronous failover has lost earlier writes. The run continues from the stored journal when its lease expires.
     if (found.record.revision !== this.record.revision) return yield* stop(undefined)
 
-    const { signals, outcome } = found.record
-    this.#run = { ...this.#run, stamp: found.stamp, record: { ...this.record, signals, outcome } }
+    this.#merge(found)
     return false
+  }
+
+  #merge({ stamp, record: { signals, outcome, parent } }: Run): void {
+    this.#run = { ...this.#run, stamp, record: { ...this.record, signals, outcome, parent } }
+    this.#mergedChanges++
   }
 
   /**

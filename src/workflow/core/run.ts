@@ -1,7 +1,7 @@
 // The stored form of a run: one row of `fenbu_workflow`. All times are in ms since 1970, by the database's clock.
 
-/** Version of `RunRecord`. A process claims only rows with a format that it knows. */
-export const RECORD_FORMAT = 1
+/** The versions of `RunRecord`. A process claims only rows with a format that it knows. */
+export const RECORD_FORMATS: readonly number[] = [1, 2]
 /** The due time of a run that only a signal, a cancellation or an operator can wake. */
 export const NEVER_MS: number = Number.MAX_SAFE_INTEGER
 /** Time after its due time from which a run is reported as overdue, in ms. */
@@ -52,13 +52,32 @@ export interface RunRecord {
   readonly problem?: Problem | undefined
   /** True if an operator has dealt with the signals that the finished run never read. */
   readonly areSignalsResolved?: true
+  readonly parent?: Parent | undefined
+  readonly continued?: Continued | undefined
 }
 
-export type OperationKind = 'step' | 'transaction' | 'sleep' | 'wait'
+/** The run that has started a child run. */
+export interface Parent extends RunKey {
+  /** True if the parent waits for this child, whose end must then wake it. */
+  readonly isWaiting: boolean
+}
+
+/** The part of its history that a run keeps after `continueWith`. */
+export interface Continued {
+  readonly count: number
+  /** The input with which a repeated start is compared. */
+  readonly firstInput: Encoded
+  /** The latest signals that were read. Only one without a key keeps its value, with which a repeat is compared. */
+  readonly signals: readonly RememberedSignal[]
+}
+
+export type RememberedSignal = Pick<Signal, 'name' | 'key'> & { readonly value?: Encoded }
+
+export type OperationKind = 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all'
 
 /**
  * - `running`: an attempt is announced, and may have taken effect.
- * - `waiting`: a sleep, a wait for a signal, or the backoff before a retry.
+ * - `waiting`: a sleep, a wait for a signal or for children, or the backoff before a retry.
  * - `result-lost`: an attempt has committed behind a barrier. The step is compensated, and then repeated with a new number.
  */
 export type EntryState = 'running' | 'waiting' | 'result-lost' | 'completed' | 'failed' | 'timed-out'
@@ -84,10 +103,31 @@ export interface Entry {
   readonly compensation?: 'declared' | 'done' | 'resolved' | undefined
   /** True for a wait whose timeout refuses later signals of its name. */
   readonly closesSignal?: boolean
+  /** The last value that an attempt of an uncompleted step has reported. */
+  readonly progress?: Encoded | undefined
+  readonly children?: Children
+  /** The result of `all`. That of `call` is in `value` or `error`. */
+  readonly outcomes?: readonly StoredOutcome[]
 }
+
+/** The runs that a `call` or an `all` has started. */
+export interface Children {
+  readonly name: string
+  /** Random, so no other run has an id that begins with it. */
+  readonly prefix: string
+  readonly count: number
+  /** The children from this index on are known to have ended. */
+  readonly endedFrom: number
+  /** True once the parent has passed its cancellation on to all of them. */
+  readonly areCancelled?: true
+}
+
+/** The result or the error of a child. */
+export type StoredOutcome = Encoded | StoredError
 
 export interface Signal {
   readonly name: string
+  readonly key?: string | undefined
   readonly value: Encoded
   readonly sentMs: number
 }
@@ -135,9 +175,15 @@ export interface Problem extends Defect {
 /** The indexed column `state`. `unread` is a finished run with a signal that it never read. */
 export type RowState = 'live' | 'stuck' | 'done' | 'unread'
 
+/** A run gets format 2 only when it uses a feature that a reader of format 1 would execute wrongly. */
+export function formatOf({ parent, continued, journal, signals }: RunRecord): number {
+  const hasChildren = journal.some(({ children }) => children !== undefined)
+  return parent || continued || hasChildren || signals.some(({ key }) => key !== undefined) ? 2 : 1
+}
+
 export function stateOf(record: RunRecord): RowState {
   if (record.endedMs === undefined) return record.problem === undefined ? 'live' : 'stuck'
-  const hasUnread = record.signals.some(({ name }) => !wasRead(record, name))
+  const hasUnread = unreadSignals(record).length > 0
   return hasUnread && !record.areSignalsResolved ? 'unread' : 'done'
 }
 
@@ -156,14 +202,29 @@ export function mutexOf({ name, record }: Run): string | undefined {
   return record.overlap === 'skip' && record.endedMs === undefined ? name : undefined
 }
 
-/** Whether a wait has returned the signal. It does not count if the run was undone before its next operation could act on it. */
-export function wasRead({ journal, outcome }: RunRecord, signal: string): boolean {
-  const index = journal.findIndex((entry) => isWaitFor(entry, signal) && entry.state === 'completed')
-  if (index < 0) return false
+/** The signals that no wait has returned. The nth completed wait of a name returns the nth signal of that name. */
+export function unreadSignals(record: RunRecord): readonly Signal[] {
+  const unread = [...record.signals]
+  for (const [index, { kind, name, state }] of record.journal.entries()) {
+    if (kind !== 'wait' || state !== 'completed' || !couldActOnWait(record, index)) continue
+    const position = unread.findIndex((signal) => signal.name === name)
+    if (position >= 0) unread.splice(position, 1)
+  }
+  return unread
+}
+
+/** The accepted signals of a name whose repeats the run recognises. */
+export function knownSignals({ continued, signals }: RunRecord, name: string): readonly RememberedSignal[] {
+  return [...(continued?.signals ?? []), ...signals].filter((signal) => signal.name === name)
+}
+
+/** False if the run was undone before the operation after a wait could act on its signal. */
+function couldActOnWait({ journal, outcome }: RunRecord, index: number): boolean {
+  if (outcome === undefined) return true
 
   // A function that throws right after its wait has acted on the signal, as on a refusal.
   const later = journal.slice(index + 1)
-  const isUndone = outcome?.type === 'cancelled' || (outcome?.type === 'failed' && later.length > 0)
+  const isUndone = outcome.type === 'cancelled' || (outcome.type === 'failed' && later.length > 0)
   return !isUndone || later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
 }
 
@@ -193,6 +254,26 @@ export function nextCompensation({ journal, outcome }: RunRecord): number {
   return journal.findLastIndex((entry) => needsCompensation(entry) && isUndone(entry))
 }
 
+/** The children for which the run waits. It neither compensates nor ends before they have ended. */
+export function pendingChildren({ journal }: RunRecord): Children | undefined {
+  const last = journal.at(-1)
+  return last?.endedMs === undefined ? last?.children : undefined
+}
+
+/** The padding makes workers claim the children in the order of their inputs. */
+export function childKey({ name, prefix }: Children, index: number): RunKey {
+  return { name, id: `${prefix}.${String(index).padStart(4, '0')}` }
+}
+
+export function childKeys(children: Children, from = 0, to: number = children.count): readonly RunKey[] {
+  return Array.from({ length: to - from }, (_, offset) => childKey(children, from + offset))
+}
+
+/** The run that must be woken in the transaction that stores this record. */
+export function parentToWake({ parent, endedMs }: RunRecord): RunKey | undefined {
+  return endedMs !== undefined && parent?.isWaiting ? parent : undefined
+}
+
 export function isOverdue({ dueMs, record }: Run, nowMs: number): boolean {
   return record.endedMs === undefined && dueMs < nowMs - OVERDUE_MS
 }
@@ -202,8 +283,9 @@ export function withEntry(record: RunRecord, index: number, entry: Entry): RunRe
   return { ...record, journal: record.journal.toSpliced(index, 1, entry) }
 }
 
-/** Ends a run whose record has its outcome. */
+/** Ends a run whose record has its outcome. A child is kept until its parent has stored that. */
 export function finished(run: Run, nowMs: number): Run {
   const record = { ...run.record, endedMs: nowMs, problem: undefined }
-  return { ...run, owner: undefined, takeovers: 0, dueMs: nowMs + record.retentionMs, record }
+  const dueMs = record.parent ? NEVER_MS : nowMs + record.retentionMs
+  return { ...run, owner: undefined, takeovers: 0, dueMs, record }
 }

@@ -10,6 +10,8 @@ export interface RunSql {
   readonly lockOrSkip: string
   /** Suffix of a query in the application's transaction that must see the row with which an insert has just collided. */
   readonly readLatest: string
+  /** Suffix of a query in a transaction that then replaces the row. With a lock, PostgreSQL could miss a row whose `ctid` changes. */
+  readonly readToReplace: string
   /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
   hasKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string
   /** Runs one of the functions below outside of the application's transactions. */
@@ -55,6 +57,7 @@ const REMOVED_MAX = 1_000
 const MYSQL: RunSql = {
   lockOrSkip: MYSQL_UNLOCKED,
   readLatest: 'lock in share mode',
+  readToReplace: 'for update',
   hasKey: hasPlainKey,
   removeExpired,
   alone: (database, work, signal) => database.transaction(work, signal),
@@ -158,6 +161,7 @@ function withReturning(
   return {
     hasKey,
     readLatest: '',
+    readToReplace: '',
     alone: (database, work, signal) => work((text, values = []) => database.query(text, values, signal)),
 
     insert: async (query, text, values) =>

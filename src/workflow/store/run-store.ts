@@ -1,19 +1,22 @@
 import { randomUUID } from 'node:crypto'
-import { isFenbuError } from '../../platform/base/index.ts'
+import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
 import {
   notRestartable,
-  RECORD_FORMAT,
+  parentToWake,
   type Run,
   type RunKey,
   restarted,
   runLabel,
   type Write,
+  woken,
   workflowError,
 } from '../core/index.ts'
+import { writeChildren } from './children.ts'
 import type { DatabaseClock } from './clock.ts'
 import { backOff, type Query, type WorkflowDatabase } from './database.ts'
 import { RUN_SQL, type RunSql } from './dialects.ts'
-import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow, runOf, unindexed } from './table.ts'
+import { rowsWithKeys } from './listing.ts'
+import { insertOf, keyOf, Parameters, RUN_COLUMNS, type RunRow, runOf, unindexed } from './table.ts'
 
 /** The runs of a queue that a worker may claim. */
 export interface Claimable {
@@ -64,13 +67,34 @@ export class RunStore {
     throw workflowError('WORKFLOW_UNAVAILABLE', `${runLabel(run)} exists, but the transaction cannot read it`)
   }
 
-  /** False if the row no longer has the expected stamp. */
-  replace(write: Write, signal: AbortSignal): Promise<boolean> {
-    return this.#sql.alone(this.database, (query) => this.replaceWithin(query, write), signal)
+  /** False if the row no longer has the expected stamp. `commitMs` applies if further rows change with it. */
+  replace(write: Write, signal: AbortSignal, commitMs?: number): Promise<boolean> {
+    const { run, children } = write
+    const parent = parentToWake(run.record)
+    if (!parent && !children)
+      return this.#sql.alone(this.database, (query) => this.replaceWithin(query, write), signal)
+
+    // A parent locks only new and finished children, and a child its parent only as it finishes, so they cannot deadlock.
+    return this.database.transaction(async (query) => {
+      if (!(await this.replaceWithin(query, write, commitMs))) return false
+      if (children) await writeChildren(this.database, query, children)
+      if (parent) await this.#wake(query, parent, signal)
+      return true
+    }, signal)
   }
 
   replaceWithin(query: Query, write: Write, commitMs?: number): Promise<boolean> {
     return this.#sql.replace(query, this.#table, write, commitMs)
+  }
+
+  /** Reads a run in a transaction that is about to replace it. */
+  async readWithin(query: Query, key: RunKey): Promise<Run | undefined> {
+    const { source, values } = this.#byKey([key])
+    const [row] = await query<RunRow>(
+      `select ${RUN_COLUMNS} from ${source} ${this.#sql.readToReplace}`,
+      values,
+    )
+    return row && runOf(row)
   }
 
   /**
@@ -100,6 +124,17 @@ export class RunStore {
     const text = `select ${RUN_COLUMNS}, ${this.database.timeColumn} from ${source}`
     const row = await this.database.queryWithTime<RunRow>(text, values, signal)
     return row ? runOf(row) : this.read(key, signal)
+  }
+
+  /** Like `find`, for each of at least one key. */
+  async findAll(keys: readonly RunKey[], signal: AbortSignal): Promise<readonly (Run | undefined)[]> {
+    const rows = new Map((await rowsWithKeys(this.database, keys, signal)).map((row) => [keyOf(row), row]))
+    const runs: (Run | undefined)[] = []
+    for (const key of keys) {
+      const row = rows.get(keyOf(key))
+      runs.push(row ? runOf(row) : await this.read(key, signal))
+    }
+    return runs
   }
 
   /** Applies one of the core's changes, and returns the row after it. Fails with `WORKFLOW_NOT_FOUND`. */
@@ -205,15 +240,22 @@ export class RunStore {
   }
 
   #insert(query: Query, run: Run): Promise<boolean> {
-    const { name, id, version } = run
-    const columns = { name, id, version, format: RECORD_FORMAT, ...changingColumnsOf(run) }
-    const parameters = new Parameters()
-    const values = Object.values(columns).map((value) => parameters.of(value))
-    return this.#sql.insert(
-      query,
-      `insert into ${this.#table} (${Object.keys(columns)}) values (${values})`,
-      parameters.values,
-    )
+    return this.#sql.insert(query, ...insertOf(this.#table, [run]))
+  }
+
+  async #wake(query: Query, key: RunKey, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      signal.throwIfAborted()
+
+      // A damaged parent must not keep its child from ending. It is reported when it is next due.
+      const found = await unlessCode(this.readWithin(query, key), 'WORKFLOW_RECORD_UNREADABLE')
+      if (found === undefined) return
+      const changed = woken(found, this.clock.nowMs())
+      if (changed === found) return
+
+      const run = { ...changed, stamp: randomUUID() }
+      if (await this.replaceWithin(query, { run, expected: found.stamp })) return
+    }
   }
 }
 

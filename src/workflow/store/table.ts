@@ -5,8 +5,9 @@ import type { ModuleTables } from '../../platform/sql/index.ts'
 import { indexed, inEachDialect } from '../../platform/sql/index.ts'
 import { TABLE_SQL } from '../../platform/sql/internal.ts'
 import {
+  formatOf,
   mutexOf,
-  RECORD_FORMAT,
+  RECORD_FORMATS,
   type Run,
   type RunKey,
   type RunRecord,
@@ -64,10 +65,13 @@ export type ColumnValues = Readonly<Record<string, string | number | undefined>>
 
 /** The columns that a write replaces. `state`, `outcome`, `queue` and `mutex` repeat parts of the record for the sake of queries. */
 export function changingColumnsOf(run: Run): ColumnValues {
+  const format = formatOf(run.record)
   return {
+    version: run.version,
+    format,
     state: stateOf(run.record),
     outcome: run.record.outcome?.type,
-    queue: run.record.endedMs === undefined ? queueOf(run) : failureKeyOf(run),
+    queue: run.record.endedMs === undefined ? queueOf(run, format) : failureKeyOf(run),
     due_ms: run.dueMs,
     owner: run.owner,
     stamp: run.stamp,
@@ -77,12 +81,20 @@ export function changingColumnsOf(run: Run): ColumnValues {
   }
 }
 
+/** The statement that inserts at least one run, with its parameters. */
+export function insertOf(table: string, runs: readonly Run[]): readonly [string, readonly string[]] {
+  const parameters = new Parameters()
+  const rows = runs.map((run) => ({ name: run.name, id: run.id, ...changingColumnsOf(run) }))
+  const tuples = rows.map((row) => `(${Object.values(row).map((value) => parameters.of(value))})`)
+  return [`insert into ${table} (${Object.keys(rows[0] ?? {})}) values ${tuples}`, parameters.values]
+}
+
 /**
  * The column `queue` of an unfinished run. It holds all that a worker must know to execute the run, so a worker reads only its own
  * ranges of the index, however many other runs are due.
  */
-export function queueOf({ name, version }: Pick<Run, 'name' | 'version'>): string {
-  return `${RECORD_FORMAT} ${version} ${name}`
+export function queueOf({ name, version }: Pick<Run, 'name' | 'version'>, format: number): string {
+  return `${format} ${version} ${name}`
 }
 
 /** The condition for the runs with a `reportedFailureMs` from `sinceMs` on. It is one range of the index on `queue`. */
@@ -134,8 +146,8 @@ export class Parameters {
 }
 
 function recordOf(row: RunRow): RunRecord {
-  if (Number(row.format) !== RECORD_FORMAT) {
-    const text = `${runLabel(row)} has the format ${row.format}, and this version of fenbu reads ${RECORD_FORMAT}: upgrade it`
+  if (!RECORD_FORMATS.includes(Number(row.format))) {
+    const text = `${runLabel(row)} has the format ${row.format}, and this version of fenbu reads ${RECORD_FORMATS.join(' and ')}: upgrade it`
     throw workflowError('WORKFLOW_RECORD_UNREADABLE', text)
   }
   try {

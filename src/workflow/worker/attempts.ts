@@ -18,9 +18,9 @@ import {
 import type { FlowCall } from '../flow.ts'
 import type { Spans } from '../spans.ts'
 import type { RunStore } from '../store/run-store.ts'
-import { decode, storedErrorOf } from '../values.ts'
+import { decode, encodeResult, storedErrorOf } from '../values.ts'
 import { isAnswer } from './failures.ts'
-import { encodeResult, type RunningFunction } from './running-function.ts'
+import type { RunningFunction } from './running-function.ts'
 import type { Steps } from './steps.ts'
 import type { Transactions } from './transactions.ts'
 
@@ -32,6 +32,8 @@ export interface AttemptTools {
   readonly spans: Spans | undefined
   readonly leaseMs: number
 }
+
+type StepCommand = Extract<Command, { type: 'call' }>
 
 /** Ends an attempt, and rolls back its transaction, for a reason that makes the run stuck. */
 class DefectError extends Error {
@@ -59,7 +61,7 @@ export class Attempts {
     running.onDefect = (defect) => this.#current?.abort(new DefectError(defect))
   }
 
-  async step(call: Call): Promise<Attempt> {
+  async step(call: StepCommand): Promise<Attempt> {
     const { steps, leaseMs } = this.#tools
     const { timeoutMs } = this.#function.effectAt(call.index).operation
     const graceMs = Math.max(leaseMs, timeoutMs)
@@ -68,7 +70,11 @@ export class Attempts {
     return this.#attempt(call, async (signal) => {
       const result = await steps.run(
         call.step,
-        (argument) => this.#invokeStep(call, argument),
+        (argument) =>
+          this.#invokeStep(
+            call,
+            call.step.operation === 'action' ? this.#actionCall(call, argument) : argument,
+          ),
         { signal, timeoutMs },
         graceMs,
       )
@@ -79,10 +85,10 @@ export class Attempts {
   transaction(call: Extract<Command, { type: 'transact' }>): Promise<Attempt> {
     return this.#attempt(call, async (signal) => {
       let value = ''
-      const writeOf = (result: unknown): Write => {
+      const writeOf = (result: unknown, found?: Run): Write | undefined => {
         value = this.#encoded(call, result)
-        const write = call.commitOf(value)
-        if ('code' in write) throw new DefectError(write)
+        const write = call.commitOf(value, found)
+        if (write && 'code' in write) throw new DefectError(write)
         return write
       }
 
@@ -141,6 +147,26 @@ export class Attempts {
       timer.cancel()
       this.#current = undefined
     }
+  }
+
+  /** Completes the `ActionCall`. The added members are not enumerable, because the object also serves as the options of an RPC call. */
+  #actionCall({ index, progress }: StepCommand, { metadata, signal }: FlowCall): FlowCall {
+    const { operation } = this.#function.effectAt(index)
+    const attempt = this.#current
+
+    const report = (value: unknown): void => {
+      if (this.#current !== attempt) return
+      const encoded = encodeResult(`the progress of ${labelOf(operation)}`, value)
+      const defect = typeof encoded === 'string' ? progress.report(encoded) : encoded
+      if (defect) attempt?.abort(new DefectError(defect))
+    }
+    return Object.defineProperties(
+      {
+        metadata,
+        signal: operation.isInterruptible ? AbortSignal.any([signal, this.#function.readSignal()]) : signal,
+      },
+      { progress: { value: report }, lastProgress: { value: decode(progress.last) } },
+    )
   }
 
   /** A barrier would let one of several calls of a method take effect, and perhaps the compensation of another one. */

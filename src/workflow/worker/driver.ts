@@ -1,4 +1,11 @@
-import { backoffMs, isFenbuError, sleep, unreachable, withTimeout } from '../../platform/base/index.ts'
+import {
+  backoffMs,
+  isFenbuError,
+  sleep,
+  unlessCode,
+  unreachable,
+  withTimeout,
+} from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { log, TaskLog } from '../../platform/telemetry/index.ts'
 import {
@@ -120,11 +127,18 @@ export class Driver {
 
   #carryOut(command: Exclude<Command, { type: 'stop' }>): Promise<unknown> | undefined {
     const { signal } = this.#abandoned
+    const { store } = this.#tools
     switch (command.type) {
       case 'write':
         return this.#write(command)
       case 'read':
-        return this.#read()
+        return this.#untilAnswered((deadline) => store.read(this.claimed, deadline))
+      case 'read-children':
+        return this.#untilAnswered((deadline) => store.findAll(command.keys, deadline))
+      case 'change-child':
+        return this.#untilAnswered((deadline) =>
+          unlessCode(store.change(command.key, command.change, deadline), 'WORKFLOW_NOT_FOUND'),
+        )
       case 'resume':
         return this.#begin(this.#function.resume(command.settlement))
       case 'call':
@@ -142,7 +156,9 @@ export class Driver {
 
   async #write(write: Extract<Command, { type: 'write' }>): Promise<boolean> {
     try {
-      const isWritten = await this.#statement((signal) => this.#tools.store.replace(write, signal))
+      const isWritten = await this.#statement((signal) =>
+        this.#tools.store.replace(write, signal, this.#tools.leaseMs),
+      )
       this.#failures = 0
       this.problem = undefined
       this.#log.recovered()
@@ -154,10 +170,10 @@ export class Driver {
   }
 
   /** Keeps trying during an outage, because giving up would lose the result of the last step. */
-  async #read(): Promise<Run | undefined> {
+  async #untilAnswered<Result>(send: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
     for (;;) {
       try {
-        return await this.#statement((signal) => this.#tools.store.read(this.claimed, signal))
+        return await this.#statement(send)
       } catch (error) {
         if (isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error
         this.#failed(error)

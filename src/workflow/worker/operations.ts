@@ -8,18 +8,27 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../platform/base/index.ts'
-import type { EffectOperation, WaitOperation } from '../core/index.ts'
-import type { AttemptOptions, WaitOptions } from '../flow.ts'
-import { checkName, DURATION_MS_MAX, type Retry, resolveRetry } from '../options.ts'
+import type {
+  ChildrenOperation,
+  Continuation,
+  EffectOperation,
+  Encoded,
+  Run,
+  WaitOperation,
+} from '../core/index.ts'
+import type { AttemptOptions, ContinueOptions, WaitOptions } from '../flow.ts'
+import { checkName, DURATION_MS_MAX, type Retry, resolveRetry, versionOf } from '../options.ts'
+import { encodeResult } from '../values.ts'
 
 const OPTIONS = {
-  step: ['retry', 'timeoutMs', 'compensate', 'guarded'],
+  step: ['retry', 'timeoutMs', 'compensate', 'guarded', 'interruptible'],
   transaction: ['retry', 'timeoutMs', 'compensate'],
 }
 
 export interface EffectOptions extends AttemptOptions {
   readonly compensate?: unknown
   readonly guarded?: boolean
+  readonly interruptible?: boolean
 }
 
 export function effectOf(
@@ -43,6 +52,48 @@ export function effectOf(
     timeoutMs: wholeNumberOption(where, 'timeoutMs', options.timeoutMs, 60_000, 1, TIMER_MS_MAX),
     hasCompensation: compensate !== undefined,
     isGuarded: booleanOption(where, 'guarded', options.guarded, kind === 'step'),
+    isInterruptible: booleanOption(where, 'interruptible', options.interruptible, false),
+  }
+}
+
+export function childrenOf(
+  kind: ChildrenOperation['kind'],
+  name: string,
+  workflow: ChildrenOperation['workflow'],
+  inputs: readonly unknown[],
+): ChildrenOperation {
+  const where = `flow.${kind}(${shown(name)})`
+  checkName(where, name)
+  if (Object(workflow).version === undefined)
+    throw invalidOption(where, 'workflow', workflow, 'the result of workflows.define or workflows.handle')
+  checkName(`${where}: workflow`, workflow.name)
+  if (!Array.isArray(inputs)) throw invalidOption(where, 'inputs', inputs, 'an array')
+
+  return {
+    kind,
+    name,
+    workflow: { name: workflow.name, version: versionOf(where, workflow) },
+    count: inputs.length,
+    inputs() {
+      const encoded: Encoded[] = []
+      for (const [index, value] of inputs.entries()) {
+        const input = encodeResult(`input ${index} of ${where}`, value)
+        if (typeof input !== 'string') return input
+        encoded.push(input)
+      }
+      return encoded
+    },
+  }
+}
+
+export function continuationOf(run: Run, input: unknown, options: ContinueOptions): Continuation {
+  const where = 'flow.continueWith'
+  checkKnownOptions(where, options, ['version'])
+  return {
+    kind: 'continuation',
+    name: run.name,
+    version: versionOf(where, options.version === undefined ? run : options),
+    input: encodeResult(`the input of ${where}`, input),
   }
 }
 

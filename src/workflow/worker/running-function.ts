@@ -11,12 +11,12 @@ import {
   type StoredError,
   workflowError,
 } from '../core/index.ts'
-import { storableOf } from '../driver-results.ts'
 import type { Flow, WaitOptions } from '../flow.ts'
 import type { Retry } from '../options.ts'
-import { decode, encode, errorOf, storedErrorOf } from '../values.ts'
+import { childOutcomeOf } from '../status.ts'
+import { decode, encodeResult, errorOf, storedErrorOf } from '../values.ts'
 import { isAnswer } from './failures.ts'
-import { type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
+import { childrenOf, continuationOf, type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
 import { isInAttempt } from './transactions.ts'
 
 export type WorkflowFunction = (flow: Flow, input: unknown) => unknown
@@ -25,6 +25,8 @@ export interface Definition extends Pick<Run, 'name' | 'version'> {
   readonly run: WorkflowFunction
   /** The defaults of its steps and transactions. */
   readonly retry: Retry
+  /** Most of its runs that this process executes at once. Infinity if only the limit of the process applies. */
+  readonly concurrency: number
 }
 
 /** A step or a transaction with the application's functions. Their last argument is the call or the transaction. */
@@ -90,6 +92,12 @@ export class RunningFunction {
     return effect
   }
 
+  /** Returns `flow.signal`, to which the application's code may react from now on. */
+  readSignal(): AbortSignal {
+    this.#hasReadSignal = true
+    return this.#stop.signal
+  }
+
   /** Aborts `flow.signal`. */
   requestStop(reason: Error): void {
     this.#stop.abort(reason)
@@ -130,8 +138,10 @@ export class RunningFunction {
   #settle(settlement: Settlement): void {
     const pending = this.#pending
     this.#pending = undefined
-    if ('value' in settlement) {
-      pending?.resolve(decode(settlement.value))
+    if (!('error' in settlement)) {
+      pending?.resolve(
+        'value' in settlement ? decode(settlement.value) : settlement.outcomes.map(childOutcomeOf),
+      )
       return
     }
 
@@ -156,11 +166,7 @@ export class RunningFunction {
           return operation
         })
 
-    const readSignal = (): AbortSignal => {
-      this.#hasReadSignal = true
-      return this.#stop.signal
-    }
-
+    const readSignal = (): AbortSignal => this.readSignal()
     return {
       id: this.#run.id,
       get signal() {
@@ -168,6 +174,9 @@ export class RunningFunction {
       },
       step: effect('step'),
       transaction: effect('transaction'),
+      call: (name, workflow, input) => this.#request(() => childrenOf('call', name, workflow, [input])),
+      all: (name, workflow, inputs) => this.#request(() => childrenOf('all', name, workflow, inputs)),
+      continueWith: (input, options = {}) => this.#request(() => continuationOf(this.#run, input, options)),
       sleep: (name, durationMs) => this.#request(() => sleepOf(name, durationMs)),
       waitFor: <Value>(name: string, options: WaitOptions = {}) =>
         this.#request<Value>(() => waitOf(name, options)),
@@ -193,7 +202,7 @@ export class RunningFunction {
       }
       if (this.#pending)
         return this.#refuse(
-          `${labelOf(operation)} was requested while ${labelOf(this.#pending.operation)} was pending: await one operation at a time, as in a for loop`,
+          `${labelOf(operation)} was requested while ${labelOf(this.#pending.operation)} was pending: await one operation at a time, as in a for loop, or run children in parallel with flow.all`,
         )
 
       this.#operations++
@@ -210,13 +219,5 @@ export class RunningFunction {
     this.defect ??= { code: 'WORKFLOW_FUNCTION_INVALID', message }
     this.#onRequest({ type: 'defect', defect: this.defect })
     this.onDefect?.(this.defect)
-  }
-}
-
-export function encodeResult(what: string, result: unknown): string | Defect {
-  try {
-    return encode(what, storableOf(result))
-  } catch (error) {
-    return { code: 'WORKFLOW_VALUE_INVALID', message: (error as Error).message }
   }
 }

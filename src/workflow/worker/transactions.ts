@@ -7,13 +7,16 @@ import {
   txError,
 } from '../../platform/sql/internal.ts'
 import type { TransactionContext } from '../../transaction/saga/shared.ts'
-import { type Write, workflowError } from '../core/index.ts'
+import { type Run, type Write, workflowError } from '../core/index.ts'
 import type { RunStore } from '../store/run-store.ts'
 
 interface FlowContext extends TransactionContext {
   /** The `flow.transaction` that has called this code. Its `isWorking` ends with it, unlike the async context. */
   readonly flowTransaction?: { readonly isWorking: boolean }
 }
+
+/** Most writes of its run that a transaction tries while signals keep changing the row. */
+const WRITES_MAX = 10
 
 const BYPASS_WARNING =
   'was queried inside flow.transaction, but not through its tx. That query is not rolled back with the transaction, so a retry repeats its effect: use tx, also with typeorm-transactional or @nestjs-cls/transactional'
@@ -33,10 +36,10 @@ export class Transactions {
     this.#bypass = new HandlerBypassWarning(client, orm, this.#handlers.pool, BYPASS_WARNING)
   }
 
-  /** Fails with `TX_CONFLICT` if the run's row has changed. Once `signal` has aborted, `writeOf` is not called. */
+  /** Fails with `TX_CONFLICT` if `writeOf` has no write for the row as it was `found`. Once `signal` has aborted, `writeOf` is not called. */
   run(
     work: (tx: object) => unknown,
-    writeOf: (result: unknown) => Write,
+    writeOf: (result: unknown, found?: Run) => Write | undefined,
     attempt: { readonly key: string; readonly signal: AbortSignal; readonly timeoutMs: number },
   ): Promise<void> {
     const { database } = this.#store
@@ -47,8 +50,15 @@ export class Transactions {
       const result = await this.#call(work, tx)
       signal.throwIfAborted()
 
-      if (!(await this.#store.replaceWithin(query, writeOf(result), this.#leaseMs)))
-        throw txError('TX_CONFLICT', 'the run was signalled, cancelled or taken over during its transaction')
+      // If each signal rolled the work back, a steady stream of them would keep it from ever committing.
+      let write = writeOf(result)
+      for (let writes = 0; write && writes < WRITES_MAX; writes++) {
+        if (await this.#store.replaceWithin(query, write, this.#leaseMs)) return
+        const found = await this.#store.readWithin(query, write.run)
+        signal.throwIfAborted()
+        write = found && writeOf(result, found)
+      }
+      throw txError('TX_CONFLICT', 'the run was signalled, cancelled or taken over during its transaction')
     }
 
     return this.#handlers.run(

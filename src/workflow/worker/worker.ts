@@ -1,16 +1,19 @@
 import { randomUUID } from 'node:crypto'
 import { runDetached } from '../../platform/async-context/index.ts'
-import {
-  assert,
-  type BackgroundTask,
-  invalidOption,
-  shownError,
-  withTimeout,
-} from '../../platform/base/index.ts'
+import { type BackgroundTask, invalidOption, shownError, withTimeout } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { closeTask, PollDelay } from '../../platform/sql/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
-import { type Run, type RunKey, runLabel, TakeoverGrace, type WorkerWorld } from '../core/index.ts'
+import {
+  parentToWake,
+  pendingChildren,
+  RECORD_FORMATS,
+  type Run,
+  type RunKey,
+  runLabel,
+  TakeoverGrace,
+  type WorkerWorld,
+} from '../core/index.ts'
 import type { Settings } from '../options.ts'
 import type { Spans } from '../spans.ts'
 import type { Claimable, Due, RunStore } from '../store/run-store.ts'
@@ -29,6 +32,16 @@ export interface WorkerOptions extends Settings {
   onReleased(claimed: Run, released: Run, thrown: unknown): void
 }
 
+/** A definition with its use of this worker. */
+interface Share {
+  readonly definition: Definition
+  /** One queue for each format. */
+  readonly queues: readonly string[]
+  executing: number
+  /** Slots of the claims and inserts in flight. */
+  reserved: number
+}
+
 /** Time after the drain for returning the leases of rolled-back transactions, in ms. */
 const RELEASE_MS = 3_000
 /** Time after which a run leaves its slot to a workflow that has fewer slots, and to any waiting run, in ms. Each change costs a replay. */
@@ -45,16 +58,16 @@ export class Worker {
   readonly #options: WorkerOptions
   readonly #tools: AttemptTools
   readonly #world: WorkerWorld & { isStopping: boolean }
-  /** By their queue, in the order of their last claims. */
-  readonly #definitions = new Map<string, Definition>()
+  /** By `shareKeyOf`, in the order of their last claims. */
+  readonly #shares = new Map<string, Share>()
   readonly #drivers = new Set<Driver>()
   readonly #poll: BackgroundTask
   readonly #delay: PollDelay
   readonly #idleListeners: (() => void)[] = []
   /** Slots of the claims and inserts in flight. */
   #reserved = 0
-  /** The queues whose due runs may be waiting for a slot. New runs then queue behind them. */
-  #backlog = new Set<string>()
+  /** The definitions whose due runs may be waiting for a slot of the process. New runs then queue behind them. */
+  #backlog = new Set<Share>()
   #grace: TakeoverGrace | undefined
   #isPaused = false
   #isClosed = false
@@ -100,9 +113,10 @@ export class Worker {
   }
 
   define(where: string, definition: Definition): void {
-    if (this.#definitions.has(queueOf(definition)))
+    if (this.#shares.has(shareKeyOf(definition)))
       throw invalidOption(where, 'version', definition.version, 'one that is not defined yet for this name')
-    this.#definitions.set(queueOf(definition), definition)
+    const queues = RECORD_FORMATS.map((format) => queueOf(definition, format))
+    this.#shares.set(shareKeyOf(definition), { definition, queues, executing: 0, reserved: 0 })
     this.#pollWithin(0)
   }
 
@@ -124,16 +138,19 @@ export class Worker {
   /** Inserts a new run. With a free slot, the same statement claims it. False if its id or its mutex is taken. */
   async start(run: Run, signal: AbortSignal): Promise<boolean> {
     const hasSlot = this.#freeSlots > 0 && this.#backlog.size === 0
-    if (!hasSlot || !this.#canClaim || !this.#definitions.has(queueOf(run))) {
+    const share = this.#shares.get(shareKeyOf(run))
+
+    // The backlog leaves out the runs that wait for their definition's limit, which a new run must not overtake.
+    if (!hasSlot || !this.#canClaim || share === undefined || isLimited(share)) {
       const isNew = await this.#store.insert(run, signal)
       if (isNew) this.noteDue(run)
       return isNew
     }
 
     const claimed = { ...run, owner: randomUUID(), dueMs: run.dueMs + this.#options.leaseMs }
-    return this.#withSlots(1, async () => {
+    return this.#withSlots(share, 1, async () => {
       const isNew = await this.#store.insert(claimed, signal)
-      if (isNew) this.#execute(claimed)
+      if (isNew) this.#execute(share, claimed)
       return isNew
     })
   }
@@ -141,10 +158,13 @@ export class Worker {
   /** Polls in time for a row that this process has just written. */
   noteDue(run: Run): void {
     const { owner, dueMs, record } = run
-    if (owner !== undefined || record.endedMs !== undefined || !this.#definitions.has(queueOf(run))) return
+    if (parentToWake(record) || pendingChildren(record)) this.#pollWithin(0)
+
+    const share = this.#shares.get(shareKeyOf(run))
+    if (owner !== undefined || record.endedMs !== undefined || !share || roomOf(share) === 0) return
 
     const delayMs = dueMs - this.#world.nowMs()
-    if (delayMs <= 0 && this.#freeSlots === 0) this.#backlog.add(queueOf(run))
+    if (delayMs <= 0 && this.#freeSlots === 0) this.#backlog.add(share)
     else if (delayMs < this.#options.pollMs) this.#pollWithin(delayMs)
   }
 
@@ -161,7 +181,7 @@ export class Worker {
 
     const nowMs = this.#world.nowMs()
     this.#grace?.answered(nowMs)
-    const dueQueues = new Set(found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
+    const dueQueues = found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue)
 
     // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
     if (await this.#claimShares(dueQueues, signal)) return 0
@@ -172,7 +192,8 @@ export class Worker {
 
   async findDue(dueByMs: number, signal: AbortSignal): Promise<readonly Due[]> {
     if (!this.#canClaim) return []
-    return this.#store.findDue([...this.#definitions.keys()], this.#claimable(dueByMs), signal)
+    const queues = [...this.#shares.values()].flatMap((share) => share.queues)
+    return this.#store.findDue(queues, this.#claimable(dueByMs), signal)
   }
 
   /** Resolves when no run is being claimed or executed. */
@@ -206,7 +227,7 @@ export class Worker {
 
   get #canClaim(): boolean {
     if (this.#isPaused || this.#world.isStopping) return false
-    return this.#options.concurrency > 0 && this.#definitions.size > 0
+    return this.#options.concurrency > 0 && this.#shares.size > 0
   }
 
   #pollWithin(delayMs: number): void {
@@ -220,34 +241,32 @@ export class Worker {
     return { dueByMs, expiredByMs, except: expiring.map(({ claimed }) => claimed) }
   }
 
-  #slotsOf(queue: string): number {
-    return this.executing.filter((run) => queueOf(run) === queue).length
-  }
-
   #isSlotWanted(run: Run, heldMs: number): boolean {
     if (heldMs < UNEQUAL_SLICE_MS || this.#freeSlots > 0 || this.#backlog.size === 0) return false
     if (heldMs >= SLICE_MS) return true
 
-    const ownSlots = this.#slotsOf(queueOf(run))
-    return [...this.#backlog].some((queue) => this.#slotsOf(queue) < ownSlots)
+    const ownSlots = this.#shares.get(shareKeyOf(run))?.executing ?? 0
+    return [...this.#backlog].some(({ executing }) => executing < ownSlots)
   }
 
   /**
-   * Divides the free slots among the queues. It begins with those that have the fewest runs executing, and equal ones take turns, so
+   * Divides the free slots among the definitions. It begins with those that have the fewest runs executing, and equal ones take turns, so
    * the backlog of one workflow does not hold up the runs and ticks of the others. True if it has claimed a run.
    */
-  async #claimShares(queues: ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
-    const ordered = [...this.#definitions.keys()]
-      .filter((queue) => queues.has(queue))
-      .sort((a, b) => this.#slotsOf(a) - this.#slotsOf(b))
+  async #claimShares(dueQueues: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const ordered = [...this.#shares.values()]
+      .filter((share) => roomOf(share) > 0 && share.queues.some((queue) => dueQueues.includes(queue)))
+      .sort((a, b) => a.executing - b.executing)
 
     let hasClaimed = false
-    const backlog = new Set<string>()
-    for (const [index, queue] of ordered.entries()) {
-      const share = Math.min(Math.ceil(this.#freeSlots / (ordered.length - index)), CLAIMED_MAX)
-      const claimed = await this.#claim(queue, share, signal)
+    const backlog = new Set<Share>()
+    for (const [index, share] of ordered.entries()) {
+      const slots = Math.min(Math.ceil(this.#freeSlots / (ordered.length - index)), CLAIMED_MAX)
+      let claimed = 0
+      for (const queue of dueQueues.filter((each) => share.queues.includes(each)))
+        claimed += await this.#claim(share, queue, slots - claimed, signal)
       hasClaimed ||= claimed > 0
-      if (claimed === share) backlog.add(queue)
+      if (claimed === slots && roomOf(share) > 0) backlog.add(share)
     }
 
     // An execution that has ended meanwhile has not seen the backlog.
@@ -257,15 +276,16 @@ export class Worker {
   }
 
   /** Resolves with the number of runs that it has claimed. */
-  async #claim(queue: string, limit: number, signal: AbortSignal): Promise<number> {
+  async #claim(share: Share, queue: string, slots: number, signal: AbortSignal): Promise<number> {
+    const limit = Math.min(slots, this.#freeSlots, roomOf(share))
     if (limit === 0 || !this.#canClaim) return 0
 
-    return this.#withSlots(limit, async () => {
+    return this.#withSlots(share, limit, async () => {
       const claimable = this.#claimable(this.#world.nowMs())
       const rows = await this.#store.claim(queue, claimable, limit, this.#options.leaseMs, signal)
       for (const row of rows) {
         try {
-          this.#execute(runOf(row))
+          this.#execute(share, runOf(row))
         } catch (error) {
           warnOfFailure(row, error)
         }
@@ -274,32 +294,35 @@ export class Worker {
     })
   }
 
-  async #withSlots<Result>(slots: number, work: () => Promise<Result>): Promise<Result> {
+  async #withSlots<Result>(share: Share, slots: number, work: () => Promise<Result>): Promise<Result> {
     this.#reserved += slots
+    share.reserved += slots
     try {
       return await work()
     } finally {
       this.#reserved -= slots
+      share.reserved -= slots
       this.#onSlotFreed()
     }
   }
 
-  #execute(claimed: Run): void {
+  #execute(share: Share, claimed: Run): void {
     if (this.#isClosed) return
-    const queue = queueOf(claimed)
-    const definition = this.#definitions.get(queue)
-    assert(definition !== undefined, 'a worker claims only the versions that it defines')
-    this.#definitions.delete(queue)
-    this.#definitions.set(queue, definition)
+    const key = shareKeyOf(claimed)
+    this.#shares.delete(key)
+    this.#shares.set(key, share)
 
-    const driver = new Driver(claimed, definition, this.#world, this.#tools)
+    const driver = new Driver(claimed, share.definition, this.#world, this.#tools)
     this.#drivers.add(driver)
+    share.executing++
     this.executions++
     runDetached(async () => {
       const running = this.#options.spans?.execution(claimed, () => driver.run()) ?? driver.run()
       const released = await running.catch((error: unknown) => warnOfFailure(claimed, error))
 
       this.#drivers.delete(driver)
+      share.executing--
+      if (isLimited(share)) this.#pollWithin(0)
       this.#onSlotFreed()
       if (released === undefined) return
       this.noteDue(released)
@@ -311,6 +334,19 @@ export class Worker {
     if (this.#backlog.size > 0 && this.#freeSlots > 0) this.#pollWithin(0)
     if (this.isIdle) for (const listener of this.#idleListeners.splice(0)) listener()
   }
+}
+
+function shareKeyOf({ name, version }: Pick<Run, 'name' | 'version'>): string {
+  return `${version} ${name}`
+}
+
+function isLimited({ definition }: Share): boolean {
+  return Number.isFinite(definition.concurrency)
+}
+
+/** Number of further runs that the limit of a definition admits. */
+function roomOf({ definition, executing, reserved }: Share): number {
+  return Math.max(0, definition.concurrency - executing - reserved)
 }
 
 /** One damaged row must not affect other runs. It is claimed and reported again whenever its lease expires. */

@@ -1,7 +1,8 @@
 // The MySQL case uses sharedMariaDb, so the deep run repeats this file on MySQL.
 import { expect, it } from 'vitest'
 import { launchChromium } from '../../pages/chromium.ts'
-import { closing, openDatabase } from '../../platform/orm/databases.ts'
+import { closing, openDatabase, openShop } from '../../platform/orm/databases.ts'
+import { open } from '../../workflow/setup.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
 import { openFailures, openRuns, readerUrl } from '../workflow-runs.ts'
 import { startConsole } from './client.ts'
@@ -134,4 +135,34 @@ it('in Chromium, an operator finds the failures, restarts a run and triggers a j
   expect(await served.act('restart', { database: 'shop', workflow: 'notify', id: 'refunded' })).toMatchObject(
     { code: 'WORKFLOW_NOT_RESTARTABLE' },
   )
+})
+
+it('in Chromium and the command line, a parent and its child lead to each other, and progress and keys are shown', async () => {
+  const { url, client } = await openShop('driver', 'sqlite')
+  const workflows = await open(client)
+  const action = ({ progress }) => {
+    progress({ rows: 7, token: 'secret' })
+    throw new Error('down')
+  }
+  const child = workflows.define('part', (flow) =>
+    flow.step('copy', action, { retry: { delayMs: 3_600_000 } }),
+  )
+  const parent = workflows.define('import', (flow) => flow.call('first', child))
+  await parent.start('whole')
+  await workflows.advance(0)
+  await workflows.close()
+  const [id] = (await parent.status('whole')).operations[0].children.ids
+
+  for (const key of ['one', 'two'])
+    await fenbu('workflow', 'signal', 'whole', 'more', '1', '--key', key, '--url', url)
+  expect((await fenbu('workflow', 'show', 'whole', '--url', url)).stdout).toContain(`${id} of part`)
+  expect((await fenbu('workflow', 'show', id, '--url', url)).stdout).toMatch(/whole of import.*"rows":7/s)
+
+  const served = await startConsole(['--workflows', url])
+  const page = await visit(await closing(launchChromium()), served.link)
+  await page.goto(`${served.origin}/workflows?id=whole`)
+  await link(page, id).click()
+  await page.getByText('{"rows":7,"token":"***"}').waitFor()
+  await link(page, 'whole').click()
+  await page.getByText('two', { exact: true }).waitFor()
 })

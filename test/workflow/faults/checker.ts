@@ -18,6 +18,7 @@ const VIOLATIONS = {
   // Unlike a step, a transaction is never compensated in order to be repeated.
   'has repeated a transaction':
     'select run as id from effect where operation in (2, 4) group by run, operation, amount having count(*) > 1',
+  'is kept for ever': `select id from fenbu_workflow where state = 'done' and due_ms = ${Number.MAX_SAFE_INTEGER}`,
   'has effects without a row':
     'select run as id from effect where run not in (select id from fenbu_workflow)',
 }

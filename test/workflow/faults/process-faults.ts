@@ -11,7 +11,7 @@ import { expectConsistent, openChecker } from './checker.ts'
 import { type Database, openDatabase } from './databases.ts'
 import type { Fault, Task } from './worker-main.ts'
 import { workerProcesses } from './worker-process.ts'
-import { LEASE_MS, openWorker, POLL_MS, placeOrder } from './workload.ts'
+import { childrenOf, LEASE_MS, openWorker, POLL_MS, placeOrder } from './workload.ts'
 import type { Hit } from './write-watcher.ts'
 
 export const FAULTS: readonly Fault[] = ['killed', 'frozen', 'disconnected']
@@ -21,6 +21,7 @@ export const BATCH_SIZE = 9
 const ONCE = { paid: 1, declined: 1, unpaid: 1, cancelled: 1 }
 const PER_ACTION = { ...ONCE, paid: 2, declined: 2 }
 const PER_COMPENSATION = { declined: 2, unpaid: 1, cancelled: 1 }
+const PER_PARENT = { parent: 1, 'cancelled parent': 1 }
 /** For each write: how often it occurs at least in a run with each ending. */
 const WRITES = {
   insert: ONCE,
@@ -40,9 +41,25 @@ const WRITES = {
   'compensating transaction': PER_COMPENSATION,
   'guarded compensation': PER_COMPENSATION,
   finish: ONCE,
+  progress: ONCE,
+  continuation: { parent: 1 },
+  'start of children': PER_PARENT,
+  'mark of a child': { parent: 1 },
+  'wait for a child': { parent: 1 },
+  'cancellation of a child': { 'cancelled parent': 2 },
+  'waking finish': { ...PER_PARENT, parent: 2 },
+  'outcomes of children': PER_PARENT,
 }
 /** On MySQL, all other writes have a transaction of several round trips too. */
-const IN_TRANSACTION = ['transaction', 'compensating transaction', 'guarded action', 'guarded compensation']
+const IN_TRANSACTION = [
+  'transaction',
+  'compensating transaction',
+  'guarded action',
+  'guarded compensation',
+  'start of children',
+  'waking finish',
+  'outcomes of children',
+]
 
 /** One task for each point. The seed selects the ending of its run, and which occurrence of the write gets the fault. */
 export function tasksOf(fault: Fault, dialect: Database['dialect']): Task[] {
@@ -84,23 +101,27 @@ export async function expectRecovery(
     if (fault === 'killed') expect(await worker.exited).toEqual([null, 'SIGKILL'])
     else await frozen(worker.child)
     const row = await rowOf(checker, order.id)
-    if (hit.record) expect(hasStored(row, hit), order.id).toBe(point.phase === 'after')
+    if (hit.record) expect(await hasStored(checker, hit), order.id).toBe(point.phase === 'after')
     return { ...task, worker, hit, row }
   }
 
   async function recover({ fault, order, worker, hit, row }) {
     const { id } = order
-    const finished = namedWait(`the end of "${id}"`, placeOrder(survivor.define(id), order))
+    const workflow = survivor.define(id)
+    const finished = namedWait(`the end of "${id}"`, placeOrder(workflow, order))
     if (fault === 'frozen') {
       // The survivor gets as far as the locks of the frozen process allow. PostgreSQL releases the lock of a run by itself.
       if (hit.locksRun && checker.dialect !== 'postgres')
         await sleep(Math.max(0, row?.owner ? row.due_ms - Date.now() : 0) + LEASE_MS)
+      // The frozen process may be in a transaction of another run of the family, which has no time limit.
+      else if (order.ending.endsWith('parent')) await Promise.race([finished, sleep(3 * LEASE_MS)])
       else if (hit.phase === 'during' || hit.locksBarrier) await untilTakenOver(checker, id, row)
       else await finished
       worker.child.kill('SIGCONT')
     }
 
     outcomes[id] = await finished
+    for (const child of await childrenOf(workflow, id)) outcomes[child] = outcomes[id]
     if (fault === 'killed') return
     expect(await worker.next(`the end of "${id}" in its first worker`)).toEqual({ outcome: outcomes[id] })
     idleProcesses.push(worker)
@@ -121,12 +142,16 @@ async function rowOf(database: Database, id: string) {
 }
 
 /** Confirms in the table on which side of the write the process has stopped. */
-function hasStored(row, { record }: Hit): boolean {
+async function hasStored(database: Database, { record }: Hit): Promise<boolean> {
+  const [row] = await database.query(
+    `select record from fenbu_workflow where record like '%"uid":"${record.uid}"%'`,
+  )
   if (row === undefined) return false
-  const { revision, signals, outcome } = JSON.parse(row.record)
+  const { revision, signals, outcome, parent } = JSON.parse(row.record)
   return (
     revision >= record.revision &&
     signals.length >= record.signals.length &&
+    (!record.parent?.isWaiting || parent.isWaiting) &&
     (!record.outcome || outcome !== undefined)
   )
 }

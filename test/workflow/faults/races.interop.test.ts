@@ -1,10 +1,11 @@
 // The rules that the SQL itself enforces. The simulator has its own table, and a mutant does not reach other processes.
+import { AsyncResource } from 'node:async_hooks'
 import { expect, it } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { closing } from '../../platform/orm/databases.ts'
 import { codeOf, latch, recordLog } from '../setup.ts'
 import { expectConsistent, openChecker } from './checker.ts'
-import { postgresUrl } from './deployments.ts'
+import { postgresUrl, serializableUrl } from './deployments.ts'
 import { openWorker } from './workload.ts'
 
 it('rolls back a transaction whose run is cancelled before the commit', async () => {
@@ -44,4 +45,45 @@ it('makes a run stuck at the tenth takeover without progress, and still cancels 
 
   await fulfil.cancel('order')
   expect(await codeOf(fulfil.result('order'))).toBe('WORKFLOW_CANCELLED')
+})
+
+it('uses up no attempt when signals make a serializable transaction fail', async () => {
+  const database = await openChecker(await serializableUrl())
+  const workflows = await closing(openWorkflows(database.client))
+  const signalFromOutside = AsyncResource.bind((key) => order.signal(1, 'change', true, { key }))
+  let attempts = 0
+  const place = async (tx) => {
+    await tx.query('select 1')
+    if (++attempts < 30) await signalFromOutside(attempts)
+    return attempts
+  }
+  const order = workflows.define('order', (flow) =>
+    flow.transaction('place', place, { retry: { attempts: 1 } }),
+  )
+
+  recordLog()
+  await order.start(1)
+  expect(await order.result(1)).toBe(30)
+})
+
+it('wakes a parent whose row is replaced while the end of its child waits for the lock', async () => {
+  const database = await openChecker(await postgresUrl())
+  const workflows = await closing(openWorkflows(database.client))
+  const begun = latch()
+  const locked = latch()
+  const child = workflows.define('child', () => {
+    begun.resolve()
+    return locked
+  })
+  const parent = workflows.define('parent', (flow) => flow.call('work', child))
+  await parent.start(1)
+  await begun
+
+  const other = await database.client.connect()
+  await other.query(`begin; update fenbu_workflow set stamp = 'other' where name = 'parent'`)
+  locked.resolve(5)
+  const waiters = `select pid from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
+  await expect.poll(() => database.query(waiters)).toHaveLength(1)
+  await other.query('commit').finally(() => other.release())
+  expect(await parent.result(1)).toBe(5)
 })

@@ -31,8 +31,9 @@ async function perform({ fault, point, skips = 0, order, overlap }: Task): Promi
     process.kill(process.pid, fault === 'killed' ? 'SIGKILL' : 'SIGSTOP')
   })
 
-  const beforeReserve = async () => {
-    while (point.write === 'renewal' && passes <= skips) await sleep(LEASE_MS / 3)
+  const beforeReserve = async (call) => {
+    if (point.write === 'progress') call.progress(1)
+    while (['renewal', 'progress'].includes(point.write) && passes <= skips) await sleep(LEASE_MS / 3)
   }
   const worker = await openWorker(database, { beforeReserve })
   if (order === undefined) return void worker.schedule(overlap)

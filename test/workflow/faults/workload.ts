@@ -18,8 +18,20 @@ const REPEATS_MAX = 1_500
  * - `cancelled`: the caller cancels the waiting run.
  * - `paid late`, `cancelled late`: the call races with the timeout, or with the operations after the signal.
  * - `prepaid`: the run does not wait.
+ * - `parent`: the run continues with a signal that has a key, and then has two children, of which the first is a `late child`.
+ * - `cancelled parent`: the caller cancels the run while its children wait.
  */
-export type Ending = 'paid' | 'declined' | 'unpaid' | 'cancelled' | 'paid late' | 'cancelled late' | 'prepaid'
+export type Ending =
+  | 'paid'
+  | 'declined'
+  | 'unpaid'
+  | 'cancelled'
+  | 'paid late'
+  | 'cancelled late'
+  | 'prepaid'
+  | 'parent'
+  | 'cancelled parent'
+  | 'late child'
 
 export interface Order {
   readonly id: string
@@ -27,6 +39,8 @@ export interface Order {
   /** The time between the start of the wait and the caller's last call, in ms. */
   readonly delayMs?: number
 }
+
+const CHILDREN = { parent: ['late child', 'prepaid'], 'cancelled parent': ['cancelled', 'cancelled'] }
 
 /** `beforeReserve` runs in the first step, before the barrier, and `timeoutMs` limits the transactions. `openWorkflows` gets the rest. */
 export async function openWorker(
@@ -36,7 +50,20 @@ export async function openWorker(
   const inbox = await openInbox(database.client)
   const workflows = await openWorkflows(database.client, { leaseMs: LEASE_MS, pollMs: POLL_MS, ...options })
 
-  async function fulfil(flow, { id, ending }: Order) {
+  /** Makes the parent find a child unfinished that it does not wait for yet, and wait for it. */
+  async function untilAwaited(parent: string) {
+    const text = `select id from fenbu_workflow where id = '${parent}' and record like '%"endedFrom":1%'`
+    while ((await database.query(text)).length === 0) await sleep(POLL_MS)
+  }
+
+  async function fulfil(flow, { ending, parent, hasContinued }) {
+    const { id } = flow
+    if (ending === 'parent' && !hasContinued) {
+      await flow.waitFor('begin')
+      return flow.continueWith({ ending, hasContinued: true })
+    }
+    if (ending === 'late child') await flow.step('linger', () => untilAwaited(parent), { retry })
+
     const add = async (tx, operation: number, amount: number) => {
       await database.query(
         `insert into effect (run, operation, amount) values ('${id}', ${operation}, ${amount})`,
@@ -60,14 +87,21 @@ export async function openWorker(
 
     await step('reserve', 1, beforeReserve)
     await transaction('place', 2)
+    if (ending in CHILDREN) {
+      const inputs = CHILDREN[ending].map((each) => ({ ending: each, parent: id }))
+      const outcomes = await flow.all('children', workflows.handle(id), inputs)
+      if (outcomes.map(({ state }) => state).join() !== 'completed,completed')
+        throw new Error('wrong outcomes')
+    }
     const limit = ending === 'unpaid' || ending === 'paid late' ? { timeoutMs: 2 * POLL_MS } : {}
-    if (ending !== 'prepaid' && !(await flow.waitFor('paid', limit))) throw new Error('declined')
+    if (ending !== 'prepaid' && ending !== 'late child' && !(await flow.waitFor('paid', limit)))
+      throw new Error('declined')
     await step('charge', 3)
     await transaction('confirm', 4)
     if (ending === 'declined') throw new Error('declined')
   }
 
-  const job = (flow, { at }) => fulfil(flow, { id: at.toISOString(), ending: 'prepaid' })
+  const job = (flow) => fulfil(flow, { ending: 'prepaid' })
   return {
     workflows,
     job,
@@ -94,9 +128,14 @@ export async function placeOrder(workflow, order: Order): Promise<string> {
 export async function untilWaiting(workflow, id: string): Promise<void> {
   for (;;) {
     const { operations, endedAt } = await repeating(() => workflow.status(id))
-    if (endedAt || operations.some(({ kind }) => kind === 'wait')) return
+    if (endedAt || operations.some(({ kind }) => kind === 'wait' || kind === 'all')) return
     await sleep(POLL_MS)
   }
+}
+
+export async function childrenOf(workflow, id: string): Promise<string[]> {
+  const { operations } = await repeating(() => workflow.status(id))
+  return operations.flatMap(({ children }) => children?.ids ?? [])
 }
 
 async function decide(workflow, { id, ending, delayMs = 0 }: Order): Promise<string> {
@@ -106,6 +145,15 @@ async function decide(workflow, { id, ending, delayMs = 0 }: Order): Promise<str
   const cancel = () => repeating(() => workflow.cancel(id))
 
   await untilWaiting(workflow, id)
+  if (ending === 'parent') {
+    for (const name of ['paid', 'begin']) await repeating(() => workflow.signal(id, name, true, { key: 1 }))
+    return 'completed'
+  }
+  if (ending === 'cancelled parent') {
+    for (const child of await childrenOf(workflow, id)) await untilWaiting(workflow, child)
+    await cancel()
+    return 'cancelled'
+  }
   if (ending === 'cancelled late') await pay()
   await sleep(delayMs)
   if (ending === 'cancelled late') return (await isAccepted(cancel())) ? 'cancelled' : 'completed'

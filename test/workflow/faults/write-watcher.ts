@@ -1,5 +1,5 @@
 // Wraps a driver, and recognises the writes of the workload by their SQL, so that the product needs no hook for faults.
-import { ownerWriteOf } from '../../../sim/models/workflow/write-kinds.ts'
+import { ownerWriteOf, parentWriteOf } from '../../../sim/models/workflow/write-kinds.ts'
 import { runningStep } from '../../../src/transaction/saga/running-step.ts'
 import type { Database } from './databases.ts'
 
@@ -134,11 +134,18 @@ function writeRecognizer() {
 
     // Only the owner's writes raise the revision.
     const same = records.get(`${record.uid} ${record.revision}`)
+    if (
+      same &&
+      record.parent &&
+      (record.parent.isWaiting !== same.parent.isWaiting || (record.outcome && !same.outcome))
+    )
+      return { write: parentWriteOf(same, record), record }
     if (same && record.signals.length > same.signals.length) return { write: 'signal', record }
     if (same && record.outcome && !same.outcome) return { write: 'cancel', record }
 
     records.set(`${record.uid} ${record.revision}`, record)
     if (text.includes('insert into')) return { write: 'insert', record }
+    if (record.continued && record.journal.length === 0) return { write: 'continuation', record }
     const previous = records.get(`${record.uid} ${record.revision - 1}`)
     return previous && { write: ownerWriteOf(previous, record), record }
   }

@@ -61,7 +61,15 @@ export function parameter(name: string): string | undefined {
 }
 
 /** The second list of a view has a prefix before its parameters, as in `methods-page`. */
-export type ListPrefix = '' | 'methods-' | 'calls-' | 'errors-' | 'runs-' | 'versions-' | 'signals-'
+export type ListPrefix =
+  | ''
+  | 'methods-'
+  | 'calls-'
+  | 'errors-'
+  | 'runs-'
+  | 'versions-'
+  | 'signals-'
+  | 'children-'
 
 export function listQuery(prefix: ListPrefix = ''): ListQuery {
   const [search, page] = [parameter(`${prefix}search`), Number(parameter(`${prefix}page`))]

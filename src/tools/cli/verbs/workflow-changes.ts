@@ -65,10 +65,15 @@ export function cancel(id: string, flags: ConfirmedFlags): Promise<void> {
   })
 }
 
-export function sendSignal(id: string, name: string, json: string, flags: WorkflowFlags): Promise<void> {
+export function sendSignal(
+  id: string,
+  name: string,
+  json: string,
+  flags: WorkflowFlags & { readonly key?: string },
+): Promise<void> {
   const value = parseValue('the value of the signal', json)
   return withRun(id, flags, async (key, { operator, signal }) => {
-    const state = await operator.sendSignal(key, name, value, signal)
+    const state = await operator.sendSignal(key, { name, value, key: flags.key }, signal)
     print(`Sent the signal ${shown(name)} to ${runLabel(key)}. Its state is now ${state}.`)
   })
 }

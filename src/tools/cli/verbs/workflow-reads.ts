@@ -67,11 +67,16 @@ export function show(id: string, flags: ReadFlags): Promise<void> {
 
 export function printRun(run: RunReport): void {
   const { problem, error, operations, signals } = run
+  const { progress, children } = operations.at(-1) ?? {}
   const remedies: ErrorTable<string> = WORKFLOW_ERRORS
   const facts = {
     id: run.id,
     workflow: `${run.name}, version ${run.version}`,
     state: run.state,
+    parent: run.parent && `${run.parent.id} of ${run.parent.name}`,
+    continued: run.continuations && `${run.continuations} times`,
+    progress: progress !== undefined && jsonOf(progress),
+    children: children && childrenText(children),
     problem: problem && errorText(problem),
     fix: problem && remedies[problem.code]?.remedy,
     overdue:
@@ -94,14 +99,19 @@ export function printRun(run: RunReport): void {
     print('')
     printTable(
       SIGNAL_COLUMNS,
-      signals.map(({ name, sentAt, isRead, value }) => [
-        name,
+      signals.map(({ name, sentAt, isRead, value, key }) => [
+        key === undefined ? name : `${name} (${key})`,
         timeOf(sentAt),
         isRead ? 'yes' : 'no',
         jsonOf(value),
       ]),
     )
   }
+}
+
+function childrenText({ name, ids }: NonNullable<OperationStatus['children']>): string {
+  const range = ids.length > 1 ? `${ids[0]} to ${ids.at(-1)}` : (ids[0] ?? 'none')
+  return `${range} of ${name}`
 }
 
 function countRow({ name, version, unfinished, stuck, overdue }: VersionCount): readonly string[] {

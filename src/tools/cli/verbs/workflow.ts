@@ -99,9 +99,10 @@ export function workflowCommand(): Command {
         .action(async (id, flags) => (await changes()).cancel(id, flags)),
     )
     .addCommand(
-      runCommand('signal', 'Send a signal to a run. It accepts one value for each name.')
+      runCommand('signal', 'Send a signal to a run. It accepts one value for each name and key.')
         .argument('<name>', 'name of the signal')
         .argument('<json>', 'value of the signal')
+        .option('--key <key>', 'identifies one of several signals of this name')
         .action(async (id, name, json, flags) => (await changes()).sendSignal(id, name, json, flags)),
     )
     .addCommand(

@@ -106,6 +106,8 @@ function rowOf(database: string, run: RunSummary): RunRow {
 function detailOf(database: string, run: RunReport, flags: CommandFlags): RunDetail {
   return {
     ...rowOf(database, { ...run, error: undefined }),
+    parent: run.parent && { workflow: run.parent.name, id: run.parent.id },
+    continuations: run.continuations,
     dueMs: run.dueAt?.getTime(),
     endedMs: run.endedAt?.getTime(),
     input: shownValue(jsonOf(run.input, 2)),
@@ -114,13 +116,16 @@ function detailOf(database: string, run: RunReport, flags: CommandFlags): RunDet
     operations: run.operations.map(({ result, error, startedAt, endedAt, ...operation }, index) => ({
       ...operation,
       position: index + 1,
+      children: operation.children,
+      progress: operation.progress === undefined ? undefined : cellOf(operation.progress),
       result: result === undefined ? undefined : cellOf(result),
       error: shortError(error),
       startedMs: startedAt.getTime(),
       endedMs: endedAt?.getTime(),
     })),
-    signals: run.signals.map(({ name, value, sentAt, isRead }) => ({
+    signals: run.signals.map(({ name, value, sentAt, isRead, key }) => ({
       name,
+      key,
       value: cellOf(value),
       sentMs: sentAt.getTime(),
       isRead,

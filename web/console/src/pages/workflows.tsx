@@ -111,7 +111,7 @@ function FindRun(): VNode {
 export function runColumns(): readonly Column<RunRow>[] {
   const words = t.workflows
   return [
-    [words.id, (run) => <a href={urlOfRun(run)}>{names(run.id)}</a>, 'text'],
+    [words.id, linkTo, 'text'],
     [words.workflow, ({ workflow, database }) => [names(workflow), detail(names(database))], 'text'],
     [t.services.version, ({ version }) => version, 'number'],
     [words.state, stateOfRun],
@@ -143,6 +143,7 @@ function Counts({ counts }: { readonly counts: readonly VersionRow[] }): VNode {
 
 function Run({ run }: { readonly run: RunDetail }): VNode {
   const words = t.workflows
+  const progress = run.operations.at(-1)?.progress
   return (
     <>
       <Card title={words.state} tools={stateOfRun(run)}>
@@ -151,6 +152,9 @@ function Run({ run }: { readonly run: RunDetail }): VNode {
             [words.workflow, names(run.workflow)],
             [t.services.version, run.version],
             [t.transactions.database, names(run.database)],
+            [words.parent, run.parent && linkTo({ ...run.parent, database: run.database })],
+            [words.continuations, run.continuations],
+            [words.progress, progress && <ValueText value={progress} />],
             [t.overview.problem, causeOf(run)],
             [words.started, run.startedMs && dateTime(run.startedMs)],
             [words.due, run.dueMs && dateTime(run.dueMs)],
@@ -162,6 +166,7 @@ function Run({ run }: { readonly run: RunDetail }): VNode {
         />
       </Card>
       <Timeline operations={run.operations} />
+      {run.operations.some(({ children }) => children?.ids.length) && <Children run={run} />}
       {run.signals.length > 0 && <Signals signals={run.signals} />}
       {run.commands.length > 0 && (
         <Card
@@ -228,16 +233,41 @@ function Timeline({ operations }: Pick<RunDetail, 'operations'>): VNode {
   )
 }
 
+function Children({ run: { database, operations } }: { readonly run: RunDetail }): VNode {
+  const words = t.workflows
+  const rows = operations.flatMap(
+    ({ name, children }) =>
+      children?.ids.map((id) => ({ database, workflow: children.name, id, operation: name })) ?? [],
+  )
+  return (
+    <List
+      title={words.children}
+      prefix="children-"
+      page={pageOf(rows, listQuery('children-'), ({ id, operation }) => `${id} ${operation}`)}
+      keyOf={({ id }) => id}
+      columns={[
+        [words.id, linkTo, 'text'],
+        [words.workflow, ({ workflow }) => names(workflow), 'text'],
+        [words.operation, ({ operation }) => names(operation), 'text'],
+      ]}
+    />
+  )
+}
+
+function linkTo(run: Pick<RunRow, 'database' | 'workflow' | 'id'>): VNode {
+  return <a href={urlOfRun(run)}>{names(run.id)}</a>
+}
+
 function Signals({ signals }: Pick<RunDetail, 'signals'>): VNode {
   const words = t.workflows
   return (
     <List
       title={words.signals}
       prefix="signals-"
-      page={pageOf(signals, listQuery('signals-'), ({ name }) => name)}
-      keyOf={({ name }) => name}
+      page={pageOf(signals, listQuery('signals-'), ({ name, key = '' }) => `${name} ${key}`)}
+      keyOf={({ name, key }) => JSON.stringify([name, key])}
       columns={[
-        [words.signal, ({ name }) => names(name), 'text'],
+        [words.signal, ({ name, key }) => [names(name), detail(key && names(key))], 'text'],
         [words.state, ({ isRead }) => (isRead ? badge('ok', words.read) : badge('warning', words.notRead))],
         [words.sent, ({ sentMs }) => dateTime(sentMs)],
         [words.value, ({ value }) => <ValueText value={value} />, 'text'],

@@ -1,0 +1,178 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { WorkflowOperator } from '../../src/workflow/internal.ts'
+import { RunStore } from '../../src/workflow/store/run-store.ts'
+import {
+  codeOf,
+  DAY_MS,
+  Declined,
+  HOUR_MS,
+  MINUTE_MS,
+  memoryDatabase,
+  open,
+  recordWarnings,
+  runOnce,
+} from './setup.ts'
+
+const { signal } = new AbortController()
+const PARENT = { name: 'parent', id: '1' }
+
+/** Starts the run 1 of a parent. Without `childFunction`, no process defines its children. */
+async function family(childFunction, parentFunction) {
+  recordWarnings()
+  const db = memoryDatabase()
+  const workflows = await open(db, { concurrency: 1, retentionMs: HOUR_MS })
+  const child = childFunction ? workflows.define('child', childFunction) : workflows.handle('child')
+  const parent = workflows.define('parent', (flow) => parentFunction(flow, child))
+  await parent.start(1)
+  await workflows.advance(0)
+  const { ids } = (await parent.status(1)).operations.at(-1).children
+  return { db, workflows, child, parent, ids }
+}
+
+it('a call rejects with the error of its child, and neither run can then be restarted', async () => {
+  const { workflows, parent, child, ids } = await family(
+    () => Promise.reject(Declined('no', { left: 0 })),
+    (flow, child) => flow.call('ship', child),
+  )
+  await expect(parent.result(1)).rejects.toMatchObject({ code: 'SHOP_DECLINED', data: { left: 0 } })
+  expect([(await child.status(ids[0])).parent, workflows.problems]).toEqual([PARENT, []])
+  expect(await codeOf(child.restart(ids[0]))).toBe('WORKFLOW_NOT_RESTARTABLE')
+  expect(await codeOf(parent.restart(1))).toBe('WORKFLOW_NOT_RESTARTABLE')
+})
+
+it('a cancellation reaches grandchildren, and a parent compensates only after its children', async () => {
+  const undone = []
+  let isDown = true
+  const nest = async (flow, depth) => {
+    const compensate = () => (isDown && depth === 2 ? Promise.reject(new Error('down')) : undone.push(depth))
+    await flow.step('reserve', () => {}, { compensate })
+    await (depth === 2 ? flow.waitFor('never') : flow.all('nest', { name: 'child', version: 1 }, [depth + 1]))
+  }
+  const { workflows, parent } = await family(nest, (flow) => nest(flow, 0))
+  await parent.cancel(1)
+  await workflows.advance(MINUTE_MS)
+  expect([(await parent.status(1)).state, undone]).toEqual(['compensating', []])
+
+  isDown = false
+  await workflows.advance(10 * MINUTE_MS)
+  expect([(await parent.status(1)).state, undone]).toEqual(['cancelled', [2, 1, 0]])
+})
+
+it('a child without a definition is reported, and can be cancelled or defined later', async () => {
+  const { workflows, parent, child, ids } = await family(undefined, (flow, child) =>
+    flow.all('work', child, [1, 2]),
+  )
+  await parent.start(2)
+  await workflows.advance(0)
+  await parent.cancel(2)
+  await workflows.advance(2 * MINUTE_MS)
+  expect((await parent.status(2)).state).toBe('cancelled')
+  expect(workflows.problems).toEqual(Array(2).fill(expect.stringContaining('of "child" is overdue')))
+
+  await child.cancel(ids[1])
+  workflows.define('child', (_, input) => input)
+  expect(await parent.result(1)).toMatchObject([
+    { result: 1 },
+    { state: 'failed', error: { code: 'WORKFLOW_CANCELLED' } },
+  ])
+})
+
+it('cancelling an overdue parent does not leave its children behind', async () => {
+  const { db, workflows, child, ids } = await family(
+    (flow) => flow.waitFor('never'),
+    (flow, child) => flow.call('work', child),
+  )
+  await workflows.close()
+  const later = await open(db)
+  await later.advance(2 * DAY_MS)
+  await later.handle('parent').cancel(1)
+
+  const stub = later.define('parent', () => {})
+  expect(await codeOf(stub.result(1))).toBe('WORKFLOW_CANCELLED')
+  expect((await child.status(ids[0])).state).toBe('cancelled')
+})
+
+it('a child that was deleted by hand fails its call within a day', async () => {
+  const { db, workflows, parent } = await family(undefined, (flow, child) => flow.call('work', child))
+  db.exec(`delete from fenbu_workflow where name = 'child'`)
+  await workflows.advance(DAY_MS)
+  expect((await parent.status(1)).error.code).toBe('WORKFLOW_NOT_FOUND')
+})
+
+it.each([
+  ['resolve', { result: 'by hand' }],
+  ['cancel', { state: 'cancelled' }],
+])('outcomes beyond the size limit are kept until an operator uses %s', async (command, end) => {
+  const { db, workflows, parent, child, ids } = await family(
+    () => 'x'.repeat(150_000),
+    (flow, child) => flow.all('work', child, [1, 2]),
+  )
+  await workflows.advance(HOUR_MS + MINUTE_MS)
+  expect(workflows.problems).toEqual([expect.stringContaining('WORKFLOW_TOO_LARGE')])
+  expect(await child.result(ids[0])).toHaveLength(150_000)
+
+  const operator = await WorkflowOperator.open(db, undefined)
+  const { key } = await operator.previewResolve(PARENT, 'by hand', signal)
+  await (command === 'cancel' ? parent.cancel(1) : operator.resolve(PARENT, key, 'by hand', signal))
+  await workflows.advance(0)
+  expect(await parent.status(1)).toMatchObject(end)
+  await workflows.advance(2 * HOUR_MS)
+  expect(await child.status(ids[0])).toBeUndefined()
+})
+
+const HANDLE = { name: 'child', version: 1 }
+it.each([
+  ['too many inputs', HANDLE, Array(10_001), 'WORKFLOW_TOO_LARGE'],
+  ['a large input', HANDLE, [1, 'x'.repeat(300_000)], 'WORKFLOW_TOO_LARGE'],
+  ['an input that cannot be stored', HANDLE, [1, () => {}], 'WORKFLOW_VALUE_INVALID'],
+  ['inputs that are no array', HANDLE, new Set([1]), 'WORKFLOW_FUNCTION_INVALID'],
+  ['a function for a workflow', function ship() {}, [1], 'WORKFLOW_FUNCTION_INVALID'],
+])('with %s, the parent is stuck and has started no child', async (_, workflow, inputs, code) => {
+  expect(await runOnce((flow) => flow.all('work', workflow, inputs), {}, 0)).toMatchObject({
+    problem: { code },
+    operations: [],
+  })
+})
+
+it('no inputs give no outcomes', async () => {
+  expect((await runOnce((flow) => flow.all('work', HANDLE, []))).result).toEqual([])
+})
+
+it('a replay with another number of inputs makes the parent stuck', async () => {
+  let count = 0
+  const { parent } = await family(
+    () => {},
+    (flow, child) => flow.all('work', child, Array(++count)),
+  )
+  expect((await parent.status(1)).problem.code).toBe('WORKFLOW_REPLAY_MISMATCH')
+})
+
+it('a tick that waits for its child makes later ticks be skipped', async () => {
+  const workflows = await open()
+  const child = workflows.define('child', (flow) => flow.sleep('work', MINUTE_MS))
+  const job = workflows.schedule('job', '0 0 29 2 *', (flow) => flow.call('work', child), { catchUpMs: 0 })
+  const id = await job.trigger()
+  await workflows.advance(0)
+  expect(await codeOf(job.trigger())).toBe('WORKFLOW_SKIPPED')
+  await workflows.advance(MINUTE_MS)
+  expect((await job.status(id)).state).toBe('completed')
+})
+
+it.each([
+  ['forward', 1],
+  ['reverse', -1],
+])(
+  'a parent reads few rows for each child, and is replayed once, if they end in %s order',
+  async (_, sign) => {
+    const findAll = vi.spyOn(RunStore.prototype, 'findAll')
+    onTestFinished(() => findAll.mockRestore())
+    const delays = Array.from({ length: 30 }, (_, index) => (30 + sign * index) * MINUTE_MS)
+    const run = vi.fn((flow, child) => flow.all('work', child, delays))
+    const { workflows, parent } = await family((flow, ms) => flow.sleep('work', ms), run)
+    await workflows.advance(HOUR_MS)
+
+    expect(await parent.result(1)).toHaveLength(30)
+    expect(findAll.mock.calls.flatMap(([keys]) => keys).length).toBeLessThanOrEqual(4 * 30)
+    expect(run).toHaveBeenCalledTimes(2)
+  },
+)
