@@ -172,7 +172,7 @@ it.each([
     await workflows.advance(HOUR_MS)
 
     expect(await parent.result(1)).toHaveLength(30)
-    expect(findAll.mock.calls.flatMap(([keys]) => keys).length).toBeLessThanOrEqual(4 * 30)
+    expect(findAll.mock.calls.flatMap(([keys]) => keys).length).toBeLessThanOrEqual(6 * 30)
     expect(run).toHaveBeenCalledTimes(2)
   },
 )

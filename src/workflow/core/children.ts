@@ -73,8 +73,8 @@ function* tryStart(run: OwnedRun, index: number, operation: ChildrenOperation): 
 function* tryWait(run: OwnedRun, children: Children): Procedure<void> {
   let { endedFrom } = children
 
-  // The batches double, so the rows that are read are in proportion to the children that have ended.
-  for (let size = 1; endedFrom > 0; size = Math.min(2 * size, BATCH_MAX)) {
+  // The batches grow geometrically, so the rows that are read are in proportion to the children that have ended.
+  for (let size = 1; endedFrom > 0; size = Math.min(4 * size, BATCH_MAX)) {
     const from = Math.max(0, endedFrom - size)
     const found = yield* read(run, childKeys(children, from, endedFrom))
     endedFrom = from + found.findLastIndex(isUnfinished) + 1
@@ -96,7 +96,7 @@ function* cancelAll(run: OwnedRun, children: Children): Procedure<void> {
     for (const child of yield* read(run, keys)) {
       if (child === undefined || child.record.outcome) continue
       yield* keepOwning(run)
-      yield { type: 'change-child', key: child, change: cancelledByParent }
+      yield { type: 'change-child', key: child, known: child, change: cancelledByParent }
     }
   amendChildren(run, { ...children, areCancelled: true })
 }

@@ -13,7 +13,13 @@ export type Command =
   /** Like `read`, but an unfinished child may be out of date. Reply: for each key, its `Run` or undefined. */
   | { readonly type: 'read-children'; readonly keys: readonly RunKey[] }
   /** Reads a child on the primary and writes its change, until that succeeds. Reply: the `Run` after it, or undefined. */
-  | { readonly type: 'change-child'; readonly key: RunKey; change(child: Run, nowMs: number): Run }
+  | {
+      readonly type: 'change-child'
+      readonly key: RunKey
+      /** A row that `change` alters, with which the first attempt needs no read. */
+      readonly known?: Run
+      change(child: Run, nowMs: number): Run
+    }
   /** Starts the workflow function, or settles its pending operation. `await` then replies with a `Request`. */
   | { readonly type: 'resume'; readonly settlement: Settlement | undefined }
   /** Starts the action or the compensation of a step. `await` then replies with an `Attempt`. */

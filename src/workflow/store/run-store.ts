@@ -137,10 +137,15 @@ export class RunStore {
     return runs
   }
 
-  /** Applies one of the core's changes, and returns the row after it. Fails with `WORKFLOW_NOT_FOUND`. */
-  async change(key: RunKey, change: (run: Run, nowMs: number) => Run, signal: AbortSignal): Promise<Run> {
+  /** Applies one of the core's changes, and returns the row after it. `known` saves the first read. Fails with `WORKFLOW_NOT_FOUND`. */
+  async change(
+    key: RunKey,
+    change: (run: Run, nowMs: number) => Run,
+    signal: AbortSignal,
+    known?: Run,
+  ): Promise<Run> {
     for (let conflicts = 0; ; conflicts++) {
-      const found = await this.read(key, signal)
+      const found = known && conflicts === 0 ? known : await this.read(key, signal)
       if (found === undefined) throw notFound(key)
       const changed = change(found, this.clock.nowMs())
       if (changed === found) return found

@@ -137,7 +137,10 @@ export class Driver {
         return this.#untilAnswered((deadline) => store.findAll(command.keys, deadline))
       case 'change-child':
         return this.#untilAnswered((deadline) =>
-          unlessCode(store.change(command.key, command.change, deadline), 'WORKFLOW_NOT_FOUND'),
+          unlessCode(
+            store.change(command.key, command.change, deadline, command.known),
+            'WORKFLOW_NOT_FOUND',
+          ),
         )
       case 'resume':
         return this.#begin(this.#function.resume(command.settlement))

@@ -52,7 +52,7 @@ export async function openWorker(
 
   /** Makes the parent find a child unfinished that it does not wait for yet, and wait for it. */
   async function untilAwaited(parent: string) {
-    const text = `select id from fenbu_workflow where id = '${parent}' and record like '%"endedFrom":1%'`
+    const text = `select id from fenbu_workflow where id = '${parent}' and owner is null and record like '%"endedFrom":1%'`
     while ((await database.query(text)).length === 0) await sleep(POLL_MS)
   }
 

@@ -81,7 +81,9 @@ export function watchWrites({ dialect, client }: Database, onPoint: (hit: Hit) =
 
 function wrapPool(pool, checkout: string, watchConnection): void {
   const connect = pool[checkout].bind(pool)
-  pool[checkout] = async () => {
+  pool[checkout] = async (callback) => {
+    // `pool.query` of pg passes a callback. The workload uses it only for reads.
+    if (callback) return connect(callback)
     const client = await connect()
     const { query } = Object.getPrototypeOf(client)
     const before = watchConnection(() =>
