@@ -82,6 +82,7 @@ export interface ConsumerSetup {
   /** True for the consumer of replies. It closes last, because other handlers may be waiting for a reply. */
   readonly isReplyConsumer?: boolean
   readonly onInterrupted?: BaseConsumerSetup['onInterrupted']
+  readonly keepsDeliveryCount?: boolean
   readonly onSubscribed?: BaseConsumerSetup['onSubscribed']
 }
 
@@ -241,6 +242,10 @@ export class ClientCore {
     return this.#handle(where, consumer, kind, { concurrency: size.concurrency, prefetch: options.prefetch })
   }
 
+  get effectiveDrainTimeoutMs(): number {
+    return this.drainTimeoutMs ?? this.#options.drainTimeoutMs
+  }
+
   /** All consumers but those of replies. */
   get applicationConsumers(): readonly BaseConsumer[] {
     return [...this.consumers].filter((consumer) => !this.#replyConsumers.has(consumer))
@@ -365,7 +370,7 @@ export class ClientCore {
   async #end(consumer: BaseConsumer): Promise<void> {
     this.#claims.delete(consumer)
     this.#batchers.get(consumer)?.setFlushing(true)
-    await consumer.close(this.drainTimeoutMs ?? this.#options.drainTimeoutMs)
+    await consumer.close(this.effectiveDrainTimeoutMs)
     this.#batchers.delete(consumer)
     this.consumers.delete(consumer)
     this.#replyConsumers.delete(consumer)
@@ -379,7 +384,7 @@ export class ClientCore {
     await this.stopConsuming()
     this.#takesReplies = false
     await this.#endAll(this.#replyConsumers)
-    await this.publisher.close(this.drainTimeoutMs ?? this.#options.drainTimeoutMs)
+    await this.publisher.close(this.effectiveDrainTimeoutMs)
     await Promise.all([this.publishing, this.consuming, this.raw].map((connection) => connection.close()))
   }
 }

@@ -1,3 +1,4 @@
+import { withTimeout } from '../platform/base/index.ts'
 import type { MessageProperties } from '../protocols/amqp/index.ts'
 import type { ClientCore, Consumer, ConsumerSetup } from './client-core.ts'
 import type { Delivery } from './consuming/delivery.ts'
@@ -25,13 +26,26 @@ export class RawQueue {
     this.#setup = setup
   }
 
+  /** True if the options name one. AMQP cannot read the arguments or the policy of an existing queue. */
+  get hasDeadLetterExchange(): boolean {
+    return this.#setup.layout?.arguments.has('x-dead-letter-exchange') === true
+  }
+
   /** As `Queue.consume`, but it neither decodes nor replies. */
   consume(handlers: RawHandlers, options: ConsumeOptions): Promise<Consumer> {
     const handle: ConsumerSetup['handle'] = (delivery, limit) => {
       const timeLimit: TimeLimit = (work) => limit((_body, { signal }) => work(signal))(undefined, delivery)
       return start(undefined, delivery, () => handlers.handle(delivery, timeLimit))
     }
-    return this.#core.consume({ ...this.#setup, ...handlers, handle }, options)
+    return this.#core.consume({ ...this.#setup, ...handlers, handle, keepsDeliveryCount: true }, options)
+  }
+
+  /** Closes the client's consumers, and waits for them and then for `remaining` within one `drainTimeoutMs`. */
+  async drain(remaining: () => Promise<unknown>): Promise<void> {
+    const { world, effectiveDrainTimeoutMs } = this.#core
+    const stopped = this.#core.stopConsuming()
+    await withTimeout(world.timers, effectiveDrainTimeoutMs, stopped.then(remaining), () => undefined)
+    await stopped
   }
 
   /** See `publishReply`. */

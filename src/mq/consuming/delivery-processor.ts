@@ -386,7 +386,12 @@ export class DeliveryProcessor {
   async #recordOutcome(run: Run, outcome: Outcome): Promise<void> {
     const { delivery } = run
     if (run.timeoutRecorded) await run.timeoutRecorded
-    if (outcome === 'handled') {
+    if (outcome === 'handled' && delivery.rejection?.requeue) {
+      this.counters.handled++
+      // The redelivery follows at once, and would take the record of this run for a crash.
+      await run.marker?.remove()
+      delivery.settle()
+    } else if (outcome === 'handled') {
       this.counters.handled++
       this.#finish(delivery)
       // Without an id the redelivery cannot be recognised as handled, and only the marker ends the repetition.
@@ -435,19 +440,16 @@ export class DeliveryProcessor {
         if (disposition === 'dead') this.#setup.onDeadLetter(delivery, failure.error)
         else log('message.failed', { queue: this.#setup.queue, messageId, attempt, error: failure.error })
         // Not recorded as finished: a dead letter that is put back has the identity of its first attempt, and has to run.
-        delivery.ack()
+        delivery.settle()
         resolve(marker?.remove())
       })
     })
   }
 
   #finish(delivery: Delivery): void {
-    // Not recorded as finished: if the rejection is lost, the redelivery must not be acknowledged without a run.
-    if (delivery.isRejected) {
-      delivery.reject()
-      return
-    }
-    delivery.ack()
+    delivery.settle()
+    // The redelivery of a rejected message must not be acknowledged without a run.
+    if (delivery.rejection) return
     if (delivery.identity) this.#attempts.finished(delivery.identity)
   }
 

@@ -65,8 +65,8 @@ export class Delivery implements MessageContext {
   /** Monotonic time of arrival. */
   readonly receivedMs: number
   isAcknowledged = false
-  /** Set by a handler of a `RawQueue` before it returns, so that the message is rejected instead of acknowledged. */
-  isRejected = false
+  /** Set by a handler of a `RawQueue` before it ends, so that `settle` rejects the message. */
+  rejection: { readonly requeue: boolean } | undefined
   /** True if the consumer knows of another copy of the message. */
   hasKnownCopy = false
   /** True if the message must not share a batch, because it may be the cause of an earlier failure. */
@@ -237,9 +237,10 @@ export class Delivery implements MessageContext {
     if (this.canSettle) this.#source.acknowledgements.nack(this.#tag, true)
   }
 
-  /** Leaves the message to its queue's dead-letter exchange, if its channel is still open. */
-  reject(): void {
-    if (this.canSettle) this.#source.acknowledgements.nack(this.#tag, false)
+  /** Acknowledges the message or applies its `rejection`, if its channel is still open. */
+  settle(): void {
+    if (this.rejection === undefined) this.ack()
+    else if (this.canSettle) this.#source.acknowledgements.nack(this.#tag, this.rejection.requeue)
   }
 
   #hasFlag(header: string): boolean {

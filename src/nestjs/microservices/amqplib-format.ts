@@ -4,10 +4,13 @@ import { tableOption } from '../../mq/internal.ts'
 import { WHERE } from './options.ts'
 
 /** The options of amqplib's `sendToQueue`. */
-export interface PublishOptions extends Omit<MessageProperties, 'headers' | 'expiration'> {
+export interface PublishOptions extends Omit<MessageProperties, 'headers' | 'expiration' | 'deliveryMode'> {
   readonly headers?: object
   readonly expiration?: string | number
   readonly persistent?: boolean
+  readonly deliveryMode?: boolean | number
+  readonly CC?: string | string[]
+  readonly BCC?: string | string[]
 }
 
 /** `headers` is always present, as it is in a message of Nest's client. */
@@ -19,12 +22,16 @@ export function amqplibPropertiesOf(properties: MessageProperties): Record<strin
 export function propertiesOf({
   headers,
   expiration,
-  persistent,
+  deliveryMode,
+  persistent = deliveryMode === true || deliveryMode === 2,
+  CC,
+  BCC,
   ...others
 }: PublishOptions): MessageProperties {
+  const fields = fieldsOf({ ...headers, ...(CC && { CC: [CC].flat() }), ...(BCC && { BCC: [BCC].flat() }) })
   return {
     ...others,
-    ...(headers && { headers: tableOption(WHERE, 'headers', Object.fromEntries(fieldsOf(headers))) }),
+    headers: tableOption(WHERE, 'headers', Object.fromEntries(fields)),
     ...(expiration !== undefined && { expiration: String(expiration) }),
     ...(persistent && { deliveryMode: 2 }),
   }
@@ -50,5 +57,8 @@ function fieldsOf(object: object): [string, unknown][] {
 
 function fieldOf(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return value
+  // This is amqplib's notation for a value with an explicit type.
+  if ('!' in value && 'value' in value)
+    return value['!'] === 'timestamp' ? { timestamp: value.value } : fieldOf(value.value)
   return Array.isArray(value) ? value.map(fieldOf) : new Map(fieldsOf(value))
 }

@@ -1,9 +1,8 @@
 import { type MessageHandler, RmqContext, type Server, Transport } from '@nestjs/microservices'
-import { nonRetryable } from '../../mq/index.ts'
 import { type Delivery, mqClientError, type RawQueue, type TimeLimit } from '../../mq/internal.ts'
 import { isFenbuError, shownError } from '../../platform/base/index.ts'
-import { runEventHandlers } from './event-handlers.ts'
-import type { ResolvedTransportOptions } from './options.ts'
+import { HandlerRun } from './handler-run.ts'
+import type { DispatchOptions } from './options.ts'
 import { INTERNAL_ERROR, Replies } from './replies.ts'
 import { CHANNEL, RmqMessage } from './rmq-message.ts'
 import { Settlement, warnOfTransport } from './settlement.ts'
@@ -36,25 +35,25 @@ export class Dispatcher {
   endHook: EndHook | undefined
   readonly #server: Server
   readonly #queue: RawQueue
-  readonly #options: ResolvedTransportOptions
+  readonly #options: DispatchOptions
+  /** The runs that have not ended. The consumer knows only those whose message is unsettled. */
+  readonly #runs = new Map<HandlerRun, Promise<void>>()
 
-  constructor(server: Server, queue: RawQueue, options: ResolvedTransportOptions) {
+  constructor(server: Server, queue: RawQueue, options: DispatchOptions) {
     this.#server = server
     this.#queue = queue
     this.#options = options
   }
 
-  /** Rejects if the message must be retried or dead-lettered. */
+  /** Settles as `Settlement.outcome` does, which can be before the handlers end. */
   async handle(delivery: Delivery, limit: TimeLimit): Promise<void> {
     const { where, deserializer } = this.#options
-    const settlement = new Settlement(where)
+    const settlement = new Settlement(where, this.#queue, delivery)
     const message = new RmqMessage(delivery, settlement)
     let packet: Packet
     try {
       const value = parsed(message.content.toString())
-      packet = this.#packetOf(
-        deserializer ? await deserializer.deserialize(value, message.properties) : value,
-      )
+      packet = this.#packetOf(await deserializer.deserialize(value, message.properties))
     } catch (error) {
       return await this.#refuseMalformed(delivery, error)
     }
@@ -70,19 +69,19 @@ export class Dispatcher {
     }
 
     const context = new RmqContext([message, CHANNEL, pattern])
-    const runEvent = async (signal: AbortSignal): Promise<void> => {
-      await runEventHandlers(handler, data, context)
-      if (this.#options.waitsForAck && !settlement.decision) await settlement.wait(pattern, signal)
-    }
-    try {
-      await this.#withHooks(context, () =>
-        replies ? this.#answer(() => handler(data, context), replies, limit) : limit(runEvent),
-      )
-    } catch (error) {
-      if (!settlement.decision) throw error
-      return this.#settle(delivery, settlement, error)
-    }
-    this.#settle(delivery, settlement, undefined)
+    const run = new HandlerRun(this.#options, delivery, settlement, replies)
+    const work = (): unknown => this.#withHooks(context, () => run.execute(handler, data, context, limit))
+    this.#runs.set(
+      run,
+      run.settleAfter(work).then(() => void this.#runs.delete(run)),
+    )
+    await settlement.outcome
+  }
+
+  /** Takes no more messages, waits up to `drainTimeoutMs` for all runs, and abandons the rest. */
+  async drain(): Promise<void> {
+    await this.#queue.drain(() => Promise.all(this.#runs.values()))
+    for (const run of this.#runs.keys()) run.abandon()
   }
 
   /** Tells the caller of a dead-lettered request, because Nest's client has no timeout. */
@@ -93,10 +92,12 @@ export class Dispatcher {
 
   #packetOf(value: unknown): Packet {
     const { id, data, pattern: given } = Object(value)
-    if (given === undefined) throw new TypeError('it is not of the form { pattern, data }')
+    // A missing pattern stays undefined, which is the key of `@EventPattern()`.
     const pattern = typeof given === 'string' ? given : JSON.stringify(given)
     // Before Nest 12, `getHandlerByPattern` parses every pattern as JSON, and so creates an exception for each message.
     const handler = this.#server.getHandlers().get(pattern) ?? this.#server.getHandlerByPattern(pattern)
+    if (!handler && given === undefined && id === undefined)
+      throw new TypeError('it is not of the form { pattern, data }')
     return { id, data, pattern, handler }
   }
 
@@ -109,32 +110,6 @@ export class Dispatcher {
       err: { status: 'error', message: 'The request cannot be decoded' },
       isDisposed: true,
     })
-  }
-
-  async #answer(call: () => Promise<unknown>, replies: Replies, limit: TimeLimit): Promise<void> {
-    let last = INTERNAL_ERROR
-    try {
-      await limit(async (signal) => {
-        last = await replies.begin(await call(), signal)
-      })
-    } catch (error) {
-      if (replies.isInterrupted) throw error
-      // The handler has timed out, or an exception filter has thrown. Nest logs neither.
-      warnOfTransport(`${this.#options.where}: a request failed: ${shownError(error)}`)
-      return await replies.end(INTERNAL_ERROR)
-    }
-    await replies.end(last)
-  }
-
-  /** Applies the application's decision. `error` is that of the handler, if it has failed too. */
-  #settle(delivery: Delivery, settlement: Settlement, error: unknown): void {
-    const { decision = 'ack' } = settlement
-    if (decision === 'ack') settlement.isAcknowledged = true
-    else if (decision === 'reject' && this.#options.hasDeadLetterExchange) delivery.isRejected = true
-    else {
-      const reason = error ?? new Error('the handler called nack or reject')
-      throw decision === 'requeue' ? reason : nonRetryable(reason)
-    }
   }
 
   #withHooks(context: RmqContext, work: () => unknown): unknown {

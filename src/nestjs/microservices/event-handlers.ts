@@ -1,12 +1,20 @@
 import type { MessageHandler, RmqContext } from '@nestjs/microservices'
 import { isObservable, lastValueFrom } from 'rxjs'
+import type { Cancellation } from './cancellation.ts'
 
-/** The handlers that have been started for each event that has several. */
-const runsOf = new WeakMap<object, Promise<void>[]>()
+/** For each event that has several handlers, the function that takes the result of one. */
+const collectors = new WeakMap<object, (returned: Promise<unknown>) => void>()
 
 /** Settles when all handlers of an event and their Observables have ended. Rejects with the error of one that failed. */
-export function runEventHandlers(first: MessageHandler, data: unknown, context: RmqContext): Promise<void> {
-  return first.next ? runSeveral(first, data, context) : completionOf(first(data, context))
+export function runEventHandlers(
+  first: MessageHandler,
+  data: unknown,
+  context: RmqContext,
+  cancellation: Cancellation,
+): Promise<void> {
+  return first.next
+    ? runSeveral(first, data, context, cancellation)
+    : completionOf(first(data, context), cancellation)
 }
 
 /**
@@ -21,32 +29,36 @@ export function separateResults(handler: MessageHandler): void {
 
   const separated: MessageHandler = async (...args) => {
     const result = next(...args)
-    const runs = runsOf.get(args.at(-1))
+    const collect = collectors.get(args.at(-1))
     // A request is answered with the joined results.
-    return runs === undefined ? result : addRun(runs, result)
+    return collect ? collect(result) : result
   }
   handler.next = separated
 }
 
-async function runSeveral(first: MessageHandler, data: unknown, context: RmqContext): Promise<void> {
+async function runSeveral(
+  first: MessageHandler,
+  data: unknown,
+  context: RmqContext,
+  cancellation: Cancellation,
+): Promise<void> {
   const runs: Promise<void>[] = []
-  runsOf.set(context, runs)
-  addRun(runs, first(data, context))
+  const collect = (returned: Promise<unknown>): void => {
+    const run = completionOf(returned, cancellation)
+    // It may fail before it is awaited.
+    run.catch(() => undefined)
+    runs.push(run)
+  }
+  collectors.set(context, collect)
+  collect(first(data, context))
 
   // The list may grow meanwhile, because a request-scoped handler starts its successor only once it has an instance.
   for (const run of runs) await run.catch(() => undefined)
   await Promise.all(runs)
 }
 
-function addRun(runs: Promise<void>[], returned: Promise<unknown>): void {
-  const run = completionOf(returned)
-  // It may fail before it is awaited.
-  run.catch(() => undefined)
-  runs.push(run)
-}
-
 /** Nest's exception filter turns a thrown error into an Observable that fails. */
-async function completionOf(returned: Promise<unknown>): Promise<void> {
+async function completionOf(returned: Promise<unknown>, cancellation: Cancellation): Promise<void> {
   const result = await returned
-  if (isObservable(result)) await lastValueFrom(result, { defaultValue: undefined })
+  if (isObservable(result)) await lastValueFrom(cancellation.applyTo(result), { defaultValue: undefined })
 }

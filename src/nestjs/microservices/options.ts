@@ -28,7 +28,7 @@ export interface FenbuTransportOptions
   /** The name of the queue that the clients send to. */
   readonly queue: string
   /**
-   * Maximum number of messages that are handled at the same time. Default 100, or `prefetch` if that is less. If too small,
+   * Maximum number of unacknowledged messages that are handled at the same time. Default 100, or `prefetch` if that is less. If too small,
    * handlers that call their own service wait for each other.
    */
   readonly concurrency?: number
@@ -37,6 +37,16 @@ export interface FenbuTransportOptions
    * it is acknowledged when its handler returns.
    */
   readonly noAck?: boolean
+  /**
+   * Delay before each retry of a failed event, in ms. Default [1 000, 10 000, 60 000]. After the last attempt the event goes to
+   * `<queue>.dead`. A handler skips the retries with `nack(message, false, false)`.
+   */
+  readonly retryDelaysMs?: readonly number[]
+  /**
+   * Time limit for a handler and its Observable, in ms. After it an unacknowledged event is retried, and a request gets an error.
+   * The Observable is unsubscribed once it has emitted. Default: none but the broker's consumer timeout.
+   */
+  readonly handlerTimeoutMs?: number
   /** Converts each reply, as in `Transport.RMQ`. */
   readonly serializer?: Serializer
   /** Converts each message to `{ pattern, data, id }`, as in `Transport.RMQ`. */
@@ -51,9 +61,12 @@ export interface ResolvedTransportOptions {
   readonly queueOptions: QueueOptions
   readonly consumeOptions: ConsumeOptions
   readonly waitsForAck: boolean
-  readonly hasDeadLetterExchange: boolean
-  readonly serializer: Serializer | undefined
-  readonly deserializer: Deserializer | undefined
+}
+
+/** The options with the serializer and deserializer, which default to those of the installed Nest. */
+export interface DispatchOptions extends ResolvedTransportOptions {
+  readonly serializer: Serializer
+  readonly deserializer: Deserializer
 }
 
 export const WHERE = 'FenbuTransport'
@@ -88,13 +101,15 @@ const OPTIONS = [
   ...CONSUME_OPTIONS,
 ]
 
-const USE_BINDINGS = 'use bindings: [{ exchange, exchangeType, routingKey }]'
+const USE_BINDINGS =
+  "use bindings: [{ exchange, exchangeType, routingKey }], with exchangeType: 'topic' if you had none"
 const ONLY_FOR_CLIENTS = 'give it only to the clients'
 /** The options of `Transport.RMQ` in Nest 10 to 12 that are not supported, each with the advice for its users. */
 const RMQ_OPTIONS: Readonly<Record<string, string>> = {
   urls: 'use url, which can list several hosts, as in amqp://h1,h2',
   queueOptions: "use durable and arguments, as in arguments: { 'x-dead-letter-exchange': 'failed' }",
-  prefetchCount: 'use concurrency',
+  prefetchCount:
+    'use concurrency if it is above 0 and noAck is false; otherwise remove it, because it had no effect',
   isGlobalPrefetchCount: 'remove it, because concurrency applies to one transport',
   noAssert: 'use declare: false',
   socketOptions: 'use mq: { tls, heartbeatSeconds, reconnectDelayMsMax }',
@@ -137,8 +152,5 @@ export function resolveTransportOptions(options: FenbuTransportOptions): Resolve
     queueOptions: pick(QUEUE_OPTIONS),
     consumeOptions: { ...pick(CONSUME_OPTIONS), concurrency },
     waitsForAck: !booleanOption(WHERE, 'noAck', options.noAck, true),
-    hasDeadLetterExchange: options.arguments?.['x-dead-letter-exchange'] !== undefined,
-    serializer,
-    deserializer,
   }
 }

@@ -1,9 +1,9 @@
 import type { WritePacket } from '@nestjs/microservices'
-import { isObservable, type Observable } from 'rxjs'
+import type { Observable } from 'rxjs'
 import type { Delivery, RawQueue } from '../../mq/internal.ts'
-import { isFenbuError, shownError } from '../../platform/base/index.ts'
+import { shownError } from '../../platform/base/index.ts'
 import { propertiesOf } from './amqplib-format.ts'
-import type { ResolvedTransportOptions } from './options.ts'
+import type { DispatchOptions } from './options.ts'
 import { warnOfTransport } from './settlement.ts'
 
 /** Nest's answer to an error that the caller must not see. */
@@ -12,90 +12,83 @@ export const INTERNAL_ERROR: WritePacket = {
   isDisposed: true,
 }
 
+interface StreamListener {
+  /** Called before each reply that is not the last. */
+  readonly beforeReply: () => void
+  /** Called if a reply could not be sent, after which further values are dropped. */
+  readonly failed: () => void
+}
+
 /** The replies to one request, in Nest's format: one for each value, of which the last has `isDisposed` or `err`. */
 export class Replies {
   readonly #queue: RawQueue
-  readonly #options: ResolvedTransportOptions
+  readonly #options: DispatchOptions
   readonly #delivery: Delivery
   readonly #replyTo: string
   /** Resolves when every value before the last reply has been confirmed or has failed. */
   #earlier: Promise<unknown> | undefined
   #hasFailed = false
+  #hasEnded = false
 
-  constructor(queue: RawQueue, options: ResolvedTransportOptions, delivery: Delivery, replyTo: string) {
+  constructor(queue: RawQueue, options: DispatchOptions, delivery: Delivery, replyTo: string) {
     this.#queue = queue
     this.#options = options
     this.#delivery = delivery
     this.#replyTo = replyTo
   }
 
-  /** True if the broker delivers the request again, because its channel has closed or is about to. */
-  get isInterrupted(): boolean {
-    return this.#delivery.signal.aborted
-  }
-
-  /** Sends the replies for a handler's result except the last one, which it returns for `end`. */
-  begin(result: unknown, signal: AbortSignal): WritePacket | Promise<WritePacket> {
-    return isObservable(result) ? this.#stream(result, signal) : { response: result, isDisposed: true }
-  }
-
-  /** Sends the last reply. Never rejects, because the handler has done its work and must not run again. */
-  end(packet: WritePacket & { readonly id?: unknown }): Promise<void> {
-    // `close` has abandoned the handler, and another process answers the request.
-    if (isFenbuError(this.#delivery.signal.reason, 'MQ_CLOSED')) return Promise.resolve()
-    return this.#queue.waitForReply(this.#replyTo, this.#sendLast(packet))
-  }
-
-  /**
-   * An abort takes effect only when a further value is due. An interceptor makes every result an Observable, and could not end its
-   * transaction if it were unsubscribed while the handler runs.
-   */
-  #stream(values: Observable<unknown>, signal: AbortSignal): Promise<WritePacket> {
-    return new Promise((resolve, reject) => {
+  /** Sends the replies for an Observable except the last one, with which it resolves. */
+  stream(values: Observable<unknown>, listener: StreamListener): Promise<WritePacket> {
+    return new Promise((resolve) => {
       // As in Nest, a value shares its reply with a completion in the same tick. The client then omits an undefined one.
       let held: WritePacket | undefined
-      let hasEnded = false
       const flush = (): void => {
-        if (held === undefined) return
-        if (signal.aborted) reject(signal.reason)
-        else if (!this.#hasFailed) this.#sendValue(held)
+        if (held) this.#sendValue(held, listener)
         held = undefined
-      }
-      const end = (last: WritePacket | undefined): void => {
-        held = undefined
-        hasEnded = true
-        resolve({ ...last, isDisposed: true })
-      }
-      const afterValue = (): void => {
-        flush()
-        if (hasEnded || !(signal.aborted || this.#hasFailed)) return
-        end(INTERNAL_ERROR)
-        subscription.unsubscribe()
       }
 
-      const subscription = values.subscribe({
+      values.subscribe({
         next: (response) => {
-          if (held === undefined) process.nextTick(afterValue)
+          if (held === undefined) process.nextTick(flush)
           flush()
           held = { response }
         },
         error: (err) => {
           flush()
-          end({ err })
+          resolve({ err, isDisposed: true })
         },
-        complete: () => end(held),
+        complete: () => {
+          resolve({ ...held, isDisposed: true })
+          held = undefined
+        },
       })
     })
   }
 
-  #sendValue(packet: WritePacket): void {
-    const sent = this.#send(packet)
+  /** Sends the last reply. Never rejects, because the handler has done its work and must not run again. */
+  end(packet: WritePacket & { readonly id?: unknown }): Promise<void> {
+    return this.#queue.waitForReply(this.#replyTo, this.#sendLast(packet))
+  }
+
+  /** Sends `error`, if given, without waiting for earlier replies, and nothing after it. */
+  abort(error: WritePacket | undefined): void {
+    if (error && !this.#hasEnded) void this.#send(error)
+    this.#hasEnded = true
+  }
+
+  #sendValue(packet: WritePacket, { beforeReply, failed }: StreamListener): void {
+    beforeReply()
+    if (this.#hasEnded || this.#hasFailed) return
+    const sent = this.#send(packet).then(() => this.#hasFailed && failed())
     this.#earlier = this.#earlier?.then(() => sent) ?? sent
   }
 
   async #sendLast(packet: WritePacket): Promise<void> {
     // A stream that lacks a value must not end as a success.
     if (this.#earlier) await this.#earlier
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+
     if (!this.#hasFailed) await this.#send(packet)
     if (this.#hasFailed) await this.#send(INTERNAL_ERROR)
   }
@@ -104,11 +97,15 @@ export class Replies {
     const { serializer, where } = this.#options
     const { correlationId } = this.#delivery.message.properties
     try {
-      const serialized = serializer ? serializer.serialize({ ...packet }) : packet
+      const serialized = serializer.serialize({ ...packet })
       // A serializer returns the properties of the message in `options`.
       const { options } = serialized
-      const body = Buffer.from(JSON.stringify(options ? { ...serialized, options: undefined } : serialized))
-      const properties = { ...(options && propertiesOf(options)), correlationId }
+      if (options !== undefined) delete serialized.options
+      const body = Buffer.from(JSON.stringify(serialized))
+      const properties = {
+        ...(options && propertiesOf(options)),
+        correlationId: correlationId ?? options?.correlationId,
+      }
       await this.#queue.publishReply(this.#replyTo, body, properties)
     } catch (error) {
       if (!this.#hasFailed)

@@ -1,3 +1,5 @@
+import { nonRetryable } from '../../mq/index.ts'
+import type { Delivery, RawQueue } from '../../mq/internal.ts'
 import { abortableWait } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
@@ -8,26 +10,54 @@ export type Decision = 'ack' | 'requeue' | 'reject'
 /** Time after which a missing acknowledgement is reported, in ms. */
 const ACK_WARNING_MS = 60_000
 
-/** The application's decision about one delivery. The first one counts, and takes effect when the handlers have ended. */
+/**
+ * The outcome of one delivery. The first of the application's decision and the transport's own counts. It takes effect at once and
+ * frees the consumer's slot, also if the handlers still run.
+ */
 export class Settlement {
-  decision: Decision | undefined
-  /** Set when the transport has acknowledged the message, so that a decision comes too late. */
-  isAcknowledged = false
+  /** Rejects if the message must be retried or dead-lettered. */
+  readonly outcome: Promise<void>
+  isSettled = false
+  /** True if the message has left its queue, so that no other server answers it. */
+  isRemoved = false
   readonly #where: string
+  readonly #queue: RawQueue
+  readonly #delivery: Delivery
+  #resolve!: () => void
+  #reject!: (error: unknown) => void
+  #hasDecision = false
   #decided: (() => void) | undefined
 
-  constructor(where: string) {
+  constructor(where: string, queue: RawQueue, delivery: Delivery) {
     this.#where = where
+    this.#queue = queue
+    this.#delivery = delivery
+    this.outcome = new Promise((resolve, reject) => {
+      this.#resolve = resolve
+      this.#reject = reject
+    })
   }
 
+  /** Applies a call of `ack`, `nack` or `reject`. */
   decide(decision: Decision): void {
-    if (this.decision !== undefined) return
-    this.decision = decision
+    if (this.#hasDecision) return
+    this.#hasDecision = true
     this.#decided?.()
-    if (this.isAcknowledged && decision !== 'ack')
+
+    if (!this.isSettled) this.#settle(decision)
+    else if (this.isRemoved && decision !== 'ack')
       warnOfTransport(
-        `${this.#where}: nack or reject had no effect, because the message was acknowledged when its handler returned; await the work in the handler, or set noAck: false if the message is an event`,
+        `${this.#where}: nack or reject had no effect, because the message was acknowledged when its handler returned or its stream began; call it before that, or set noAck: false if the message is an event`,
       )
+  }
+
+  acknowledge(): void {
+    if (!this.isSettled) this.#settle('ack')
+  }
+
+  fail(error: unknown): void {
+    this.isSettled = true
+    this.#reject(error)
   }
 
   /** Waits for a decision that has not been made yet. Rejects with the signal's reason. */
@@ -38,6 +68,18 @@ export class Settlement {
       const timer = nodeUnrefTimers.after(ACK_WARNING_MS, () => warnOfTransport(problem))
       return () => timer.cancel()
     })
+  }
+
+  #settle(decision: Decision): void {
+    const requeue = decision === 'requeue'
+    this.isSettled = true
+    this.isRemoved = !requeue && !this.#delivery.signal.aborted
+    if (decision !== 'ack') this.#delivery.rejection = { requeue }
+
+    // Without a dead-letter exchange the broker discards a rejected message, so the consumer first copies it to `<queue>.dead`.
+    if (decision === 'reject' && !this.#queue.hasDeadLetterExchange)
+      this.#reject(nonRetryable(new Error('the handler called nack or reject without requeue')))
+    else this.#resolve()
   }
 }
 

@@ -1,4 +1,4 @@
-import { type CustomTransportStrategy, Server, Transport } from '@nestjs/microservices'
+import { type CustomTransportStrategy, Server, ServerRMQ, Transport } from '@nestjs/microservices'
 import { distinctUntilChanged, type Observable, ReplaySubject } from 'rxjs'
 import { type ConsumeOptions, connect, type MqClient } from '../../mq/index.ts'
 import type { QueueHandle, RawQueue } from '../../mq/internal.ts'
@@ -6,6 +6,11 @@ import { optionError } from '../../platform/base/index.ts'
 import { Dispatcher, type EndHook, type StartHook } from './dispatcher.ts'
 import { separateResults } from './event-handlers.ts'
 import { type FenbuTransportOptions, resolveTransportOptions, WHERE } from './options.ts'
+
+/** The default serializer depends on Nest's version, and only subclasses of `ServerRMQ` get it. An instance would need amqplib. */
+abstract class RmqDefaults extends ServerRMQ {
+  static readonly initializeSerializer = RmqDefaults.prototype.initializeSerializer
+}
 
 /**
  * A replacement for `Transport.RMQ` in a NestJS server, with the same queue and wire format. A failed event is retried and then
@@ -20,6 +25,7 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
   readonly #dispatcher: Dispatcher
   readonly #status = new ReplaySubject<'connected' | 'disconnected'>(1)
   #started: Promise<void> | undefined
+  #closed: Promise<void> | undefined
 
   /** Does not connect. Throws `OPTION_…`, also for an option of `Transport.RMQ` that is not supported. */
   constructor(options: FenbuTransportOptions) {
@@ -30,7 +36,11 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
       this.#client.queue(options.queue, resolved.queueOptions) as QueueHandle<unknown, unknown>
     ).raw()
     this.#consumeOptions = resolved.consumeOptions
-    this.#dispatcher = new Dispatcher(this, this.#queue, resolved)
+
+    RmqDefaults.initializeSerializer.call(this, options)
+    this.initializeDeserializer(options as object)
+    const { serializer, deserializer } = this
+    this.#dispatcher = new Dispatcher(this, this.#queue, { ...resolved, serializer, deserializer })
   }
 
   /** Emits `connected` whenever the transport begins to consume, and `disconnected` whenever it stops. */
@@ -44,9 +54,10 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
     return this.#started.then(() => callback(), callback)
   }
 
-  /** Takes no more messages, waits up to `mq.drainTimeoutMs` for running handlers, and disconnects. Idempotent. */
+  /** Takes no more messages, waits up to `mq.drainTimeoutMs` for running handlers and open streams, and disconnects. Idempotent. */
   close(): Promise<void> {
-    return this.#client.close()
+    this.#closed ??= this.#dispatcher.drain().then(() => this.#client.close())
+    return this.#closed
   }
 
   [Symbol.asyncDispose](): Promise<void> {

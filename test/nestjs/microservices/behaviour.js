@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict'
-import { countersOf, until } from './scene.js'
-
-const INTERNAL = { error: { status: 'error', message: 'Internal server error' } }
+import { countersOf, INTERNAL, until } from './scene.js'
 
 /** Tests of the behaviour that `Transport.RMQ` lacks. */
 export function behaviour({ common, core, microservices, rxjs }) {
@@ -72,7 +70,8 @@ export function behaviour({ common, core, microservices, rxjs }) {
       const runs = []
       const handle = ([name, method, ...args], context) => {
         runs.push(name)
-        context.getChannelRef()[method](context.getMessage(), ...args)
+        if (method !== 'nack' || !context.getMessage().fields.redelivered)
+          context.getChannelRef()[method](context.getMessage(), ...args)
         context.getChannelRef().ack(context.getMessage())
         fail()
       }
@@ -85,12 +84,12 @@ export function behaviour({ common, core, microservices, rxjs }) {
         ['d', 'ack', true],
       ])
         await client.emit('job', call)
-      assert.deepEqual((await scene.take(3)).map(({ content }) => JSON.parse(content).data[0]).sort(), [
+      assert.deepEqual((await scene.take(2)).map(({ content }) => JSON.parse(content).data[0]).sort(), [
         'b',
-        'c',
         'd',
       ])
-      assert.equal(runs.sort().join(''), 'abcccddd')
+      await until(() => runs.length >= 7)
+      assert.equal(runs.sort().join(''), 'abccddd')
     },
 
     async 'answers a failed request without a retry, and needs no ack for it'(scene) {

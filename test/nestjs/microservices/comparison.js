@@ -1,17 +1,9 @@
 import assert from 'node:assert/strict'
-import { until } from './scene.js'
+import { onBoth, until } from './scene.js'
 
 /** Tests in which the same controllers run on `Transport.RMQ` and on `FenbuTransport`. */
 export function comparison({ common, microservices, rxjs }) {
   const { EventPattern, MessagePattern, RmqRecordBuilder, RpcException, Transport } = microservices
-
-  /** Returns the result of `run`, which must be the same on both transports. */
-  async function onBoth(scene, run) {
-    const expected = await run((options, rmqOptions = options) => scene.rmq(rmqOptions))
-    await scene.close()
-    assert.deepEqual(await run((options) => scene.fenbu(options)), expected)
-    return expected
-  }
 
   const requests = {
     echo: [(data) => data],
@@ -20,6 +12,8 @@ export function comparison({ common, microservices, rxjs }) {
     nothing: [() => null],
     zero: [() => 0],
     date: [() => ({ at: new Date(0), bytes: Buffer.from('ab'), large: 2 ** 60 })],
+    record: [() => new RmqRecordBuilder({ n: 1 }).setOptions({ headers: { a: 'b' } }).build()],
+    records: [() => rxjs.of(new RmqRecordBuilder(1).build(), new RmqRecordBuilder(2).build())],
     empty: [() => rxjs.EMPTY],
     values: [() => rxjs.of(1, undefined, 3)],
     many: [() => rxjs.range(0, 500)],
@@ -124,8 +118,28 @@ export function comparison({ common, microservices, rxjs }) {
       assert.deepEqual(record.headers.nested, headers.nested)
     },
 
+    async 'passes the messages of other producers to a handler without a pattern'(scene) {
+      const bodies = ['{"id":7}', '{"data":1}', '[1]', 'text', 'null', '']
+      const received = await onBoth(scene, async (transport) => {
+        const calls = []
+        await scene.serve(transport(), [
+          [EventPattern(), (data, context) => calls.push([data, context.getPattern()])],
+        ])
+        const channel = await scene.channel()
+        for (const body of bodies) channel.sendToQueue(scene.queue, Buffer.from(body))
+        await until(() => calls.length === bodies.length)
+        return calls
+      })
+      assert.deepEqual(received[0], [{ id: 7 }, undefined])
+    },
+
     async 'uses a custom serializer and deserializer in the same way'(scene) {
-      const options = { headers: { nested: { a: 1 } }, contentType: 'text/plain', persistent: true }
+      const options = {
+        headers: { nested: { a: 1 }, at: { '!': 'timestamp', value: 5 } },
+        contentType: 'text/plain',
+        deliveryMode: true,
+        CC: 'audit',
+      }
       const serializer = { serialize: (packet) => ({ wrapped: packet, options }) }
       const deserializer = {
         deserialize: async (data, { type, correlationId }) => ({ pattern: type, data, id: correlationId }),

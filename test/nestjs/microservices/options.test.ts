@@ -15,6 +15,11 @@ it("refuses each unsupported option in Nest's declaration of Transport.RMQ by na
     expect(create({ [name]: true })).toThrow(`"${name}" of Transport.RMQ is not supported`)
 })
 
+it('explains the defaults of Nest that a literal translation would miss', () => {
+  expect(create({ prefetchCount: 1 })).toThrow('noAck is false; otherwise remove it')
+  expect(create({ exchange: 'orders' })).toThrow("exchangeType: 'topic'")
+})
+
 it.each([
   ['url', undefined, 'OPTION_INVALID'],
   ['queue', '', 'OPTION_INVALID'],

@@ -1,4 +1,7 @@
+import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
+
+export const INTERNAL = { error: { status: 'error', message: 'Internal server error' } }
 
 /** The packages that the tests get from the project of one Nest version. */
 export async function loadPackages(load) {
@@ -101,6 +104,7 @@ export class Scene {
       )
     return {
       send: (pattern, data = {}) => all(proxy.send(pattern, data)),
+      first: (pattern, data = {}) => rxjs.firstValueFrom(proxy.send(pattern, data)),
       emit: (pattern, data = {}) => rxjs.lastValueFrom(proxy.emit(pattern, data)),
     }
   }
@@ -127,6 +131,19 @@ export class Scene {
   async close() {
     for (const each of this.#opened.splice(0)) await each.close()
   }
+}
+
+/** Returns the result of `run`, which must be the same on both transports. */
+export async function onBoth(scene, run) {
+  const expected = await run((options, rmqOptions = options) => scene.rmq(rmqOptions))
+  await scene.close()
+  assert.deepEqual(await run((options) => scene.fenbu(options)), expected)
+  return expected
+}
+
+/** Calls `ack`, `nack` or `reject` for the message of a handler. */
+export function settle(context, method, ...args) {
+  context.getChannelRef()[method](context.getMessage(), ...args)
 }
 
 /** The counters of a result of `Scene.fenbu`. */

@@ -1,17 +1,21 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import Database from 'libsql'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/mq/index.ts'
+import { HEADER } from '../../../src/mq/messages/message-headers.ts'
 import { FenbuTransport } from '../../../src/nestjs/microservices/index.ts'
+import { nodeUnrefTimers } from '../../../src/platform/host/index.ts'
 import { FaultProxy } from '../../../src/testing/fault-proxy.ts'
 import { startServer, type TestServer } from '../../../src/testing/index.ts'
 import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { sharedRabbitMq } from '../../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../../interop/third-party.ts'
+import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { behaviour } from './behaviour.js'
 import { comparison } from './comparison.js'
-import { countersOf, loadPackages, Scene, until } from './scene.js'
+import { countersOf, INTERNAL, loadPackages, Scene, settle, until } from './scene.js'
+import { settlement } from './settlement.js'
 
 const given = { ...(await loadPackages(thirdPartyPackage)), FenbuTransport }
 const { EventPattern, MessagePattern } = given.microservices
@@ -28,13 +32,41 @@ function sceneOn(url) {
   return scene
 }
 
+async function proxyOf(scene) {
+  const address = new URL(scene.url)
+  const proxy = scene.keep(await FaultProxy.open({ host: address.hostname, port: Number(address.port) }))
+  address.port = `${proxy.address.port}`
+  return { proxy, address }
+}
+
+/** Starts a worker, and kills it when it has begun `count` messages. */
+async function killWorker({ url, queue }, count) {
+  const worker = fork('test/nestjs/microservices/worker.js', [url, queue], { execArgv: [] })
+  onTestFinished(() => void worker.kill('SIGKILL'))
+  let started = 0
+  worker.on('message', () => ++started === count && worker.kill('SIGKILL'))
+  expect(await once(worker, 'exit')).toEqual([null, 'SIGKILL'])
+}
+
+/** Makes the timers with this delay fire at once. */
+function skipDelay(skippedMs) {
+  const { after } = nodeUnrefTimers
+  const spy = vi.spyOn(nodeUnrefTimers, 'after')
+  spy.mockImplementation((delayMs, action) => after(delayMs === skippedMs ? 1 : delayMs, action))
+  onTestFinished(() => spy.mockRestore())
+}
+
 describe.each(['fenbu', 'RabbitMQ'])('FenbuTransport on %s', (broker) => {
   let url = ''
   beforeAll(async () => {
     url = broker === 'fenbu' ? server.amqpUrl : (await sharedRabbitMq()).url
   })
 
-  for (const [title, test] of Object.entries({ ...comparison(given), ...behaviour(given) }))
+  for (const [title, test] of Object.entries({
+    ...comparison(given),
+    ...behaviour(given),
+    ...settlement(given),
+  }))
     it(title, () => test(sceneOn(url)))
 
   it('loses no event when workers are killed', async () => {
@@ -43,13 +75,7 @@ describe.each(['fenbu', 'RabbitMQ'])('FenbuTransport on %s', (broker) => {
     const numbers = [...Array(30).keys()]
     await Promise.all(numbers.map((number) => client.emit('job', number)))
 
-    for (let kills = 0; kills < 2; kills++) {
-      const worker = fork('test/nestjs/microservices/worker.js', [url, scene.queue], { execArgv: [] })
-      onTestFinished(() => void worker.kill('SIGKILL'))
-      let started = 0
-      worker.on('message', () => ++started === 10 && worker.kill('SIGKILL'))
-      expect(await once(worker, 'exit')).toEqual([null, 'SIGKILL'])
-    }
+    for (let kills = 0; kills < 2; kills++) await killWorker(scene, 10)
 
     const handled = []
     await scene.serve(scene.fenbu(), [[EventPattern('job'), (number) => handled.push(number)]])
@@ -59,9 +85,7 @@ describe.each(['fenbu', 'RabbitMQ'])('FenbuTransport on %s', (broker) => {
 
   it('resumes after an outage, and frees the slot of an event that waited for its ack', async () => {
     const scene = sceneOn(url)
-    const address = new URL(url)
-    const proxy = scene.keep(await FaultProxy.open({ host: address.hostname, port: Number(address.port) }))
-    address.port = `${proxy.address.port}`
+    const { proxy, address } = await proxyOf(scene)
     const transport = scene.fenbu({ url: address, noAck: false, concurrency: 1 })
     const states = []
     transport.strategy.status.subscribe((state) => states.push(state))
@@ -87,6 +111,84 @@ describe.each(['fenbu', 'RabbitMQ'])('FenbuTransport on %s', (broker) => {
     expect(await answer).toEqual([1])
     expect(states).toEqual(['connected', 'disconnected', 'connected'])
   })
+})
+
+it('gives the caller of a stream each value once across a lost connection', async () => {
+  const scene = sceneOn(server.amqpUrl)
+  const { proxy, address } = await proxyOf(scene)
+  const values = new given.rxjs.Subject()
+  const calls = []
+  const watch = (first) => {
+    calls.push(first)
+    return given.rxjs.concat(first, values)
+  }
+  await scene.serve(scene.fenbu({ url: address, noAck: false }), [
+    [MessagePattern('watch'), watch],
+    [MessagePattern('echo'), (data) => data],
+  ])
+  const client = await scene.client()
+  const answers = Promise.all([client.send('watch', [1]), client.send('watch', [])])
+  // After two round trips, the first value is confirmed and its request is acknowledged.
+  for (const each of [1, 2]) await client.send('echo', each)
+
+  await proxy.dropConnections()
+  await until(() => calls.length === 3)
+  values.next(2)
+  values.next(3)
+  values.complete()
+  expect(await answers).toEqual([
+    [1, 2, 3],
+    [2, 3],
+  ])
+  expect(calls).toEqual([[1], [], []])
+})
+
+it('frees the slot of a stream that has not emitted for 5 s', async () => {
+  const scene = sceneOn(server.amqpUrl)
+  const values = new given.rxjs.Subject()
+  const transport = scene.fenbu({ concurrency: 1 })
+  await scene.serve(transport, [[MessagePattern('watch'), () => values]])
+  const client = await scene.client()
+  skipDelay(5_000)
+  const answers = Promise.all([client.send('watch'), client.send('watch')])
+  await until(() => countersOf(transport).handled === 2)
+  values.next(1)
+  values.complete()
+  expect(await answers).toEqual([[1], [1]])
+})
+
+it.each([
+  ['a late nack', true, 'nack or reject had no effect'],
+  ['a missing ack', false, 'an event job is unacknowledged'],
+])('warns of %s', async (_title, noAck, text) => {
+  const scene = sceneOn(server.amqpUrl)
+  const warnings = emittedWarnings()
+  const contexts = []
+  const transport = scene.fenbu({ noAck })
+  await scene.serve(transport, [[EventPattern('job'), (_, context) => contexts.push(context)]])
+  skipDelay(60_000)
+  await (await scene.client()).emit('job')
+  await until(() => (noAck ? countersOf(transport).handled : warnings.length))
+  settle(contexts[0], 'reject', false)
+  expect(warnings).toEqual([{ type: 'FenbuConsumer', problem: expect.stringContaining(text) }])
+})
+
+it('answers a request that has crashed its servers with an error', async () => {
+  const scene = sceneOn(server.amqpUrl)
+  const answer = (await scene.client()).send('job', 2)
+  // The fourth run is the first that is isolated.
+  for (let kills = 0; kills < 4; kills++) await killWorker(scene, 1)
+  await scene.serve(scene.fenbu(), [[MessagePattern('job'), () => 'handled']])
+  expect(await answer).toEqual([INTERNAL])
+  expect((await scene.take(1))[0].properties.headers[HEADER.ERROR]).toContain('MQ_CONSUMER_CRASHED')
+})
+
+it('answers a request whose retry has expired with an error', async () => {
+  const scene = sceneOn(server.amqpUrl)
+  await scene.serve(scene.fenbu(), [[MessagePattern('job'), () => 'handled']])
+  const client = await scene.client({ headers: { [HEADER.ATTEMPT]: 2, [HEADER.EXPIRES_AT]: 1 } })
+  expect(await client.send('job')).toEqual([INTERNAL])
+  expect((await scene.take(1))[0].properties.headers[HEADER.ERROR]).toContain('MQ_MESSAGE_EXPIRED')
 })
 
 it('handles an event of the outbox once with the inbox, as the guide shows', async () => {

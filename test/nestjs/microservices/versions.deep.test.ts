@@ -13,7 +13,17 @@ import { expectDocumentedOutput, guideSamples } from '../guide-samples.ts'
 const INSTALL_MS = 1_200_000
 const INSTALL = ['install', '--no-audit', '--no-fund', '--ignore-scripts', '--prefer-offline']
 const folder = mkdtempSync(join(tmpdir(), 'fenbu-nest-transport-'))
-const { programs } = guideSamples(['docs/guide/nestjs-microservices.md'])
+const { programs, fragments } = guideSamples(['docs/guide/nestjs-microservices.md'])
+const inboxSample = {
+  title: 'the handler with the inbox',
+  code: `import { Ctx, EventPattern, Payload, RmqContext } from '@nestjs/microservices'
+    export class Billing {
+      source!: { transaction(work: (tx: any) => unknown): unknown }
+      inbox: any
+      ${fragments.find(({ code }) => code.includes('@Ctx')).code}
+    }`,
+  output: '',
+}
 let tarball = ''
 let server: TestServer
 
@@ -58,7 +68,7 @@ describe.each([10, 11, 12])('FenbuTransport on NestJS %i', (major) => {
   })
 
   it(`runs the program of the guide as ${type === 'module' ? 'an ES module' : 'CommonJS, also in Jest'}`, async () => {
-    expectDocumentedOutput(programs, project)
+    expectDocumentedOutput([...programs, inboxSample], project)
     if (type === 'module') return
 
     await thirdPartyPackage('jest')

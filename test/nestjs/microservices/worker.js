@@ -8,11 +8,10 @@ const { microservices, rxjs } = packages
 const [url, queue] = process.argv.slice(2)
 const scene = new Scene({ ...packages, FenbuTransport }, url)
 
-function handle(number, context) {
+function handle(number) {
   process.send(number)
   // These have returned, but have not acknowledged.
   if (number % 3 === 0) return undefined
-  context.getChannelRef().ack(context.getMessage())
   return number % 3 === 1 ? rxjs.NEVER : new Promise(() => {})
 }
 
