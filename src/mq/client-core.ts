@@ -82,7 +82,6 @@ export interface ConsumerSetup {
   /** True for the consumer of replies. It closes last, because other handlers may be waiting for a reply. */
   readonly isReplyConsumer?: boolean
   readonly onInterrupted?: BaseConsumerSetup['onInterrupted']
-  readonly keepsDeliveryCount?: boolean
   readonly onSubscribed?: BaseConsumerSetup['onSubscribed']
 }
 

@@ -37,7 +37,7 @@ export class RawQueue {
       const timeLimit: TimeLimit = (work) => limit((_body, { signal }) => work(signal))(undefined, delivery)
       return start(undefined, delivery, () => handlers.handle(delivery, timeLimit))
     }
-    return this.#core.consume({ ...this.#setup, ...handlers, handle, keepsDeliveryCount: true }, options)
+    return this.#core.consume({ ...this.#setup, ...handlers, handle }, options)
   }
 
   /** Closes the client's consumers, and waits for them and then for `remaining` within one `drainTimeoutMs`. */

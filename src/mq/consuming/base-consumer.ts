@@ -27,8 +27,6 @@ export interface BaseConsumerSetup extends ProcessorSetup {
   readonly declaration: Declaration
   /** Arguments that the application declares the queue with, if any. */
   readonly queueArguments?: FieldTable
-  /** True if handlers requeue messages, and rely on the queue's delivery limit to end that. No copy then resets the count. */
-  readonly keepsDeliveryCount?: boolean
   /** Maximum number of unacknowledged deliveries on a channel (`basic.qos`). */
   prefetch: number
   /** Present for a subscription to a topic. */

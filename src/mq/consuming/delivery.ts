@@ -151,7 +151,12 @@ export class Delivery implements MessageContext {
   get hasOwnExpiry(): boolean {
     if (brokerDeathOf(this.message.properties)) return false
     const isDelayed = this.message.properties.headers?.has(HEADER.DUE_AT) === true
-    return isDelayed || this.attempt > 1 || this.#hasFlag(HEADER.REQUEUED)
+    return isDelayed || this.isCopy
+  }
+
+  /** True if a consumer has published the message again, for a retry or to reset its delivery count. */
+  get isCopy(): boolean {
+    return this.attempt > 1 || this.#hasFlag(HEADER.REQUEUED)
   }
 
   get attempt(): number {

@@ -111,7 +111,7 @@ export class QueueConsumer extends BaseConsumer {
   }
 
   #received(delivery: Delivery): void {
-    const { prefetch, queueArguments, keepsDeliveryCount } = this.setup
+    const { prefetch, queueArguments } = this.setup
     if (this.#ready.length >= this.#allowance)
       throw mqError(
         'MQ_UNEXPECTED_FRAME',
@@ -121,7 +121,7 @@ export class QueueConsumer extends BaseConsumer {
     this.accepted()
     // A requeued message would come back to the consumer of the flush; the close returns it.
     if (delivery.message.method.fields.consumerTag === FLUSH_TAG) this.#flushed = delivery
-    else if (!keepsDeliveryCount && !this.isClosing && isNearDeliveryLimit(delivery, queueArguments))
+    else if (!this.isClosing && isNearDeliveryLimit(delivery, queueArguments))
       this.track(this.#requeue(delivery))
     else this.#enqueue(delivery)
   }

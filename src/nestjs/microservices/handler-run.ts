@@ -87,7 +87,6 @@ export class HandlerRun {
 
   async #stream(values: Observable<unknown>, replies: Replies): Promise<WritePacket> {
     const release = (): void => this.#releaseStream()
-    // With `noAck: false`, a slow handler behind an interceptor must still be able to reject its request.
     const timer = this.#options.waitsForAck ? undefined : nodeUnrefTimers.after(FIRST_VALUE_WAIT_MS, release)
     const last = await replies.stream(this.#cancellation.applyTo(values), {
       beforeReply: release,
@@ -105,6 +104,10 @@ export class HandlerRun {
       // The redelivery answers the caller.
       this.#settlement.fail(signal.reason)
       this.abandon()
-    } else this.#settlement.acknowledge()
+      return
+    }
+
+    // With `noAck: false`, the handler may still reject its request.
+    if (!this.#options.waitsForAck) this.#settlement.acknowledge()
   }
 }

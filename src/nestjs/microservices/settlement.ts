@@ -47,7 +47,7 @@ export class Settlement {
     if (!this.isSettled) this.#settle(decision)
     else if (this.isRemoved && decision !== 'ack')
       warnOfTransport(
-        `${this.#where}: nack or reject had no effect, because the message was acknowledged when its handler returned or its stream began; call it before that, or set noAck: false if the message is an event`,
+        `${this.#where}: nack or reject had no effect, because the message was acknowledged when its handler returned or its stream began; call it before that, or set noAck: false`,
       )
   }
 
@@ -77,7 +77,9 @@ export class Settlement {
     if (decision !== 'ack') this.#delivery.rejection = { requeue }
 
     // Without a dead-letter exchange the broker discards a rejected message, so the consumer first copies it to `<queue>.dead`.
-    if (decision === 'reject' && !this.#queue.hasDeadLetterExchange)
+    // A message that fenbu has republished has another routing key, which that exchange may not route.
+    const isKeptByBroker = this.#queue.hasDeadLetterExchange && !this.#delivery.isCopy
+    if (decision === 'reject' && !isKeptByBroker)
       this.#reject(nonRetryable(new Error('the handler called nack or reject without requeue')))
     else this.#resolve()
   }

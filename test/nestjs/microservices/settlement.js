@@ -22,6 +22,33 @@ export function settlement({ common, microservices, rxjs }) {
       assert.deepEqual(result, [[1, 2, 3], false])
     },
 
+    async 'lets a stream reject its request after a value if noAck is false'(scene) {
+      await onBoth(scene, async (transport) => {
+        const contexts = []
+        const values = new rxjs.BehaviorSubject('started')
+        const handle = (_, context) => contexts.push(context) && values
+        await scene.serve(oneAtATime(transport), [[MessagePattern('job'), handle]])
+        await (await scene.client()).first('job')
+        settle(contexts[0], 'nack')
+        await until(() => contexts.length === 2)
+        settle(contexts[1], 'ack')
+        values.complete()
+        await new Promise(setImmediate)
+      })
+    },
+
+    async 'keeps a rejected retry, which the dead-letter exchange may not route'(scene) {
+      const queueOptions = { arguments: { 'x-dead-letter-exchange': 'amq.direct' } }
+      let runs = 0
+      const handle = (_, context) => {
+        if (++runs === 1) throw new Error('the first attempt fails')
+        settle(context, 'reject', false)
+      }
+      await scene.serve(scene.fenbu(queueOptions), [[EventPattern('job'), handle]])
+      await (await scene.client({ queueOptions })).emit('job', 7)
+      assert.equal(JSON.parse((await scene.take(1))[0].content).data, 7)
+    },
+
     async 'starts the next message as soon as a handler calls ack'(scene) {
       await onBoth(scene, async (transport) => {
         const pending = []
@@ -110,7 +137,7 @@ export function settlement({ common, microservices, rxjs }) {
         }
         await scene.take(0, 'own')
         await (await scene.client({ queueOptions })).emit('job')
-        await scene.serve(transport({ noAck: false, declare: false }, { noAck: false, noAssert: true }), [
+        await scene.serve(transport({ noAck: false, ...queueOptions }, { noAck: false, noAssert: true }), [
           [EventPattern('job'), handle],
         ])
         await scene.take(1, 'own')

@@ -83,6 +83,16 @@ describe.each(['fenbu', 'RabbitMQ'])('FenbuTransport on %s', (broker) => {
     expect(handled.sort((a, b) => a - b)).toEqual(numbers)
   })
 
+  it('loses no event to the delivery limit of a queue without a dead-letter exchange', async () => {
+    const scene = sceneOn(url)
+    const queueOptions = { arguments: { 'x-queue-type': 'quorum', 'x-delivery-limit': 3 } }
+    let runs = 0
+    const handle = (_, context) => settle(context, ++runs < 8 ? 'nack' : 'ack')
+    await scene.serve(scene.fenbu(queueOptions), [[EventPattern('job'), handle]])
+    await (await scene.client({ queueOptions })).emit('job')
+    await expect.poll(() => runs, { timeout: 15_000 }).toBe(8)
+  })
+
   it('resumes after an outage, and frees the slot of an event that waited for its ack', async () => {
     const scene = sceneOn(url)
     const { proxy, address } = await proxyOf(scene)
@@ -118,7 +128,8 @@ it('gives the caller of a stream each value once across a lost connection', asyn
   const { proxy, address } = await proxyOf(scene)
   const values = new given.rxjs.Subject()
   const calls = []
-  const watch = (first) => {
+  const watch = (first, context) => {
+    if (first.length > 0) settle(context, 'ack')
     calls.push(first)
     return given.rxjs.concat(first, values)
   }
