@@ -2,7 +2,7 @@
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { kafkaTopic, openOutbox } from 'fenbu/transaction'
+import { kafkaBatchProducer, kafkaTopic, openOutbox } from 'fenbu/transaction'
 import pg from 'pg'
 import { createTopic, startRealKafka } from '../test/interop/real-kafka.js'
 import { table } from './harness/page.js'
@@ -48,7 +48,7 @@ export async function run({ log, quick, only = Object.keys(SHAPES) }) {
     })
     const client = new Kafka({ brokers: kafka.brokers, logLevel: logLevel.NOTHING })
     const admin = client.admin()
-    const producer = client.producer({ retry: { retries: 0 } })
+    const producer = kafkaBatchProducer(client)
     stops.push(kafka.stop, admin.disconnect, producer.disconnect)
     await Promise.all([admin.connect(), producer.connect()])
     await createTopic(admin, TOPIC, { numPartitions: 3 })
@@ -145,5 +145,6 @@ export function report({ sizes, versions, cases }) {
 
 One relay drains ${sizes.events.toLocaleString('en')} small events from a local PostgreSQL to three partitions of one Kafka 4 broker, through kafkajs ${versions.kafkajs}. The relay by
 hand locks ${BATCH} rows of a table of its own, sends them as one batch with the same two headers, and deletes them in the same transaction. Unlike fenbu, it keeps
-the order of a key only while it is the only relay, and one refused event stops it. Each figure is the median of ${sizes.rounds} alternating rounds.`
+the order of a key only while it is the only relay, and one refused event stops it. fenbu is slower because its lease is a committed update of each row,
+and because the lease, the send and the delete run one after another. Each figure is the median of ${sizes.rounds} alternating rounds.`
 }

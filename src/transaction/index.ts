@@ -21,6 +21,7 @@ export { type Inbox, type InboxDelivery, type InboxOptions, openInbox } from './
 export { type Outbox, type OutboxOptions, openOutbox } from './local/outbox.ts'
 export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'
 export type { EventTopic } from './outbox/event-topic.ts'
+export { kafkaBatchProducer } from './outbox/kafka/batch-producer.ts'
 export type { KafkaMessage, KafkaProducer } from './outbox/kafka/kafka-producer.ts'
 export { type KafkaTopicOptions, kafkaTopic } from './outbox/kafka/kafka-topic.ts'
 export type { PublishOptions } from './outbox/stored-event.ts'

@@ -1,5 +1,5 @@
 // A relay or a consumer of `kafka.deep.test.ts`. It runs until it is killed.
-import { kafkaTopic, openInbox, openOutbox } from 'fenbu/transaction'
+import { kafkaBatchProducer, kafkaTopic, openInbox, openOutbox } from 'fenbu/transaction'
 import pg from 'pg'
 import { kafkaClient } from './kafka-client.js'
 
@@ -19,7 +19,8 @@ function takeFault() {
 }
 
 if (role === 'relay') {
-  const producer = kafkaClient(brokers, takeFault).producer(batch ? { retry: { retries: 0 } } : {})
+  const client = kafkaClient(brokers, takeFault)
+  const producer = batch ? kafkaBatchProducer(client) : client.producer()
   await producer.connect()
   const topics = [
     kafkaTopic(producer, 'keyed', { ordered: true, batch }),

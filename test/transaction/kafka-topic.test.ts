@@ -6,7 +6,7 @@ import { isTracingSuppressed } from '@opentelemetry/core'
 import Libsql from 'libsql'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
-import { kafkaTopic, openOutbox, openSqlite } from '../../src/transaction/index.ts'
+import { kafkaBatchProducer, kafkaTopic, openOutbox, openSqlite } from '../../src/transaction/index.ts'
 import { KafkaSender } from '../../src/transaction/outbox/kafka/kafka-sender.ts'
 import { gate } from './manual-timeout.ts'
 import { startSdk } from './tracing.ts'
@@ -38,6 +38,40 @@ async function outboxFor(topic, db = new Libsql(':memory:')) {
     db.prepare('select event from fenbu_outbox union all select event from fenbu_event').all()
   return { db, outbox, advance, commit, waiting }
 }
+
+describe('kafkaBatchProducer', () => {
+  const kafka = { producer: (settings) => ({ ...recordingProducer(), settings, isIdempotent: () => false }) }
+
+  it('turns retries off, shortens the age of metadata and passes other settings on', () => {
+    const retry = { retries: 0 }
+    expect(kafkaBatchProducer(kafka).settings).toEqual({ retry, metadataMaxAge: 10_000 })
+    const settings = { metadataMaxAge: 5, allowAutoTopicCreation: false }
+    expect(kafkaBatchProducer(kafka, settings).settings).toEqual({ ...settings, retry })
+  })
+
+  it.each([
+    [{}, [[1, 2]]],
+    [{ batch: false }, [[1], [2]]],
+  ])('makes a topic with %j send %j', async (options, calls) => {
+    const producer = kafkaBatchProducer(kafka)
+    const topic = kafkaTopic(producer, 'placed', options)
+    await Promise.all([1, 2].map((event) => topic.publish(event, OPTIONS)))
+    expect(producer.values()).toEqual(calls)
+  })
+
+  it('is required for batches with kafkajs', () => {
+    expect(() => kafkaTopic(kafka.producer(), 'placed', { batch: true })).toThrow(INVALID)
+  })
+
+  it.each([
+    ['no client', undefined, {}],
+    ['settings that are no object', kafka, 'fast'],
+    ['retries', kafka, { retry: { retries: 3 } }],
+    ['idempotence', kafka, { idempotent: true }],
+  ])('refuses %s', (_, client, settings) => {
+    expect(() => kafkaBatchProducer(client, settings)).toThrow(INVALID)
+  })
+})
 
 describe('kafkaTopic', () => {
   it('sends the key, the headers as text, and the id that every release derives', async () => {
@@ -114,6 +148,44 @@ describe('kafkaTopic', () => {
     expect(producer.calls).toHaveLength(1)
   })
 
+  it('sends the events of a batch that has timed out alone for ten minutes', async () => {
+    const { world, advance } = virtualWorld()
+    const producer = recordingProducer((messages) => messages.some(({ key }) => key === 'a') && gate().opened)
+    const sender = new KafkaSender(producer, 'placed', 1_000, world.timers)
+    const confirmedOf = async (keys) => {
+      const results = Promise.allSettled(
+        keys.map((key) =>
+          sender.sendInBatch({ key, value: null, headers: { id: key } }, 20_000).then(() => key),
+        ),
+      )
+      await advance(20_001)
+      return (await results).flatMap(({ value }) => value ?? [])
+    }
+
+    expect(await confirmedOf(['a', 'b'])).toEqual([])
+    expect(await confirmedOf(['a', 'b', 'c', 'd'])).toEqual(['b', 'c', 'd'])
+    expect(producer.calls.map(({ length }) => length)).toEqual([2, 1, 1, 2])
+    await advance(600_000)
+    expect(await confirmedOf(['a', 'b'])).toEqual([])
+  })
+
+  it('checks synchronously if serialize is synchronous', () => {
+    const topic = kafkaTopic(recordingProducer(), 'placed', { maxBytes: 100 })
+    expect(topic.check(1, {})).toBeUndefined()
+    expect(() => topic.check('x'.repeat(100), {})).toThrow('maxBytes')
+  })
+
+  it('passes on the error of serialize as the cause', async () => {
+    const cause = new Error('the registry is down')
+    const fail = () => {
+      throw cause
+    }
+    for (const serialize of [fail, async () => fail()]) {
+      const topic = kafkaTopic(recordingProducer(), 'placed', { serialize })
+      await expect(async () => topic.check(1, {})).rejects.toMatchObject({ code: 'OPTION_INVALID', cause })
+    }
+  })
+
   it('takes only a promise for a confirm', async () => {
     await expect(kafkaTopic({ send() {} }, 'placed').publish(1, OPTIONS)).rejects.toThrow(
       'must return a promise',
@@ -171,7 +243,20 @@ describe('an outbox', () => {
 
   it('refuses another destination with the name of a Kafka topic', async () => {
     const topics = [kafkaTopic(recordingProducer(), 'placed'), { name: 'placed', async publish() {} }]
-    await expect(openOutbox(new Libsql(':memory:'), { topics })).rejects.toThrow('for Kafka')
+    await expect(openOutbox(new Libsql(':memory:'), { topics })).rejects.toThrow('each Kafka producer')
+  })
+
+  it('refuses a Kafka topic of the same name only if it has another producer', async () => {
+    const producer = recordingProducer()
+    const topics = [kafkaTopic(producer, 'placed'), kafkaTopic(recordingProducer(), 'placed')]
+    await expect(openOutbox(new Libsql(':memory:'), { topics })).rejects.toThrow('each Kafka producer')
+
+    const { db, outbox, waiting } = await outboxFor(topics[0])
+    db.exec('begin')
+    await expect(outbox.publish(db, topics[1], 1)).rejects.toThrow('the Kafka producer')
+    await outbox.publish(db, kafkaTopic(producer, 'placed'), 2)
+    db.exec('commit')
+    expect(waiting()).toHaveLength(1)
   })
 
   it('that is cut off from Kafka leaves its failed events to another relay', async () => {
@@ -208,4 +293,10 @@ it('tx.publish of an application without mq reaches Kafka, and a refused event r
   await expect(refused).rejects.toThrow('Kafka cannot delay')
   await app.transaction((tx) => tx.publish(placed, 3))
   await expect.poll(producer.values).toEqual([[3]])
+
+  await app.transaction(async (tx) => {
+    await tx.publish(placed, 4)
+    void tx.publish(placed, 5)
+  })
+  await expect.poll(() => producer.values().flat().sort()).toEqual([3, 4, 5])
 })

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { seededRandom } from '../../sim/simulator/index.ts'
-import { kafkaTopic, openOutbox } from '../../src/transaction/index.ts'
+import { kafkaBatchProducer, kafkaTopic, openOutbox } from '../../src/transaction/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { freePort } from '../free-port.ts'
 import { engineFolder } from '../interop/engine-folder.ts'
@@ -28,19 +28,19 @@ afterAll(() => kafka?.stop())
 
 it('a retry of kafkajs loses messages of a batch, but neither documented setting of kafkaTopic does', async () => {
   const numbers = Array.from({ length: 100 }, (_, n) => n)
-  const storedAfterLostRequest = (topic, settings, send) =>
+  const storedAfterLostRequest = (topic, send, producerOf = (client) => client.producer()) =>
     withAdmin(async (admin) => {
       await createTopic(admin, topic, { numPartitions: 3 })
       const faults = ['request']
       const client = kafkaClient(kafka.brokers, () => faults.pop())
-      const producer = client.producer(settings)
+      const producer = producerOf(client)
       await producer.connect()
       await send(producer, topic).finally(() => producer.disconnect())
       expect(faults).toEqual([])
       return new Set((await readTopic(client, admin, topic)).map(({ value }) => value)).size
     })
-  const publishAll = (options) => (producer, name) => {
-    const topic = kafkaTopic(producer, name, options)
+  const publishAll = (producer, name) => {
+    const topic = kafkaTopic(producer, name)
     return Promise.all(
       numbers.map((n) => topic.publish(n, { messageId: `${n}`, headers: {}, timeoutMs: 60_000 })),
     )
@@ -48,11 +48,9 @@ it('a retry of kafkajs loses messages of a batch, but neither documented setting
   const sendAll = (producer, topic) =>
     producer.send({ topic, messages: numbers.map((n) => ({ value: `${n}` })) })
 
-  expect(await storedAfterLostRequest('bare', {}, sendAll)).toBe(66)
-  expect(await storedAfterLostRequest('single', {}, publishAll({}))).toBe(100)
-  expect(
-    await storedAfterLostRequest('batched', { retry: { retries: 0 } }, publishAll({ batch: true })),
-  ).toBe(100)
+  expect(await storedAfterLostRequest('bare', sendAll)).toBe(66)
+  expect(await storedAfterLostRequest('single', publishAll)).toBe(100)
+  expect(await storedAfterLostRequest('batched', publishAll, kafkaBatchProducer)).toBe(100)
 })
 
 it(`each committed event takes effect once and in the order of its key, despite kills and lost acknowledgements (seed ${firstSeed})`, {

@@ -6,7 +6,7 @@ import { trace } from '@opentelemetry/api'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { openOutboxDatabase, readOutbox } from '../../src/tools/inspect/transactions/index.ts'
-import { kafkaTopic, openOutbox } from '../../src/transaction/index.ts'
+import { kafkaBatchProducer, kafkaTopic, openOutbox } from '../../src/transaction/index.ts'
 import { codeBlocks } from '../docs/markdown.ts'
 import { freePort } from '../free-port.ts'
 import { engineFolder } from '../interop/engine-folder.ts'
@@ -49,14 +49,15 @@ it.each([true, false])(
     const faults = ['acknowledgement']
     const client = kafkaClient(kafka.brokers, () => faults.pop())
     expect(() => kafkaTopic(client.producer({ idempotent: true }), name)).toThrow('idempotent')
-    const producer = client.producer(batch ? { retry: { retries: 0 } } : {})
+    expect(() => kafkaTopic(client.producer(), name, { batch: true })).toThrow('kafkaBatchProducer')
+    const producer = batch ? kafkaBatchProducer(client) : client.producer()
     await producer.connect()
     onTestFinished(() => producer.disconnect())
 
     const { url } = await sharedPostgres()
     const pool = new pg.Pool({ connectionString: url })
     onTestFinished(() => pool.end())
-    const topic = kafkaTopic(producer, name, { ordered: true, batch })
+    const topic = kafkaTopic(producer, name, { ordered: true })
     const outbox = await openOutbox(pool, { topics: [topic] })
     onTestFinished(() => outbox.close())
 

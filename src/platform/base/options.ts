@@ -16,8 +16,11 @@ export const OPTION_ERRORS: ErrorTable<OptionErrorCode> = {
   },
 }
 
-export const optionError: (code: OptionErrorCode, message: string) => FenbuError<OptionErrorCode> =
-  errorFactory(OPTION_ERRORS)
+export const optionError: (
+  code: OptionErrorCode,
+  message: string,
+  options?: { readonly cause?: unknown },
+) => FenbuError<OptionErrorCode> = errorFactory(OPTION_ERRORS)
 
 /** Formats a value for an error message, shortened. */
 export function shown(value: unknown): string {

@@ -36,8 +36,8 @@ export interface EventTopic<Event = never> {
   ): Promise<void>
 }
 
-/** Marks the result of `kafkaTopic`. */
-export const IS_KAFKA: unique symbol = Symbol.for('fenbu.transaction.isKafka')
+/** The member in which the result of `kafkaTopic` has its producer. */
+export const KAFKA_PRODUCER: unique symbol = Symbol.for('fenbu.transaction.kafkaProducer')
 
 /** Undefined for a topic that is not one of `fenbu/mq`. */
 export function topicCheckOf(topic: EventTopic): TopicCheck | undefined {
@@ -49,9 +49,9 @@ export function hasCustomRoute(topic: EventTopic): boolean {
   return topicCheckOf(topic)?.hasCustomRoute === true
 }
 
-/** True if two handles are known to publish to different brokers or exchanges, or with different routing keys or headers. */
+/** True if two handles are known to differ in their Kafka producer, broker, exchange, routing key or headers. */
 export function haveDifferentRoutes(first: EventTopic, second: EventTopic): boolean {
-  if (IS_KAFKA in first !== IS_KAFKA in second) return true
+  if (Reflect.get(first, KAFKA_PRODUCER) !== Reflect.get(second, KAFKA_PRODUCER)) return true
 
   const routes = [first, second].map((topic) => topicCheckOf(topic)?.route)
   return !routes.includes(undefined) && routes[0] !== routes[1]

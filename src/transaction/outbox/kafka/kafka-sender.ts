@@ -1,8 +1,11 @@
 import { shown, shownError, type Timers } from '../../../platform/base/index.ts'
 import { txError } from '../../../platform/sql/internal.ts'
 import { EventTraces } from '../event-traces.ts'
-import { bytesOf } from './kafka-message.ts'
+import { bytesOf, ID_HEADER } from './kafka-message.ts'
 import type { KafkaMessage, KafkaProducer } from './kafka-producer.ts'
+
+/** How long the events of a batch that has timed out are sent alone, in ms. It covers several backoffs of the relay. */
+const ALONE_MS = 600_000
 
 interface Entry {
   readonly message: KafkaMessage
@@ -25,6 +28,8 @@ export class KafkaSender {
   readonly #topic: string
   readonly #batchBytesMax: number
   readonly #timers: Timers
+  /** The ids of the messages whose batch has timed out. */
+  readonly #timedOut = new Set<string>()
   /** The batch that takes further messages until the end of this tick. */
   #open: Batch | undefined
 
@@ -40,6 +45,9 @@ export class KafkaSender {
   }
 
   sendInBatch(message: KafkaMessage, timeoutMs: number): Promise<void> {
+    // One silent broker would otherwise hold back the same messages for the other brokers in each attempt.
+    if (this.#timedOut.has(message.headers[ID_HEADER]!)) return this.sendAlone(message, timeoutMs)
+
     const bytes = bytesOf(message)
     let batch = this.#open
     if (batch?.timeoutMs !== timeoutMs || batch.bytes + bytes > this.#batchBytesMax)
@@ -67,6 +75,7 @@ export class KafkaSender {
     let hasTimedOut = false
     const timer = this.#timers.after(timeoutMs, () => {
       hasTimedOut = true
+      if (entries.length > 1) this.#excludeFromBatches(entries)
       const error = this.#unconfirmed(new Error(`no answer within ${timeoutMs} ms`))
       for (const { reject } of entries) reject(error)
     })
@@ -83,6 +92,15 @@ export class KafkaSender {
     }
     await attempt(entries)
     timer.cancel()
+  }
+
+  /** The ids expire, because another relay may be the one that publishes these events. */
+  #excludeFromBatches(entries: readonly Entry[]): void {
+    const ids = entries.map(({ message }) => message.headers[ID_HEADER]!)
+    for (const id of ids) this.#timedOut.add(id)
+    this.#timers.after(ALONE_MS, () => {
+      for (const id of ids) this.#timedOut.delete(id)
+    })
   }
 
   #send(entries: readonly Entry[]): Promise<unknown> {

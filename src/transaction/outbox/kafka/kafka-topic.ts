@@ -11,7 +11,8 @@ import {
 } from '../../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../../platform/engines/index.ts'
 import { txError } from '../../../platform/sql/internal.ts'
-import { type EventTopic, IS_KAFKA } from '../event-topic.ts'
+import { type EventTopic, KAFKA_PRODUCER } from '../event-topic.ts'
+import { IS_BATCH_SAFE } from './batch-producer.ts'
 import { bytesOf, ID_HEADER, messageOf, uuidOf } from './kafka-message.ts'
 import type { KafkaProducer } from './kafka-producer.ts'
 import { KafkaSender } from './kafka-sender.ts'
@@ -21,8 +22,8 @@ export interface KafkaTopicOptions<Event = unknown> {
   /** True if each event needs a `key`, which becomes the key of its message. Default false, which allows no key. */
   readonly ordered?: boolean
   /**
-   * True to pass many events to one `send`. Default false. A producer of kafkajs must then have `retry: { retries: 0 }`, or it
-   * loses events: its retry skips the brokers that have answered, even if other messages of the batch now belong to them.
+   * True to pass many events to one `send`. Default: true for the result of `kafkaBatchProducer`, otherwise false.
+   * True is refused for any other producer of kafkajs, whose retries lose messages of a batch.
    */
   readonly batch?: boolean
   /**
@@ -68,7 +69,7 @@ export function kafkaTopic<Event = unknown>(
       'a topic name of 1 to 249 ASCII letters, digits, ".", "_" and "-"',
     )
 
-  const { ordered, batch, maxBytes, serialize } = resolveKafkaTopicOptions(options)
+  const { ordered, batch, maxBytes, serialize } = resolveKafkaTopicOptions(producer, options)
   // A publish that a closed relay has abandoned must not keep the process alive.
   const sender = new KafkaSender(producer, name, maxBytes, nodeUnrefTimers)
   const where = `the Kafka topic ${shown(name)}`
@@ -77,22 +78,31 @@ export function kafkaTopic<Event = unknown>(
     name,
     ordered,
 
-    async check(event, given) {
+    check(event, given) {
       refuseDelay(where, given.at)
       const id = given.headers?.[ID_HEADER]
       if (id !== undefined) throw invalidOption(where, 'headers.id', id, 'none, because the relay sets it')
 
-      let serialized: unknown
-      try {
-        serialized = await serialize(event)
-      } catch (cause) {
-        throw optionError('OPTION_INVALID', `${where}: serialize failed: ${shownError(cause)}`)
+      const checkSize = (serialized: unknown): void => {
+        const bytes = bytesOf(messageOf(bufferOf(where, serialized), given))
+        if (bytes <= maxBytes) return
+        const what = `${where}: the event has ${bytes} bytes with its key and headers, and maxBytes is ${maxBytes}`
+        throw txError('TX_EVENT_TOO_LARGE', `${what}: publish a reference to the data instead`)
+      }
+      const refuse = (cause: unknown): never => {
+        throw optionError('OPTION_INVALID', `${where}: serialize failed: ${shownError(cause)}`, { cause })
       }
 
-      const bytes = bytesOf(messageOf(bufferOf(where, serialized), given))
-      if (bytes <= maxBytes) return
-      const what = `${where}: the event has ${bytes} bytes with its key and headers, and maxBytes is ${maxBytes}`
-      throw txError('TX_EVENT_TOO_LARGE', `${what}: publish a reference to the data instead`)
+      let serialized: unknown
+      try {
+        serialized = serialize(event)
+      } catch (cause) {
+        refuse(cause)
+      }
+
+      // The check is synchronous if `serialize` is, because the transaction can end during an asynchronous one.
+      const isPending = typeof Object(serialized).then === 'function'
+      return isPending ? Promise.resolve(serialized).then(checkSize, refuse) : checkSize(serialized)
     },
 
     async publish(event, given) {
@@ -106,18 +116,29 @@ export function kafkaTopic<Event = unknown>(
         : sender.sendAlone(message, given.timeoutMs))
     },
   }
-  return Object.assign(topic, { [IS_KAFKA]: true })
+  return Object.assign(topic, { [KAFKA_PRODUCER]: producer })
 }
 
 function resolveKafkaTopicOptions<Event>(
+  producer: KafkaProducer,
   options: KafkaTopicOptions<Event>,
 ): Required<KafkaTopicOptions<Event>> {
   checkKnownOptions(WHERE, options, ['ordered', 'batch', 'maxBytes', 'serialize'])
   const { serialize = JSON.stringify } = options
   checkFunction(WHERE, 'serialize', serialize)
+
+  const isBatchSafe = IS_BATCH_SAFE in producer
+  const batch = booleanOption(WHERE, 'batch', options.batch, isBatchSafe)
+  // Of the known clients, only kafkajs has this method.
+  if (batch && !isBatchSafe && producer.isIdempotent !== undefined)
+    throw optionError(
+      'OPTION_INVALID',
+      `${WHERE}: with batch: true, the retries of a kafkajs producer can lose events; create the producer with kafkaBatchProducer(kafka)`,
+    )
+
   return {
     ordered: booleanOption(WHERE, 'ordered', options.ordered, false),
-    batch: booleanOption(WHERE, 'batch', options.batch, false),
+    batch,
     maxBytes: wholeNumberOption(WHERE, 'maxBytes', options.maxBytes, BYTES_DEFAULT, 1, BYTES_MAX),
     serialize,
   }
@@ -129,7 +150,7 @@ function checkProducer(producer: KafkaProducer): void {
   if (typeof producer?.send !== 'function' || 'subscribeToResponseOf' in producer)
     throw optionError(
       'OPTION_INVALID',
-      `${WHERE}: the first argument is not a producer; pass kafka.producer(), or in NestJS await client.connect()`,
+      `${WHERE}: the first argument is not a producer; pass kafkaBatchProducer(kafka), or in NestJS await client.connect()`,
     )
 
   if (producer.isIdempotent?.())
