@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WorkflowOperator } from '../../src/workflow/internal.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
@@ -6,6 +7,7 @@ import {
   DAY_MS,
   Declined,
   HOUR_MS,
+  latch,
   MINUTE_MS,
   memoryDatabase,
   open,
@@ -176,3 +178,48 @@ it.each([
     expect(run).toHaveBeenCalledTimes(2)
   },
 )
+
+it.each([1, 3])(
+  'queued runs %i levels below a cancelled one do not begin, though no worker executes it',
+  async (levels) => {
+    const db = memoryDatabase()
+    const first = await open(db)
+    const parent = first.define('parent', (flow, left) =>
+      flow.all('work', left > 1 ? parent : HANDLE, [left - 1]),
+    )
+    await parent.start(1, levels)
+    await first.advance(0)
+    await first.close()
+
+    const second = await open(db)
+    await second.handle('parent').cancel(1)
+    const send = vi.fn()
+    second.define('child', send)
+    await second.advance(MINUTE_MS / 2)
+    expect(send).not.toHaveBeenCalled()
+    expect(db.prepare(`select outcome from fenbu_workflow where name = 'child'`).all()).toEqual([
+      { outcome: 'cancelled' },
+    ])
+  },
+)
+
+it('a cancellation aborts an interruptible grandchild that has the only slot', async () => {
+  const workflows = await open(undefined, { concurrency: 1 })
+  const begun = latch()
+  const compensate = vi.fn()
+  const work = async ({ signal }) => {
+    begun.resolve()
+    await once(signal, 'abort')
+    signal.throwIfAborted()
+  }
+  const nest = workflows.define('nest', (flow, depth) =>
+    depth === 2
+      ? flow.step('export', work, { interruptible: true, compensate })
+      : flow.call('nest', nest, depth + 1),
+  )
+  await nest.start(1, 0)
+  await begun
+  await nest.cancel(1)
+  expect(await codeOf(nest.result(1))).toBe('WORKFLOW_CANCELLED')
+  expect(compensate).toHaveBeenCalledOnce()
+})

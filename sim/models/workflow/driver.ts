@@ -61,7 +61,12 @@ export class Driver {
         connections.read(this.#id, (run) => this.advance(run))
         break
       case 'read-children':
-        this.#readChildren(command.keys, [])
+        this.#readAll(command.keys, (children) => this.advance(children))
+        break
+      case 'check-ancestors':
+        this.#readAll(command.keys, (runs) =>
+          this.advance(runs.some((run) => run?.record.outcome?.type === 'cancelled')),
+        )
         break
       case 'change-child':
         this.#changeChild(command)
@@ -93,9 +98,9 @@ export class Driver {
     }
   }
 
-  #readChildren([key, ...others]: readonly RunKey[], found: readonly (Run | undefined)[]): void {
-    if (key === undefined) this.advance(found)
-    else this.#worker.connections.read(key.id, (child) => this.#readChildren(others, [...found, child]))
+  #readAll([key, ...others]: readonly RunKey[], then: (found: readonly (Run | undefined)[]) => void): void {
+    if (key === undefined) then([])
+    else this.#worker.connections.read(key.id, (run) => this.#readAll(others, (rest) => then([run, ...rest])))
   }
 
   #changeChild(command: Extract<Command, { type: 'change-child' }>): void {

@@ -6,6 +6,7 @@ import { labelOf, newEntry } from './entries.ts'
 import { childrenExcessOf, excessOf } from './limits.ts'
 import type { OwnedRun } from './owned-run.ts'
 import {
+  ancestorsOf,
   type Children,
   childKey,
   childKeys,
@@ -61,8 +62,13 @@ function* tryStart(run: OwnedRun, index: number, operation: ChildrenOperation): 
   if (count === 0) return run.progress(index, { ...entry, state: 'completed', outcomes: [], endedMs: nowMs })
 
   const { retentionMs, trace } = run.record
+  const ancestors = ancestorsOf(run.record)
   const runs = inputs.map((input, position) => {
-    const parent = { ...run.key, isWaiting: position === count - 1 }
+    const parent = {
+      ...run.key,
+      isWaiting: position === count - 1,
+      ...(ancestors.length > 0 && { ancestors }),
+    }
     const key = childKey(children, position)
     return started({ ...key, version, uid: world.token(), input, retentionMs, trace, parent }, nowMs)
   })
@@ -107,14 +113,18 @@ function* storeOutcomes(run: OwnedRun, children: Children): Procedure<void> {
 
   // A cancelled run needs no outcomes, and neither does one whose operator has replaced them.
   const settled = run.record.outcome || entry.state === 'completed' ? entry : yield* collect(run, children)
-  const ended = { ...settled, endedMs: run.world.nowMs() }
+
+  // The children may have found a cancellation before this run. Its function must not take that for their failure.
+  yield* run.inheritCancellation()
+  const endedMs = run.world.nowMs()
+  const ended = (): Entry => ({ ...(run.record.outcome ? entry : settled), endedMs })
   const expiry = {
     type: 'expire',
     keys: childKeys(children),
-    dueMs: ended.endedMs + run.record.retentionMs,
+    dueMs: endedMs + run.record.retentionMs,
   } as const
-  while (!(yield* run.tryStore(withEntry(run.record, index, ended), 0, expiry)));
-  run.progress(index, ended)
+  while (!(yield* run.tryStore(withEntry(run.record, index, ended()), 0, expiry)));
+  run.progress(index, lastEntryOf(run.record))
 }
 
 /** Returns the last entry with the outcomes of its children. If they do not fit, the run becomes stuck, and the children are kept. */

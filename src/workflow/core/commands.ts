@@ -12,6 +12,8 @@ export type Command =
   | { readonly type: 'read' }
   /** Like `read`, but an unfinished child may be out of date. Reply: for each key, its `Run` or undefined. */
   | { readonly type: 'read-children'; readonly keys: readonly RunKey[] }
+  /** Reads the outcomes of at least one run without a lock, until that succeeds. Reply: true if any of them is cancelled. */
+  | { readonly type: 'check-ancestors'; readonly keys: readonly RunKey[] }
   /** Reads a child on the primary and writes its change, until that succeeds. Reply: the `Run` after it, or undefined. */
   | {
       readonly type: 'change-child'

@@ -219,7 +219,7 @@ export class Effect {
       delayMs = Math.min(delayMs - timeoutMs, run.renewalDelayMs)
       const awaitsCancellation = this.#operation.isInterruptible && !run.record.outcome
       if (delayMs > 0 && !hasReported && !awaitsCancellation) continue
-      yield* run.renew()
+      yield* run.heartbeat()
       delayMs = run.renewalDelayMs
     }
   }

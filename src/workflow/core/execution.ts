@@ -22,6 +22,7 @@ export function* execute(run: OwnedRun): Procedure<never> {
     yield* run.markStuck({ code: 'WORKFLOW_CRASH_LOOP', message })
   }
   if (run.world.isStopping) yield* run.release()
+  yield* run.inheritCancellation()
 
   // After a takeover the lease gets its backoff before any code of the application runs. A late claim may have expired already.
   if (run.takeovers > 0 || run.leaseEndMs <= run.world.nowMs()) yield* run.renew()

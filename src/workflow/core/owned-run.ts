@@ -2,6 +2,7 @@ import { AssertionError, backoffMs } from '../../platform/base/index.ts'
 import type { ChildrenWrite, Procedure, WorkerWorld, Write } from './commands.ts'
 import { RENEWALS_PER_LEASE, retryDelayMsMax } from './leases.ts'
 import {
+  ancestorsOf,
   type Defect,
   type Entry,
   finished,
@@ -91,8 +92,23 @@ export class OwnedRun {
   /** Waits for the work that was started last, and renews the lease meanwhile. Undefined after each renewal. */
   *awaitOrRenew<Reply>(): Procedure<Reply | undefined> {
     const reply = (yield { type: 'await', timeoutMs: this.renewalDelayMs }) as Reply | undefined
-    if (reply === undefined) yield* this.renew()
+    if (reply === undefined) yield* this.heartbeat()
     return reply
+  }
+
+  /** Renews the lease while the application's code runs, and finds a cancellation of this run or of an ancestor. */
+  *heartbeat(): Procedure<void> {
+    yield* this.renew()
+    yield* this.inheritCancellation()
+  }
+
+  /** Cancels this run if an ancestor is cancelled. That one needs a slot to pass it on, and writes one child at a time. */
+  *inheritCancellation(): Procedure<void> {
+    const keys = ancestorsOf(this.record)
+    if (keys.length === 0 || this.record.outcome || !(yield { type: 'check-ancestors', keys })) return
+
+    while (!this.record.outcome)
+      yield* this.tryStore({ ...this.record, outcome: { type: 'cancelled' }, problem: undefined })
   }
 
   /** Stores the progress with a new lease. After that, no earlier write of this worker can still commit. */

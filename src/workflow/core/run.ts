@@ -8,6 +8,8 @@ export const NEVER_MS: number = Number.MAX_SAFE_INTEGER
 export const OVERDUE_MS = 60_000
 /** Time for which an unexpected failure is reported, in ms. */
 export const FAILURE_REPORT_MS = 3_600_000
+/** Most ancestors that a child checks, so that its row does not grow with the depth of a recursion. */
+const ANCESTORS_MAX = 32
 
 /** A value of the application, as MessagePack in base64. The core never decodes it. */
 export type Encoded = string
@@ -60,6 +62,8 @@ export interface RunRecord {
 export interface Parent extends RunKey {
   /** True if the parent waits for this child, whose end must then wake it. */
   readonly isWaiting: boolean
+  /** The parent's own ancestors, the nearest first. */
+  readonly ancestors?: readonly RunKey[]
 }
 
 /** The part of its history that a run keeps after `continueWith`. */
@@ -267,6 +271,13 @@ export function childKey({ name, prefix }: Children, index: number): RunKey {
 
 export function childKeys(children: Children, from = 0, to: number = children.count): readonly RunKey[] {
   return Array.from({ length: to - from }, (_, offset) => childKey(children, from + offset))
+}
+
+/** The runs whose cancellation a child looks for, the nearest first. A more distant one reaches it through these. */
+export function ancestorsOf({ parent }: RunRecord): readonly RunKey[] {
+  if (parent === undefined) return []
+  const { name, id, ancestors = [] } = parent
+  return [{ name, id }, ...ancestors].slice(0, ANCESTORS_MAX)
 }
 
 /** The run that must be woken in the transaction that stores this record. */

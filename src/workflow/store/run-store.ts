@@ -137,6 +137,14 @@ export class RunStore {
     return runs
   }
 
+  /** Takes no lock and reads no record, because all children of a run ask for the same row. */
+  async isAnyCancelled(keys: readonly RunKey[], signal: AbortSignal): Promise<boolean> {
+    const { source, values } = this.#byKey(keys)
+    const text = `select outcome from ${source} limit ${keys.length}`
+    const rows = await this.database.query<{ outcome: string | null }>(text, values, signal)
+    return rows.some(({ outcome }) => outcome === 'cancelled')
+  }
+
   /** Applies one of the core's changes, and returns the row after it. `known` saves the first read. Fails with `WORKFLOW_NOT_FOUND`. */
   async change(
     key: RunKey,

@@ -135,6 +135,8 @@ export class Driver {
         return this.#untilAnswered((deadline) => store.read(this.claimed, deadline))
       case 'read-children':
         return this.#untilAnswered((deadline) => store.findAll(command.keys, deadline))
+      case 'check-ancestors':
+        return this.#untilAnswered((deadline) => store.isAnyCancelled(command.keys, deadline))
       case 'change-child':
         return this.#untilAnswered((deadline) =>
           unlessCode(
