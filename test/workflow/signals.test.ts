@@ -86,29 +86,31 @@ it('a loop cannot receive one signal twice', async () => {
   expect([handled, (await order.status(1)).problem.code]).toEqual([1, 'WORKFLOW_FUNCTION_INVALID'])
 })
 
-it('a continuation keeps unread signals, remembers 500 read ones, and can change the version', async () => {
+it('a continuation keeps unread signals, remembers 500 read keys and each signal without one, and can change the version', async () => {
   const { workflows, order } = await started(async (flow) => {
+    await flow.waitFor('paid')
     await flow.waitFor('go')
-    for (let count = 0; count < 500; count++) await flow.waitFor('event')
+    for (let count = 0; count <= 500; count++) await flow.waitFor('event')
     return flow.continueWith('second', { version: 2 })
   })
   workflows.define('order', (flow) => flow.waitFor('never'), { version: 2 })
-  for (let key = 0; key <= 500; key++) await order.signal(1, 'event', true, { key })
+  await order.signal(1, 'paid', true)
+  for (let key = 0; key <= 501; key++) await order.signal(1, 'event', true, { key })
   await order.signal(1, 'go', true)
   await workflows.advance(0)
 
-  for (const key of [0, 1, 500]) await order.signal(1, 'event', 'repeat', { key })
+  for (const key of [0, 1, 501]) await order.signal(1, 'event', 'repeat', { key })
   await order.signal(1, 'go', true)
-  expect(await codeOf(order.signal(1, 'go', false))).toBe('WORKFLOW_SIGNAL_REUSED')
+  expect(await codeOf(order.signal(1, 'paid', false))).toBe('WORKFLOW_SIGNAL_REUSED')
   expect(await order.status(1)).toMatchObject({
     version: 2,
     input: 'second',
     continuations: 1,
-    signals: [{ key: '500', value: true }, { key: '0' }],
+    signals: [{ key: '501', value: true }, { key: '0' }],
   })
 })
 
-it('a backlog of signals is refused before it leaves no room for results, and so is a bad key', async () => {
+it('a backlog of signals beyond its limit is refused, and so is a bad key', async () => {
   const { order } = await started((flow) => flow.sleep('busy', HOUR_MS))
   const send = (key) => codeOf(order.signal(1, 'event', 'x'.repeat(100_000), { key }))
   expect([await send(1), await send(2)]).toEqual(['succeeded', 'WORKFLOW_TOO_LARGE'])
@@ -122,4 +124,34 @@ it.each([
 ])('an invalid continuation makes the run stuck: %s', async (run, code) => {
   const { order } = await started(async (flow, input) => input ?? run(flow))
   expect((await order.status(1)).problem.code).toBe(code)
+})
+
+it('a backlog of signals does not take the space of a result', async () => {
+  const { workflows, order } = await started(async (flow) => {
+    await flow.sleep('busy', MINUTE_MS)
+    await flow.step('load', () => 'x'.repeat(200_000))
+  })
+  await order.signal(1, 'event', 'x'.repeat(100_000), { key: 1 })
+  await workflows.advance(MINUTE_MS)
+  expect((await order.status(1)).state).toBe('completed')
+})
+
+it.each([
+  ['an unfinished call', false, {}, (flow) => flow.call('book', { name: 'undefined', version: 1 })],
+  ['a completed call', true, {}, (flow) => flow.call('book', { name: 'child', version: 1 })],
+  ['a step', true, { key: 1 }, (flow) => flow.step('book', () => {})],
+  ['a wait', false, { key: 1 }, () => {}],
+  ['a wait in format 1', true, {}, () => {}],
+])('after %s and a cancellation, a signal has isRead: %s', async (_, isRead, options, next) => {
+  const { workflows, order } = await started(async (flow) => {
+    await flow.waitFor('paid')
+    await next(flow)
+    await flow.waitFor('never')
+  })
+  workflows.define('child', () => {})
+  await order.signal(1, 'paid', 5, options)
+  await workflows.advance(0)
+  await order.cancel(1)
+  await workflows.advance(0)
+  expect(await order.status(1)).toMatchObject({ state: 'cancelled', signals: [{ isRead }] })
 })

@@ -3,7 +3,7 @@ import { excessOf } from './limits.ts'
 import type { OwnedRun } from './owned-run.ts'
 import { type Encoded, type RunRecord, unreadSignals } from './run.ts'
 
-/** Most signals from before the last continuation whose repeats are recognised. Each write stores their keys. */
+/** Most keyed signals from before the last continuation whose repeats are recognised. Each write stores their keys. */
 const REMEMBERED_MAX = 500
 
 /** Releases the run with a new input and an empty journal. Returns only if the run is cancelled first. */
@@ -29,6 +29,9 @@ function continuedWith(record: RunRecord, input: Encoded, uid: string): RunRecor
     firstInput: record.input,
     signals: [],
   }
-  const continued = { count: count + 1, firstInput, signals: [...signals, ...read].slice(-REMEMBERED_MAX) }
+  const known = [...signals, ...read]
+  const keyless = known.filter(({ key }) => key === undefined)
+  const keyed = known.filter(({ key }) => key !== undefined).slice(-REMEMBERED_MAX)
+  const continued = { count: count + 1, firstInput, signals: [...keyless, ...keyed] }
   return { ...record, uid, input, journal: [], signals: [...unread], continued }
 }

@@ -5,7 +5,7 @@ import { type Defect, type Encoded, type RunRecord, type StoredOutcome, unreadSi
 const ENTRIES_MAX = 1_000
 /** Most bytes of a run's input, results, errors and signals together. */
 const VALUE_BYTES_MAX = 256 * 1024
-/** Most bytes of unread signals. A backlog of them must leave room for the operations that work it off. */
+/** Most bytes of unread signals. Those with a key count only here, so senders cannot take the space of the next result. */
 const BACKLOG_BYTES_MAX = VALUE_BYTES_MAX / 2
 /** Most children of one operation, and most bytes of their inputs. One transaction inserts them. */
 const CHILDREN_MAX = 10_000
@@ -56,13 +56,18 @@ function outcomeBytesOf(outcome: StoredOutcome | undefined): number {
   return bytesOf(outcome.data) + outcome.message.length + (outcome.cause?.length ?? 0)
 }
 
-function valueBytesOf({ input, journal, signals, outcome, continued }: RunRecord): number {
+function valueBytesOf(record: RunRecord): number {
+  const { input, journal, signals, outcome, continued } = record
   let bytes = bytesOf(input) + bytesOf(continued?.firstInput)
   for (const { value, error, progress, outcomes = [] } of journal) {
     bytes += bytesOf(value) + bytesOf(progress) + outcomeBytesOf(error)
     for (const each of outcomes) bytes += outcomeBytesOf(each)
   }
-  for (const { value } of continued?.signals ?? []) bytes += bytesOf(value)
+
+  // A signal without a key is remembered for ever, so its name counts too.
+  for (const { name, value } of continued?.signals ?? [])
+    if (value !== undefined) bytes += name.length + bytesOf(value)
   for (const { value } of signals) bytes += bytesOf(value)
+  for (const { key, value } of unreadSignals(record)) if (key !== undefined) bytes -= bytesOf(value)
   return outcome?.type === 'completed' ? bytes + bytesOf(outcome.value) : bytes
 }

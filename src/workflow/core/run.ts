@@ -71,7 +71,7 @@ export interface Continued {
   readonly count: number
   /** The input with which a repeated start is compared. */
   readonly firstInput: Encoded
-  /** The latest signals that were read. Only one without a key keeps its value, with which a repeat is compared. */
+  /** The signals that were read: the latest keys, and each signal without a key with its value, with which a repeat is compared. */
   readonly signals: readonly RememberedSignal[]
 }
 
@@ -223,13 +223,19 @@ export function knownSignals({ continued, signals }: RunRecord, name: string): r
 }
 
 /** False if the run was undone before the operation after a wait could act on its signal. */
-function couldActOnWait({ journal, outcome }: RunRecord, index: number): boolean {
+function couldActOnWait(record: RunRecord, index: number): boolean {
+  const { journal, outcome } = record
   if (outcome === undefined) return true
 
   // A function that throws right after its wait has acted on the signal, as on a refusal.
   const later = journal.slice(index + 1)
   const isUndone = outcome.type === 'cancelled' || (outcome.type === 'failed' && later.length > 0)
-  return !isUndone || later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
+  if (!isUndone) return true
+
+  // Release 0.3.0 shares the runs of format 1, and also counts a later sleep or wait.
+  if (formatOf(record) === 1)
+    return later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
+  return later.some((entry) => mayHaveEffect(entry) || (entry.children && entry.state === 'completed'))
 }
 
 export function isWaitFor({ kind, name }: Entry, signal: string): boolean {
