@@ -4,6 +4,7 @@ import {
   type Encoded,
   type Run,
   type RunKey,
+  repairOf,
   resolved,
   restarted,
   retried,
@@ -215,7 +216,7 @@ export class WorkflowOperator {
   async previewResolve(key: RunKey, result: unknown, signal: AbortSignal): Promise<RepairReport> {
     const run = runOf(await this.#row(key, signal))
     const nowMs = this.#nowMs
-    resolved(run, encodedResult(result), nowMs)
+    resolved(run, encodedResult(run, result, nowMs), nowMs)
 
     const repair = repairReportOf(run, nowMs)
     assert(repair !== undefined, 'a run that can be resolved has a repair')
@@ -234,7 +235,7 @@ export class WorkflowOperator {
     // The comparison is a part of the change, so it is repeated if a worker writes the row in between.
     const change = (run: Run, nowMs: number): Run => {
       repair = repairReportOf(run, nowMs)
-      if (repair?.key === repairKey) return resolved(run, encodedResult(result), nowMs)
+      if (repair?.key === repairKey) return resolved(run, encodedResult(run, result, nowMs), nowMs)
       const text = `nothing was recorded, because ${runLabel(run)} does not need the repair ${shown(repairKey)}: it may have been recorded already, or the run has continued`
       throw workflowError('WORKFLOW_NOT_STUCK', text)
     }
@@ -288,6 +289,29 @@ export class WorkflowOperator {
   }
 }
 
-function encodedResult(result: unknown): Encoded | undefined {
+function isChildOutcome(value: unknown): boolean {
+  const { state, error } = Object(value)
+  if (state === 'completed') return true
+  return state === 'failed' && typeof error?.name === 'string' && typeof error.message === 'string'
+}
+
+/** A recorded result cannot be corrected, so one that replaces the outcomes of children must have their shape. */
+function encodedResult(run: Run, result: unknown, nowMs: number): Encoded | undefined {
+  const repair = repairOf(run, nowMs)
+  const entry = repair?.type === 'step' ? repair.entry : undefined
+  const refusal = (needed: string): Error =>
+    workflowError('WORKFLOW_VALUE_INVALID', `${runLabel(run)} cannot be resolved without ${needed}`)
+
+  if (entry?.kind === 'call' && result === undefined)
+    throw refusal('a --result that replaces that of its child')
+  const count = entry?.children?.count
+  if (
+    entry?.kind === 'all' &&
+    !(Array.isArray(result) && result.length === count && result.every(isChildOutcome))
+  )
+    throw refusal(
+      `a --result that is an array of ${count} outcomes, each {"state":"completed","result":…} or {"state":"failed","error":{"name":"…","message":"…"}}`,
+    )
+
   return result === undefined ? undefined : encode('the result', result)
 }

@@ -101,8 +101,12 @@ it('a child that was deleted by hand fails its call within a day', async () => {
   expect((await parent.status(1)).error.code).toBe('WORKFLOW_NOT_FOUND')
 })
 
+const BY_HAND = [
+  { state: 'completed', result: 'key' },
+  { state: 'failed', error: { name: 'Error', message: 'too large' } },
+]
 it.each([
-  ['resolve', { result: 'by hand' }],
+  ['resolve', { result: BY_HAND }],
   ['cancel', { state: 'cancelled' }],
 ])('outcomes beyond the size limit are kept until an operator uses %s', async (command, end) => {
   const { db, workflows, parent, child, ids } = await family(
@@ -114,8 +118,10 @@ it.each([
   expect(await child.result(ids[0])).toHaveLength(150_000)
 
   const operator = await WorkflowOperator.open(db, undefined)
-  const { key } = await operator.previewResolve(PARENT, 'by hand', signal)
-  await (command === 'cancel' ? parent.cancel(1) : operator.resolve(PARENT, key, 'by hand', signal))
+  const { key } = await operator.previewResolve(PARENT, BY_HAND, signal)
+  for (const wrong of [undefined, ['a', 'b'], BY_HAND.slice(1), [BY_HAND[0], { state: 'failed' }]])
+    await expect(operator.resolve(PARENT, key, wrong, signal)).rejects.toThrow('an array of 2 outcomes')
+  await (command === 'cancel' ? parent.cancel(1) : operator.resolve(PARENT, key, BY_HAND, signal))
   await workflows.advance(0)
   expect(await parent.status(1)).toMatchObject(end)
   await workflows.advance(2 * HOUR_MS)
