@@ -1,6 +1,6 @@
 // The ways in which the databases differ when they find and write a run.
 import { classifySqlError, POSTGRES_ON_DISK, type SqlDialect } from '../../platform/engines/index.ts'
-import { UNLOCKED as MYSQL_UNLOCKED, TABLE_SQL } from '../../platform/sql/internal.ts'
+import { UNLOCKED as MYSQL_UNLOCKED, RUN_TIMEOUT_MS, TABLE_SQL } from '../../platform/sql/internal.ts'
 import type { RunKey, Write } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow } from './table.ts'
@@ -12,6 +12,8 @@ export interface RunSql {
   readonly readLatest: string
   /** Suffix of a query in a transaction that then replaces the row. With a lock, PostgreSQL could miss a row whose `ctid` changes. */
   readonly readToReplace: string
+  /** The select list that reads a run with a lock. PostgreSQL releases that lock if the caller stalls for longer than any request may take. */
+  readonly lockedColumns: string
   /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
   hasKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string
   /** Runs one of the functions below outside of the application's transactions. */
@@ -58,6 +60,7 @@ const MYSQL: RunSql = {
   lockOrSkip: MYSQL_UNLOCKED,
   readLatest: 'lock in share mode',
   readToReplace: 'for update',
+  lockedColumns: RUN_COLUMNS,
   hasKey: hasPlainKey,
   removeExpired,
   alone: (database, work, signal) => database.transaction(work, signal),
@@ -113,6 +116,7 @@ const MYSQL: RunSql = {
 const POSTGRES: RunSql = {
   ...withReturning(hasPostgresKey, postgresWritten),
   lockOrSkip: 'for update skip locked',
+  lockedColumns: `${RUN_COLUMNS}, ${postgresWritten(RUN_TIMEOUT_MS)}`,
 
   /** The planner cannot evaluate the inner limit. It then prefers the order of the index to sorting a queue that it believes short. */
   claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
@@ -162,6 +166,7 @@ function withReturning(
     hasKey,
     readLatest: '',
     readToReplace: '',
+    lockedColumns: RUN_COLUMNS,
     alone: (database, work, signal) => work((text, values = []) => database.query(text, values, signal)),
 
     insert: async (query, text, values) =>

@@ -69,18 +69,13 @@ export class RunStore {
 
   /** False if the row no longer has the expected stamp. `commitMs` applies if further rows change with it. */
   replace(write: Write, signal: AbortSignal, commitMs?: number): Promise<boolean> {
-    const { run, children } = write
-    const parent = parentToWake(run.record)
-    if (!parent && !children)
+    if (!parentToWake(write.run.record) && !write.children)
       return this.#sql.alone(this.database, (query) => this.replaceWithin(query, write), signal)
 
-    // A parent locks only new and finished children, and a child its parent only as it finishes, so they cannot deadlock.
-    return this.database.transaction(async (query) => {
-      if (!(await this.replaceWithin(query, write, commitMs))) return false
-      if (children) await writeChildren(this.database, query, children)
-      if (parent) await this.#wake(query, parent, signal)
-      return true
-    }, signal)
+    return this.database.transaction(
+      (query) => this.#replaceWithRelatives(query, write, signal, commitMs),
+      signal,
+    )
   }
 
   replaceWithin(query: Query, write: Write, commitMs?: number): Promise<boolean> {
@@ -152,14 +147,31 @@ export class RunStore {
     signal: AbortSignal,
     known?: Run,
   ): Promise<Run> {
-    for (let conflicts = 0; ; conflicts++) {
-      const found = known && conflicts === 0 ? known : await this.read(key, signal)
-      if (found === undefined) throw notFound(key)
+    const apply = async (
+      found: Run,
+      replace: (write: Write) => Promise<boolean>,
+    ): Promise<Run | undefined> => {
       const changed = change(found, this.clock.nowMs())
       if (changed === found) return found
-
       const run = { ...changed, stamp: randomUUID() }
-      if (await this.replace({ run, expected: found.stamp }, signal)) return run
+      return (await replace({ run, expected: found.stamp })) ? run : undefined
+    }
+
+    const found = known ?? (await this.read(key, signal))
+    if (found === undefined) throw notFound(key)
+    const written = await apply(found, (write) => this.replace(write, signal))
+    if (written) return written
+
+    // An owner that is nearer to the database would win every further race, so the row stays locked from the read to the write.
+    const { source, values } = this.#byKey([key])
+    const lock = `select ${this.#sql.lockedColumns} from ${source} ${this.#sql.lockOrSkip}`
+    for (let conflicts = 0; ; conflicts++) {
+      const run = await this.database.transaction(async (query) => {
+        const [row] = await query<RunRow>(lock, values)
+        return row && apply(runOf(row), (write) => this.#replaceWithRelatives(query, write, signal))
+      }, signal)
+      if (run) return run
+      if ((await this.find(key, signal)) === undefined) throw notFound(key)
       await backOff(conflicts, signal)
     }
   }
@@ -254,6 +266,21 @@ export class RunStore {
 
   #insert(query: Query, run: Run): Promise<boolean> {
     return this.#sql.insert(query, ...insertOf(this.#table, [run]))
+  }
+
+  /** A parent locks only new and finished children, and a child its parent only as it finishes, so they cannot deadlock. */
+  async #replaceWithRelatives(
+    query: Query,
+    write: Write,
+    signal: AbortSignal,
+    commitMs?: number,
+  ): Promise<boolean> {
+    if (!(await this.replaceWithin(query, write, commitMs))) return false
+    if (write.children) await writeChildren(this.database, query, write.children)
+
+    const parent = parentToWake(write.run.record)
+    if (parent) await this.#wake(query, parent, signal)
+    return true
   }
 
   async #wake(query: Query, key: RunKey, signal: AbortSignal): Promise<void> {

@@ -1,7 +1,8 @@
 // The rules that the SQL itself enforces. The simulator has its own table, and a mutant does not reach other processes.
 import { AsyncResource } from 'node:async_hooks'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
+import { RunStore } from '../../../src/workflow/store/run-store.ts'
 import { closing } from '../../platform/orm/databases.ts'
 import { codeOf, latch, recordLog } from '../setup.ts'
 import { expectConsistent, openChecker } from './checker.ts'
@@ -86,4 +87,23 @@ it('wakes a parent whose row is replaced while the end of its child waits for th
   await expect.poll(() => database.query(waiters)).toHaveLength(1)
   await other.query('commit').finally(() => other.release())
   expect(await parent.result(1)).toBe(5)
+})
+
+it('signals a run whose row another process replaces whenever it is not locked', async () => {
+  const database = await openChecker(await postgresUrl())
+  const order = (await closing(openWorkflows(database.client))).handle('order')
+  await order.start(1)
+
+  const { replaceWithin } = RunStore.prototype
+  const write = vi.spyOn(RunStore.prototype, 'replaceWithin').mockImplementation(async function (...args) {
+    await database.query(
+      'update fenbu_workflow set stamp = random()::text where id in (select id from fenbu_workflow for update skip locked)',
+    )
+    return replaceWithin.apply(this, args)
+  })
+  onTestFinished(() => write.mockRestore())
+
+  await order.signal(1, 'paid', 5)
+  expect(write).toHaveBeenCalledTimes(2)
+  expect((await order.status(1)).signals).toMatchObject([{ value: 5 }])
 })
