@@ -14,6 +14,8 @@ export interface RunSql {
   readonly readToReplace: string
   /** The select list that reads a run with a lock. PostgreSQL releases that lock if the caller stalls for longer than any request may take. */
   readonly lockedColumns: string
+  /** The expression that joins numbers with spaces. */
+  joined(numbers: readonly string[]): string
   /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
   hasKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string
   /** Runs one of the functions below outside of the application's transactions. */
@@ -61,6 +63,7 @@ const MYSQL: RunSql = {
   readLatest: 'lock in share mode',
   readToReplace: 'for update',
   lockedColumns: RUN_COLUMNS,
+  joined: (numbers) => `concat_ws(' ', ${numbers})`,
   hasKey: hasPlainKey,
   removeExpired,
   alone: (database, work, signal) => database.transaction(work, signal),
@@ -164,6 +167,7 @@ function withReturning(
 ): Omit<RunSql, 'lockOrSkip' | 'claim' | 'removeExpired'> {
   return {
     hasKey,
+    joined: (numbers) => numbers.join(` || ' ' || `),
     readLatest: '',
     readToReplace: '',
     lockedColumns: RUN_COLUMNS,

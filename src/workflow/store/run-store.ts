@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto'
 import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
 import {
+  NEVER_MS,
   notRestartable,
   parentToWake,
+  RECORD_FORMATS,
   type Run,
   type RunKey,
   restarted,
@@ -199,15 +201,21 @@ export class RunStore {
   ): Promise<readonly Due[]> {
     const parameters = new Parameters()
     const isClaimable = isClaimableSql(parameters, claimable)
-    const columns = queues.map(
-      (queue, index) =>
-        `(select due_ms from ${this.#table} where queue = ${parameters.of(queue)} and ${isClaimable} order by due_ms limit 1) as due${index}`,
+    const earliest = queues.map(
+      (queue) =>
+        `coalesce((select due_ms from ${this.#table} where queue = ${parameters.of(queue)} and ${isClaimable} order by due_ms limit 1), ${NEVER_MS})`,
     )
+
+    // The queues of a definition share a column, because PostgreSQL allows only 1,664 of them.
+    const columns: string[] = []
+    while (earliest.length > 0)
+      columns.push(`${this.#sql.joined(earliest.splice(0, RECORD_FORMATS.length))} as due${columns.length}`)
 
     const text = `select ${this.database.timeColumn}, ${columns}`
     const row = await this.database.queryWithTime<Record<string, unknown>>(text, parameters.values, signal)
+    const times = columns.flatMap((_, index) => String(row?.[`due${index}`]).split(' '))
     return queues
-      .map((queue, index) => ({ queue, dueMs: Number(row?.[`due${index}`] ?? Number.POSITIVE_INFINITY) }))
+      .map((queue, index) => ({ queue, dueMs: Number(times[index]) }))
       .filter(({ dueMs }) => dueMs <= claimable.dueByMs)
       .sort((a, b) => a.dueMs - b.dueMs)
   }

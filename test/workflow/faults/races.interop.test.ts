@@ -107,3 +107,11 @@ it('signals a run whose row another process replaces whenever it is not locked',
   expect(write).toHaveBeenCalledTimes(2)
   expect((await order.status(1)).signals).toMatchObject([{ value: 5 }])
 })
+
+it('polls for 1,000 definitions within the column limit of PostgreSQL', async () => {
+  const database = await openChecker(await postgresUrl())
+  const workflows = await closing(openWorkflows(database.client))
+  await workflows.handle('order999').start(1)
+  for (let index = 0; index < 1_000; index++) workflows.define(`order${index}`, () => index)
+  expect(await workflows.handle('order999').result(1)).toBe(999)
+})
