@@ -21,6 +21,8 @@ import { LEASE_MS } from './workflow-types.ts'
 
 /** The share of calls in which the application's code is slow enough for a renewal. */
 const SLOW_SHARE = 0.05
+/** The share of a parent's writes to a child that get each fault. They are too rare for the rate of other writes. */
+const CHILD_FAULT_SHARE = 0.15
 
 /** Executes one claimed run with the production core, and carries out its commands on the simulated network. */
 export class Driver {
@@ -215,7 +217,7 @@ export class Driver {
 
   /** `then` gets undefined if no reply has arrived in time. */
   #write(write: Write, effect: Effect | undefined, then: (isWritten: boolean | undefined) => void): void {
-    const { connections, coverage, host } = this.#worker
+    const { connections, coverage, host, random } = this.#worker
     const statement = {
       type: 'replace',
       run: write.run,
@@ -224,7 +226,8 @@ export class Driver {
       ...(effect && { effect }),
     } as const
     const replied = (rows: readonly Run[] | undefined): void => {
-      const isWritten = rows && rows.length > 0
+      const isLost = write.run.id !== this.#id && chance(random, CHILD_FAULT_SHARE)
+      const isWritten = isLost ? undefined : rows && rows.length > 0
       coverage.ended(write, isWritten)
       this.#mayInterrupt(write, () => then(isWritten))
     }
@@ -238,7 +241,8 @@ export class Driver {
   /** The faults of a plan come at random times, and so seldom hit the rarer writes. */
   #mayInterrupt(write: Write, proceed: () => void): void {
     const { coverage, host, random, simulation } = this.#worker
-    if (!chance(random, simulation.settings.interrupted / 2)) proceed()
+    const share = write.run.id === this.#id ? simulation.settings.interrupted / 2 : CHILD_FAULT_SHARE
+    if (!chance(random, share)) proceed()
     else if (chance(random, 0.5)) host.after(between(random, 0, 3 * LEASE_MS), proceed)
     else coverage.killedAt(write)
   }
