@@ -226,8 +226,8 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     id: 'workflow decides from a read on a standby',
     file: `${STORE}/run-store.ts`,
-    find: ` \${this.#sql.lockOrSkip}`,
-    replace: '',
+    find: ` \${this.#sql.lockOrSkip})`,
+    replace: ')',
     why: 'During a failover, a signal for a committed run would fail with WORKFLOW_NOT_FOUND.',
     ...STANDBY,
   },
