@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WorkflowOperator } from '../../src/workflow/internal.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
@@ -6,6 +7,7 @@ import {
   DAY_MS,
   Declined,
   HOUR_MS,
+  latch,
   MINUTE_MS,
   memoryDatabase,
   open,
@@ -99,8 +101,12 @@ it('a child that was deleted by hand fails its call within a day', async () => {
   expect((await parent.status(1)).error.code).toBe('WORKFLOW_NOT_FOUND')
 })
 
+const BY_HAND = [
+  { state: 'completed', result: 'key' },
+  { state: 'failed', error: { name: 'Error', message: 'too large' } },
+]
 it.each([
-  ['resolve', { result: 'by hand' }],
+  ['resolve', { result: BY_HAND }],
   ['cancel', { state: 'cancelled' }],
 ])('outcomes beyond the size limit are kept until an operator uses %s', async (command, end) => {
   const { db, workflows, parent, child, ids } = await family(
@@ -112,8 +118,10 @@ it.each([
   expect(await child.result(ids[0])).toHaveLength(150_000)
 
   const operator = await WorkflowOperator.open(db, undefined)
-  const { key } = await operator.previewResolve(PARENT, 'by hand', signal)
-  await (command === 'cancel' ? parent.cancel(1) : operator.resolve(PARENT, key, 'by hand', signal))
+  const { key } = await operator.previewResolve(PARENT, BY_HAND, signal)
+  for (const wrong of [undefined, ['a', 'b'], BY_HAND.slice(1), [BY_HAND[0], { state: 'failed' }]])
+    await expect(operator.resolve(PARENT, key, wrong, signal)).rejects.toThrow('an array of 2 outcomes')
+  await (command === 'cancel' ? parent.cancel(1) : operator.resolve(PARENT, key, BY_HAND, signal))
   await workflows.advance(0)
   expect(await parent.status(1)).toMatchObject(end)
   await workflows.advance(2 * HOUR_MS)
@@ -176,3 +184,48 @@ it.each([
     expect(run).toHaveBeenCalledTimes(2)
   },
 )
+
+it.each([1, 3])(
+  'queued runs %i levels below a cancelled one do not begin, though no worker executes it',
+  async (levels) => {
+    const db = memoryDatabase()
+    const first = await open(db)
+    const parent = first.define('parent', (flow, left) =>
+      flow.all('work', left > 1 ? parent : HANDLE, [left - 1]),
+    )
+    await parent.start(1, levels)
+    await first.advance(0)
+    await first.close()
+
+    const second = await open(db)
+    await second.handle('parent').cancel(1)
+    const send = vi.fn()
+    second.define('child', send)
+    await second.advance(MINUTE_MS / 2)
+    expect(send).not.toHaveBeenCalled()
+    expect(db.prepare(`select outcome from fenbu_workflow where name = 'child'`).all()).toEqual([
+      { outcome: 'cancelled' },
+    ])
+  },
+)
+
+it('a cancellation aborts an interruptible grandchild that has the only slot', async () => {
+  const workflows = await open(undefined, { concurrency: 1 })
+  const begun = latch()
+  const compensate = vi.fn()
+  const work = async ({ signal }) => {
+    begun.resolve()
+    await once(signal, 'abort')
+    signal.throwIfAborted()
+  }
+  const nest = workflows.define('nest', (flow, depth) =>
+    depth === 2
+      ? flow.step('export', work, { interruptible: true, compensate })
+      : flow.call('nest', nest, depth + 1),
+  )
+  await nest.start(1, 0)
+  await begun
+  await nest.cancel(1)
+  expect(await codeOf(nest.result(1))).toBe('WORKFLOW_CANCELLED')
+  expect(compensate).toHaveBeenCalledOnce()
+})

@@ -8,6 +8,8 @@ export const NEVER_MS: number = Number.MAX_SAFE_INTEGER
 export const OVERDUE_MS = 60_000
 /** Time for which an unexpected failure is reported, in ms. */
 export const FAILURE_REPORT_MS = 3_600_000
+/** Most ancestors that a child checks, so that its row does not grow with the depth of a recursion. */
+const ANCESTORS_MAX = 32
 
 /** A value of the application, as MessagePack in base64. The core never decodes it. */
 export type Encoded = string
@@ -60,6 +62,8 @@ export interface RunRecord {
 export interface Parent extends RunKey {
   /** True if the parent waits for this child, whose end must then wake it. */
   readonly isWaiting: boolean
+  /** The parent's own ancestors, the nearest first. */
+  readonly ancestors?: readonly RunKey[]
 }
 
 /** The part of its history that a run keeps after `continueWith`. */
@@ -67,7 +71,7 @@ export interface Continued {
   readonly count: number
   /** The input with which a repeated start is compared. */
   readonly firstInput: Encoded
-  /** The latest signals that were read. Only one without a key keeps its value, with which a repeat is compared. */
+  /** The signals that were read: the latest keys, and each signal without a key with its value, with which a repeat is compared. */
   readonly signals: readonly RememberedSignal[]
 }
 
@@ -219,13 +223,19 @@ export function knownSignals({ continued, signals }: RunRecord, name: string): r
 }
 
 /** False if the run was undone before the operation after a wait could act on its signal. */
-function couldActOnWait({ journal, outcome }: RunRecord, index: number): boolean {
+function couldActOnWait(record: RunRecord, index: number): boolean {
+  const { journal, outcome } = record
   if (outcome === undefined) return true
 
   // A function that throws right after its wait has acted on the signal, as on a refusal.
   const later = journal.slice(index + 1)
   const isUndone = outcome.type === 'cancelled' || (outcome.type === 'failed' && later.length > 0)
-  return !isUndone || later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
+  if (!isUndone) return true
+
+  // Release 0.3.0 shares the runs of format 1, and also counts a later sleep or wait.
+  if (formatOf(record) === 1)
+    return later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
+  return later.some((entry) => mayHaveEffect(entry) || (entry.children && entry.state === 'completed'))
 }
 
 export function isWaitFor({ kind, name }: Entry, signal: string): boolean {
@@ -267,6 +277,13 @@ export function childKey({ name, prefix }: Children, index: number): RunKey {
 
 export function childKeys(children: Children, from = 0, to: number = children.count): readonly RunKey[] {
   return Array.from({ length: to - from }, (_, offset) => childKey(children, from + offset))
+}
+
+/** The runs whose cancellation a child looks for, the nearest first. A more distant one reaches it through these. */
+export function ancestorsOf({ parent }: RunRecord): readonly RunKey[] {
+  if (parent === undefined) return []
+  const { name, id, ancestors = [] } = parent
+  return [{ name, id }, ...ancestors].slice(0, ANCESTORS_MAX)
 }
 
 /** The run that must be woken in the transaction that stores this record. */

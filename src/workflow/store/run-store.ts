@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto'
 import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
 import {
+  NEVER_MS,
   notRestartable,
   parentToWake,
+  RECORD_FORMATS,
   type Run,
   type RunKey,
   restarted,
@@ -69,18 +71,13 @@ export class RunStore {
 
   /** False if the row no longer has the expected stamp. `commitMs` applies if further rows change with it. */
   replace(write: Write, signal: AbortSignal, commitMs?: number): Promise<boolean> {
-    const { run, children } = write
-    const parent = parentToWake(run.record)
-    if (!parent && !children)
+    if (!parentToWake(write.run.record) && !write.children)
       return this.#sql.alone(this.database, (query) => this.replaceWithin(query, write), signal)
 
-    // A parent locks only new and finished children, and a child its parent only as it finishes, so they cannot deadlock.
-    return this.database.transaction(async (query) => {
-      if (!(await this.replaceWithin(query, write, commitMs))) return false
-      if (children) await writeChildren(this.database, query, children)
-      if (parent) await this.#wake(query, parent, signal)
-      return true
-    }, signal)
+    return this.database.transaction(
+      (query) => this.#replaceWithRelatives(query, write, signal, commitMs),
+      signal,
+    )
   }
 
   replaceWithin(query: Query, write: Write, commitMs?: number): Promise<boolean> {
@@ -137,6 +134,14 @@ export class RunStore {
     return runs
   }
 
+  /** Takes no lock and reads no record, because all children of a run ask for the same row. */
+  async isAnyCancelled(keys: readonly RunKey[], signal: AbortSignal): Promise<boolean> {
+    const { source, values } = this.#byKey(keys)
+    const text = `select outcome from ${source} limit ${keys.length}`
+    const rows = await this.database.query<{ outcome: string | null }>(text, values, signal)
+    return rows.some(({ outcome }) => outcome === 'cancelled')
+  }
+
   /** Applies one of the core's changes, and returns the row after it. `known` saves the first read. Fails with `WORKFLOW_NOT_FOUND`. */
   async change(
     key: RunKey,
@@ -144,14 +149,31 @@ export class RunStore {
     signal: AbortSignal,
     known?: Run,
   ): Promise<Run> {
-    for (let conflicts = 0; ; conflicts++) {
-      const found = known && conflicts === 0 ? known : await this.read(key, signal)
-      if (found === undefined) throw notFound(key)
+    const apply = async (
+      found: Run,
+      replace: (write: Write) => Promise<boolean>,
+    ): Promise<Run | undefined> => {
       const changed = change(found, this.clock.nowMs())
       if (changed === found) return found
-
       const run = { ...changed, stamp: randomUUID() }
-      if (await this.replace({ run, expected: found.stamp }, signal)) return run
+      return (await replace({ run, expected: found.stamp })) ? run : undefined
+    }
+
+    const found = known ?? (await this.read(key, signal))
+    if (found === undefined) throw notFound(key)
+    const written = await apply(found, (write) => this.replace(write, signal))
+    if (written) return written
+
+    // An owner that is nearer to the database would win every further race, so the row stays locked from the read to the write.
+    const { source, values } = this.#byKey([key])
+    const lock = `select ${this.#sql.lockedColumns} from ${source} ${this.#sql.lockOrSkip}`
+    for (let conflicts = 0; ; conflicts++) {
+      const run = await this.database.transaction(async (query) => {
+        const [row] = await query<RunRow>(lock, values)
+        return row && apply(runOf(row), (write) => this.#replaceWithRelatives(query, write, signal))
+      }, signal)
+      if (run) return run
+      if ((await this.find(key, signal)) === undefined) throw notFound(key)
       await backOff(conflicts, signal)
     }
   }
@@ -179,15 +201,21 @@ export class RunStore {
   ): Promise<readonly Due[]> {
     const parameters = new Parameters()
     const isClaimable = isClaimableSql(parameters, claimable)
-    const columns = queues.map(
-      (queue, index) =>
-        `(select due_ms from ${this.#table} where queue = ${parameters.of(queue)} and ${isClaimable} order by due_ms limit 1) as due${index}`,
+    const earliest = queues.map(
+      (queue) =>
+        `coalesce((select due_ms from ${this.#table} where queue = ${parameters.of(queue)} and ${isClaimable} order by due_ms limit 1), ${NEVER_MS})`,
     )
+
+    // The queues of a definition share a column, because PostgreSQL allows only 1,664 of them.
+    const columns: string[] = []
+    while (earliest.length > 0)
+      columns.push(`${this.#sql.joined(earliest.splice(0, RECORD_FORMATS.length))} as due${columns.length}`)
 
     const text = `select ${this.database.timeColumn}, ${columns}`
     const row = await this.database.queryWithTime<Record<string, unknown>>(text, parameters.values, signal)
+    const times = columns.flatMap((_, index) => String(row?.[`due${index}`]).split(' '))
     return queues
-      .map((queue, index) => ({ queue, dueMs: Number(row?.[`due${index}`] ?? Number.POSITIVE_INFINITY) }))
+      .map((queue, index) => ({ queue, dueMs: Number(times[index]) }))
       .filter(({ dueMs }) => dueMs <= claimable.dueByMs)
       .sort((a, b) => a.dueMs - b.dueMs)
   }
@@ -246,6 +274,21 @@ export class RunStore {
 
   #insert(query: Query, run: Run): Promise<boolean> {
     return this.#sql.insert(query, ...insertOf(this.#table, [run]))
+  }
+
+  /** A parent locks only new and finished children, and a child its parent only as it finishes, so they cannot deadlock. */
+  async #replaceWithRelatives(
+    query: Query,
+    write: Write,
+    signal: AbortSignal,
+    commitMs?: number,
+  ): Promise<boolean> {
+    if (!(await this.replaceWithin(query, write, commitMs))) return false
+    if (write.children) await writeChildren(this.database, query, write.children)
+
+    const parent = parentToWake(write.run.record)
+    if (parent) await this.#wake(query, parent, signal)
+    return true
   }
 
   async #wake(query: Query, key: RunKey, signal: AbortSignal): Promise<void> {
