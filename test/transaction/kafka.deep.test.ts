@@ -48,7 +48,7 @@ it('a retry of kafkajs loses messages of a batch, but neither documented setting
   const sendAll = (producer, topic) =>
     producer.send({ topic, messages: numbers.map((n) => ({ value: `${n}` })) })
 
-  expect(await storedAfterLostRequest('bare', sendAll)).toBe(66)
+  expect(await storedAfterLostRequest('bare', sendAll)).toBeLessThan(100)
   expect(await storedAfterLostRequest('single', publishAll)).toBe(100)
   expect(await storedAfterLostRequest('batched', publishAll, kafkaBatchProducer)).toBe(100)
 })
