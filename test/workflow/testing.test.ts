@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { testWorkflows } from '../../src/testing/index.ts'
 import { openInbox } from '../../src/transaction/index.ts'
+import { DatabaseClock } from '../../src/workflow/store/clock.ts'
 import { DAY_MS, HOUR_MS, memoryDatabase, recordWarnings } from './setup.ts'
 
 it('testWorkflows stops at each due time, and runs each step twice and each transaction once', async () => {
@@ -20,6 +21,15 @@ it('testWorkflows stops at each due time, and runs each step twice and each tran
   expect(events).toEqual(['step', 'step', 'transaction'])
   await workflows.advance(365 * DAY_MS)
   expect((await order.status(1)).state).toBe('completed')
+})
+
+it('a correction of the clock does not undo skipped time', () => {
+  const clock = new DatabaseClock({ monotonicMs: () => 0 })
+  clock.observe(1_000, 0)
+  clock.pauseAt(DAY_MS)
+  clock.resume()
+  clock.observe(999, 0)
+  expect(clock.nowMs()).toBe(DAY_MS)
 })
 
 it('testWorkflows exposes a function that is not deterministic', async () => {

@@ -10,13 +10,15 @@ export class DatabaseClock {
   #offsetMs = Number.NEGATIVE_INFINITY
   #skippedMs = 0
   #pausedAtMs: number | undefined
+  /** A correction of the offset must not undo a part of the time that a test has skipped. */
+  #resumedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock
   }
 
   nowMs(): number {
-    return this.#pausedAtMs ?? Math.round(this.#clock.monotonicMs() + this.#offsetMs) + this.#skippedMs
+    return this.#pausedAtMs ?? Math.max(this.#runningMs(), this.#resumedAtMs)
   }
 
   /** Takes the time that a statement has returned, and returns it as `nowMs` would have. `sentMs` is monotonic. */
@@ -37,6 +39,11 @@ export class DatabaseClock {
   resume(): void {
     const pausedAtMs = this.nowMs()
     this.#pausedAtMs = undefined
-    this.#skippedMs += pausedAtMs - this.nowMs()
+    this.#skippedMs += pausedAtMs - this.#runningMs()
+    this.#resumedAtMs = pausedAtMs
+  }
+
+  #runningMs(): number {
+    return Math.round(this.#clock.monotonicMs() + this.#offsetMs) + this.#skippedMs
   }
 }
