@@ -151,11 +151,11 @@ export class Delivery implements MessageContext {
   get hasOwnExpiry(): boolean {
     if (brokerDeathOf(this.message.properties)) return false
     const isDelayed = this.message.properties.headers?.has(HEADER.DUE_AT) === true
-    return isDelayed || this.isCopy
+    return isDelayed || this.isRepublished
   }
 
   /** True if a consumer has published the message again, for a retry or to reset its delivery count. */
-  get isCopy(): boolean {
+  get isRepublished(): boolean {
     return this.attempt > 1 || this.#hasFlag(HEADER.REQUEUED)
   }
 

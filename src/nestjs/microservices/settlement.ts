@@ -78,7 +78,7 @@ export class Settlement {
 
     // Without a dead-letter exchange the broker discards a rejected message, so the consumer first copies it to `<queue>.dead`.
     // A message that fenbu has republished has another routing key, which that exchange may not route.
-    const isKeptByBroker = this.#queue.hasDeadLetterExchange && !this.#delivery.isCopy
+    const isKeptByBroker = this.#queue.hasDeadLetterExchange && !this.#delivery.isRepublished
     if (decision === 'reject' && !isKeptByBroker)
       this.#reject(nonRetryable(new Error('the handler called nack or reject without requeue')))
     else this.#resolve()
