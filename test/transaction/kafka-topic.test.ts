@@ -246,7 +246,7 @@ describe('an outbox', () => {
     await expect(openOutbox(new Libsql(':memory:'), { topics })).rejects.toThrow('each Kafka producer')
   })
 
-  it('refuses a Kafka topic of the same name only if it has another producer', async () => {
+  it('refuses a Kafka topic of the same name only if it has another producer or serializer', async () => {
     const producer = recordingProducer()
     const topics = [kafkaTopic(producer, 'placed'), kafkaTopic(recordingProducer(), 'placed')]
     await expect(openOutbox(new Libsql(':memory:'), { topics })).rejects.toThrow('each Kafka producer')
@@ -254,6 +254,8 @@ describe('an outbox', () => {
     const { db, outbox, waiting } = await outboxFor(topics[0])
     db.exec('begin')
     await expect(outbox.publish(db, topics[1], 1)).rejects.toThrow('the Kafka producer')
+    const asText = kafkaTopic(producer, 'placed', { serialize: String })
+    await expect(outbox.publish(db, asText, 1)).rejects.toThrow('serialize function')
     await outbox.publish(db, kafkaTopic(producer, 'placed'), 2)
     db.exec('commit')
     expect(waiting()).toHaveLength(1)

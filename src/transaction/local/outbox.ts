@@ -205,7 +205,7 @@ export class LocalOutbox implements Outbox<unknown> {
       )
     if (haveDifferentRoutes(topic, known)) {
       const allowed =
-        'a handle with the Kafka producer or the broker, exchange and routing options of the one of that name that was passed to openOutbox'
+        'a handle with the Kafka producer and serialize function, or the broker, exchange and routing options of the one of that name that was passed to openOutbox'
       throw invalidOption(where, 'topic', topic.name, allowed)
     }
     const { text, stored, pending } = checkEvent(where, known, event, options, this.#maxEventBytes)

@@ -35,7 +35,7 @@ export function checkTopicNames(where: string, topics: readonly EventTopic[]): v
 
     if (topics.some((other) => other.name === name && haveDifferentRoutes(topic, other))) {
       const allowed =
-        'a different one for each exchange and route, and for each Kafka producer, because an event is stored with only this name; the option routingKey keeps the routing key'
+        'a different one for each exchange and route, and for each Kafka producer and serialize function, because an event is stored with only this name; the option routingKey keeps the routing key'
       throw invalidOption(where, 'the name of a topic', name, allowed)
     }
   }

@@ -36,8 +36,8 @@ export interface EventTopic<Event = never> {
   ): Promise<void>
 }
 
-/** The member in which the result of `kafkaTopic` has its producer. */
-export const KAFKA_PRODUCER: unique symbol = Symbol.for('fenbu.transaction.kafkaProducer')
+/** The member in which the result of `kafkaTopic` has its producer and its `serialize`. */
+export const KAFKA_SETTINGS: unique symbol = Symbol.for('fenbu.transaction.kafkaSettings')
 
 /** Undefined for a topic that is not one of `fenbu/mq`. */
 export function topicCheckOf(topic: EventTopic): TopicCheck | undefined {
@@ -49,9 +49,10 @@ export function hasCustomRoute(topic: EventTopic): boolean {
   return topicCheckOf(topic)?.hasCustomRoute === true
 }
 
-/** True if two handles are known to differ in their Kafka producer, broker, exchange, routing key or headers. */
+/** True if two handles are known to differ in their Kafka producer, serializer, broker, exchange, routing key or headers. */
 export function haveDifferentRoutes(first: EventTopic, second: EventTopic): boolean {
-  if (Reflect.get(first, KAFKA_PRODUCER) !== Reflect.get(second, KAFKA_PRODUCER)) return true
+  const [ofFirst, ofSecond] = [first, second].map((topic) => Reflect.get(topic, KAFKA_SETTINGS))
+  if (ofFirst?.producer !== ofSecond?.producer || ofFirst?.serialize !== ofSecond?.serialize) return true
 
   const routes = [first, second].map((topic) => topicCheckOf(topic)?.route)
   return !routes.includes(undefined) && routes[0] !== routes[1]

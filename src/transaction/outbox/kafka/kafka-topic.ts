@@ -11,7 +11,7 @@ import {
 } from '../../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../../platform/engines/index.ts'
 import { txError } from '../../../platform/sql/internal.ts'
-import { type EventTopic, KAFKA_PRODUCER } from '../event-topic.ts'
+import { type EventTopic, KAFKA_SETTINGS } from '../event-topic.ts'
 import { IS_BATCH_SAFE } from './batch-producer.ts'
 import { bytesOf, ID_HEADER, messageOf, uuidOf } from './kafka-message.ts'
 import type { KafkaProducer } from './kafka-producer.ts'
@@ -116,7 +116,7 @@ export function kafkaTopic<Event = unknown>(
         : sender.sendAlone(message, given.timeoutMs))
     },
   }
-  return Object.assign(topic, { [KAFKA_PRODUCER]: producer })
+  return Object.assign(topic, { [KAFKA_SETTINGS]: { producer, serialize } })
 }
 
 function resolveKafkaTopicOptions<Event>(
