@@ -225,16 +225,17 @@ export class Driver {
       children: write.children,
       ...(effect && { effect }),
     } as const
+    const isFaulty = (): boolean => write.run.id !== this.#id && chance(random, CHILD_FAULT_SHARE)
     const replied = (rows: readonly Run[] | undefined): void => {
-      const isLost = write.run.id !== this.#id && chance(random, CHILD_FAULT_SHARE)
-      const isWritten = isLost ? undefined : rows && rows.length > 0
+      const isWritten = isFaulty() ? undefined : rows && rows.length > 0
       coverage.ended(write, isWritten)
       this.#mayInterrupt(write, () => then(isWritten))
     }
 
     this.#mayInterrupt(write, () => {
       coverage.sent(host.node, write)
-      connections.query(statement, replied)
+      if (isFaulty()) replied(undefined)
+      else connections.query(statement, replied)
     })
   }
 

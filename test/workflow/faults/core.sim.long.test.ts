@@ -3,7 +3,7 @@ import { workflowModel } from '../../../sim/models/workflow/workflow-model.ts'
 import { randomPlan, Simulation, shortfallsOf, Tally } from '../../../sim/simulator/index.ts'
 import { effort, firstSeed } from '../../effort.ts'
 
-const SEEDS = Math.ceil(600 * effort)
+const SEEDS = Math.ceil(1_200 * effort)
 
 it('each effect remains once or is undone, with faults, signals and cancellations at every write', () => {
   const tally = new Tally(workflowModel)

@@ -101,7 +101,10 @@ export async function expectRecovery(
     if (fault === 'killed') expect(await worker.exited).toEqual([null, 'SIGKILL'])
     else await frozen(worker.child)
     const row = await rowOf(checker, order.id)
-    if (hit.record) expect(await hasStored(checker, hit), order.id).toBe(point.phase === 'after')
+    // The mark competes with the writes of the running child, so its statement may have changed no row.
+    const mayHaveLost = point.write === 'mark of a child' && point.phase === 'after'
+    if (hit.record && !mayHaveLost)
+      expect(await hasStored(checker, hit), order.id).toBe(point.phase === 'after')
     return { ...task, worker, hit, row }
   }
 
