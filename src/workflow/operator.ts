@@ -290,8 +290,8 @@ export class WorkflowOperator {
 }
 
 function isChildOutcome(value: unknown): boolean {
-  const { state, error } = Object(value)
-  if (state === 'completed') return true
+  const { state, error, ...others } = Object(value)
+  if (state === 'completed') return Object.keys(others).every((key) => key === 'result')
   return state === 'failed' && typeof error?.name === 'string' && typeof error.message === 'string'
 }
 

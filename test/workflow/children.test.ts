@@ -119,7 +119,13 @@ it.each([
 
   const operator = await WorkflowOperator.open(db, undefined)
   const { key } = await operator.previewResolve(PARENT, BY_HAND, signal)
-  for (const wrong of [undefined, ['a', 'b'], BY_HAND.slice(1), [BY_HAND[0], { state: 'failed' }]])
+  for (const wrong of [
+    undefined,
+    ['a', 'b'],
+    [BY_HAND[0], { state: 'completed', value: 'a' }],
+    BY_HAND.slice(1),
+    [BY_HAND[0], { state: 'failed' }],
+  ])
     await expect(operator.resolve(PARENT, key, wrong, signal)).rejects.toThrow('an array of 2 outcomes')
   await (command === 'cancel' ? parent.cancel(1) : operator.resolve(PARENT, key, BY_HAND, signal))
   await workflows.advance(0)
@@ -228,4 +234,17 @@ it('a cancellation aborts an interruptible grandchild that has the only slot', a
   await nest.cancel(1)
   expect(await codeOf(nest.result(1))).toBe('WORKFLOW_CANCELLED')
   expect(compensate).toHaveBeenCalledOnce()
+})
+
+it('a child that has the only slot begins no further step after a cancellation', async () => {
+  const workflows = await open(undefined, { concurrency: 1 })
+  const charge = vi.fn()
+  const child = workflows.define('child', async (flow) => {
+    await flow.step('reserve', async () => void (await parent.cancel(1)))
+    await flow.step('charge', charge)
+  })
+  const parent = workflows.define('parent', (flow) => flow.call('work', child))
+  await parent.start(1)
+  expect(await codeOf(parent.result(1))).toBe('WORKFLOW_CANCELLED')
+  expect(charge).not.toHaveBeenCalled()
 })

@@ -104,6 +104,11 @@ export class Effect {
 
   *#attempt(previous: Entry | undefined): Procedure<void> {
     const run = this.#run
+
+    // The check at the claim covers the first operation of an execution.
+    if (run.hasProgressed) yield* run.inheritCancellation()
+    if (run.record.outcome) return
+
     const announced = yield* this.#announcementAfter(previous)
     const mayBegin = yield* run.tryAnnounce(withEntry(run.record, this.#index, announced), this.#busyMs)
     if (!mayBegin || run.record.outcome) return
