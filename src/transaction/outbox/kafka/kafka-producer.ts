@@ -9,6 +9,11 @@ export interface KafkaProducer {
 /** An event as it is passed to a `KafkaProducer`. */
 export interface KafkaMessage {
   key?: string
-  value: Buffer | null
+  /** A `Buffer`. The type is looked up, so that the declarations also compile without Node's types. */
+  value:
+    | (typeof globalThis extends { Buffer: { isBuffer(value: unknown): value is infer Bytes } }
+        ? Bytes
+        : Uint8Array)
+    | null
   headers: Record<string, string>
 }
