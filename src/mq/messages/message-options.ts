@@ -167,18 +167,20 @@ export function resolveConsumerSize(
   }
 }
 
+export const CONSUME_OPTIONS: readonly string[] = [
+  'concurrency',
+  'prefetch',
+  'retryDelaysMs',
+  'handlerTimeoutMs',
+  'onDead',
+  'timeoutMs',
+  'signal',
+]
+
 /** Validates the options other than the size, and returns the retry delays. */
 export function resolveRetryDelays(where: string, options: ConsumeOptions): readonly number[] {
   const { retryDelaysMs = RETRY_DELAYS_MS_DEFAULT, onDead } = options
-  checkKnownOptions(where, options, [
-    'concurrency',
-    'prefetch',
-    'retryDelaysMs',
-    'handlerTimeoutMs',
-    'onDead',
-    'timeoutMs',
-    'signal',
-  ])
+  checkKnownOptions(where, options, CONSUME_OPTIONS)
   if (!Array.isArray(retryDelaysMs) || retryDelaysMs.length > RETRIES_MAX)
     throw invalidOption(where, 'retryDelaysMs', retryDelaysMs, `a list of at most ${RETRIES_MAX} delays`)
   if (onDead !== undefined) checkFunction(where, 'onDead', onDead)

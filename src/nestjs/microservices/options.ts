@@ -1,5 +1,6 @@
 import type { Deserializer, Serializer } from '@nestjs/microservices'
 import type { ConsumeOptions, MqClientOptions, QueueOptions } from '../../mq/index.ts'
+import { CONSUME_OPTIONS } from '../../mq/internal.ts'
 import {
   booleanOption,
   checkFunction,
@@ -80,15 +81,6 @@ const QUEUE_OPTIONS = [
   'maxLength',
   'whenFull',
   'keepExpired',
-]
-const CONSUME_OPTIONS = [
-  'concurrency',
-  'prefetch',
-  'retryDelaysMs',
-  'handlerTimeoutMs',
-  'onDead',
-  'timeoutMs',
-  'signal',
 ]
 const OPTIONS = [
   'url',

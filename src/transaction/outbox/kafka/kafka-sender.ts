@@ -4,7 +4,7 @@ import { EventTraces } from '../event-traces.ts'
 import { bytesOf, ID_HEADER } from './kafka-message.ts'
 import type { KafkaMessage, KafkaProducer } from './kafka-producer.ts'
 
-/** How long the events of a batch that has timed out are sent alone, in ms. It covers several backoffs of the relay. */
+/** Time for which the events of a timed-out batch are sent individually, in ms. It covers several backoffs of the relay. */
 const ALONE_MS = 600_000
 
 interface Entry {
