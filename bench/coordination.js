@@ -11,9 +11,9 @@ import { fanOutPerSecond, WATCHERS } from './coordination/fan-out.js'
 import { openIdleSessions } from './coordination/idle-sessions.js'
 import { DATA_BYTES, OPERATIONS } from './coordination/requests.js'
 import { startFenbu, startZooKeeper } from './coordination/servers.js'
-import { table } from './harness/page.js'
+import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
-import { median, rounded, speedRatio } from './harness/statistics.js'
+import { compareRates, median, rounded, speedRatio } from './harness/statistics.js'
 
 export const title = 'Coordination'
 export const help = `--only fenbu           without ZooKeeper and etcd
@@ -61,7 +61,16 @@ export async function run({ log, quick, only = [] }) {
   const extent = quick ? QUICK : FULL
   if (hasEtcd) await peers(['@grpc/grpc-js'], log)
 
-  const result = { ratios: {}, p99Ratios: {}, etcdRatios: {}, perSecond: {}, p99Ms: {}, gapMs: {}, idle: {} }
+  const result = {
+    ratios: {},
+    comparisons: {},
+    p99Ratios: {},
+    etcdRatios: {},
+    perSecond: {},
+    p99Ms: {},
+    gapMs: {},
+    idle: {},
+  }
   for (const count of isSingleWrites ? [3] : COUNTS) {
     const engines = await start(count, hasZooKeeper, hasEtcd)
     const say = (what) => log(`${count} of each, ${what}`)
@@ -131,6 +140,11 @@ function note(result, engines, operations, load, count) {
       const key = nameOf(operation, load, count)
       keep(result.perSecond, engine.name, key, Math.round(engine.rate(operation, load)))
       keep(result.p99Ms, engine.name, key, engine.latency(operation, load, 0.99))
+      if (engine.name === 'zookeeper')
+        result.comparisons[key] = compareRates(
+          engines[0].rates(operation, load),
+          engine.rates(operation, load),
+        )
     }
   const { perSecond, p99Ms } = result
   const compare = (ratios, figures, other) => {
@@ -207,14 +221,14 @@ function rowName(key) {
   return `${ROW_NAMES[operation] ?? operation}${load}, ${servers === '1' ? '1 server' : `${servers} servers`}`
 }
 
-export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }) {
+export function report({ ratios, comparisons, p99Ratios, etcdRatios, perSecond, gapMs, idle }) {
   // These two reads behave like `get`, so only --json has them.
   const shown = Object.keys(perSecond.fenbu).filter((key) => !/^(exists|children)/.test(key))
   const rows = shown.map((key) => [
     rowName(key),
     perSecond.fenbu[key],
     perSecond.zookeeper?.[key] ?? '',
-    ratios[key] ?? '',
+    ratioCell(comparisons[key] ?? { ratio: ratios[key] }),
     speedRatio(p99Ratios[key]),
     etcdRatios[key] ?? '',
   ])
@@ -233,8 +247,7 @@ connection, to a follower if there are three servers (for etcd, to any member). 
 fan-out row has ${WATCHERS} watchers. Every write is fsynced, on a majority, before its reply. All servers share one machine and one disk, and
 were warmed up equally. ZooKeeper is Debian's 3.8. etcd is Debian's 3.4 over gRPC, and its figures include the cost of that client.
 
-One write at a time on three servers is limited by the CPU, which the servers share here. It takes seven messages between the servers and
-three round trips to a disk thread, and the profile is spread evenly over these wake-ups.`
+One write at a time on three servers is limited by the CPU, which the servers share here.`
   // A run of the single writes has no other figures.
   if (gapMs.fenbu === undefined) return throughput
 

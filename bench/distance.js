@@ -5,8 +5,8 @@
 // takes the number of operations in flight and a duration in ms, and resolves with the operations per second.
 import { readdirSync } from 'node:fs'
 import { DELAY_MS, Environment } from './distance/environment.js'
-import { table } from './harness/page.js'
-import { median, rounded } from './harness/statistics.js'
+import { ratioCell, table } from './harness/page.js'
+import { compareRates, median, rounded } from './harness/statistics.js'
 import { startPostgres } from './transaction/postgres.js'
 
 const FULL = { rounds: 5, roundMs: 700 }
@@ -54,20 +54,18 @@ export async function run({ log, quick, only = NAMES }) {
 }
 
 async function compare(sides, inFlight, { rounds, roundMs }) {
-  const measured = []
+  const fenbu = []
+  const other = []
   for (let round = 0; round < rounds; round++) {
-    const fenbu = await sides.fenbu(inFlight, roundMs)
-    const other = await sides.other(inFlight, roundMs)
-    measured.push({ fenbu, other, ratio: fenbu / other })
+    fenbu.push(await sides.fenbu(inFlight, roundMs))
+    other.push(await sides.other(inFlight, roundMs))
   }
-
-  const medianOf = (figure) => rounded(median(measured.map((round) => round[figure])))
-  return { fenbu: medianOf('fenbu'), other: medianOf('other'), ratio: medianOf('ratio') }
+  return { fenbu: rounded(median(fenbu)), other: rounded(median(other)), ...compareRates(fenbu, other) }
 }
 
 export function report({ figures }) {
   const tables = GROUPS.flatMap(({ unit, other, note, workloads }) => {
-    const row = (title, figure) => [title, figure.fenbu, figure.other, figure.ratio]
+    const row = (title, figure) => [title, figure.fenbu, figure.other, ratioCell(figure)]
     const rows = workloads
       .filter(({ name }) => name in figures)
       .flatMap(({ name, title }) => [

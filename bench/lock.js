@@ -4,10 +4,10 @@ import { connect as connectCoordination } from 'fenbu/coordination'
 import { connect } from 'fenbu/lock'
 import { startFenbu } from './coordination/servers.js'
 import { closedLoopRate } from './harness/closed-loop.js'
-import { table } from './harness/page.js'
+import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
 import { startRedis } from './harness/redis.js'
-import { median, rounded } from './harness/statistics.js'
+import { compareRates, median, ratiosIn, rounded } from './harness/statistics.js'
 
 export const title = 'Locks'
 
@@ -76,8 +76,13 @@ export async function run({ log, quick }) {
     await fenbu.stop()
     await redis.stop()
   }
-  const ratio = (load, ours, theirs) =>
-    rounded(median(rates[load][ours].map((own, round) => own / rates[load][theirs][round])))
+  const compare = (load, ours, theirs) => compareRates(rates[load][ours], rates[load][theirs])
+  const comparisons = {
+    curator1: compare('one', 'fenbu', 'curator'),
+    curator64: compare('many', 'fenbu', 'curator'),
+    redlock1: compare('one', 'fenbuRedis', 'redlock'),
+    redlock64: compare('many', 'fenbuRedis', 'redlock'),
+  }
   return {
     bench: 'lock',
     versions,
@@ -87,16 +92,12 @@ export async function run({ log, quick }) {
         Object.fromEntries(Object.entries(byName).map(([name, all]) => [name, rounded(median(all))])),
       ]),
     ),
-    ratios: {
-      curator1: ratio('one', 'fenbu', 'curator'),
-      curator64: ratio('many', 'fenbu', 'curator'),
-      redlock1: ratio('one', 'fenbuRedis', 'redlock'),
-      redlock64: ratio('many', 'fenbuRedis', 'redlock'),
-    },
+    ratios: ratiosIn(comparisons),
+    comparisons,
   }
 }
 
-export function report({ perSecond, ratios, versions }) {
+export function report({ perSecond, comparisons, versions }) {
   const row = (what, name) => [what, perSecond.one[name], perSecond.many[name]]
   const figures = table(
     ['locks acquired and released per second', 'one at a time', `${IN_FLIGHT} at a time`],
@@ -110,8 +111,8 @@ export function report({ perSecond, ratios, versions }) {
   const compared = table(
     ['compared with', 'fenbu ÷ this, one at a time', `fenbu ÷ this, ${IN_FLIGHT} at a time`],
     [
-      ["Curator's recipe", ratios.curator1, ratios.curator64],
-      ['redlock', ratios.redlock1, ratios.redlock64],
+      ["Curator's recipe", ratioCell(comparisons.curator1), ratioCell(comparisons.curator64)],
+      ['redlock', ratioCell(comparisons.redlock1), ratioCell(comparisons.redlock64)],
     ],
   )
   const cause =

@@ -1,15 +1,15 @@
 // The broker of three fenbu servers against quorum queues on three RabbitMQ nodes: throughput, fail-over and memory.
 import { connect } from '../dist/mq/index.js'
-import { table } from './harness/page.js'
+import { ratioCell, table } from './harness/page.js'
 import { publish } from './harness/published.js'
-import { median, rounded } from './harness/statistics.js'
+import { compareRates, median, rounded } from './harness/statistics.js'
 import { RABBITMQ_VERSION, residentBytes, startFenbuCluster, startRabbitMqCluster } from './mq/brokers.js'
 import { runFlow } from './mq.js'
 
 export const title = 'Message queue on a cluster'
 export const help = '--only PARTS   some of throughput, failover and delayed; with fenbu, without RabbitMQ'
 
-const FULL = { rounds: 3, roundMs: 1_200, warmUpMs: 1_000, kills: 5, delayed: 1_000_000 }
+const FULL = { rounds: 5, roundMs: 1_200, warmUpMs: 1_000, kills: 5, delayed: 1_000_000 }
 const QUICK = { rounds: 1, roundMs: 200, warmUpMs: 100, kills: 1, delayed: 10_000 }
 const PARTS = ['throughput', 'failover', 'delayed']
 const FLOW = { bytes: 1024, acknowledges: 50, isDurable: true }
@@ -79,10 +79,8 @@ async function measureFlows(clusters, { rounds, roundMs, warmUpMs }, log) {
         },
       ]),
     )
-    if (found.rabbitmq)
-      results[name].ratio = rounded(
-        median(found.fenbu.map(({ rate }, round) => rate / found.rabbitmq[round].rate)),
-      )
+    const ratesOf = (who) => found[who].map(({ rate }) => rate)
+    if (found.rabbitmq) Object.assign(results[name], compareRates(ratesOf('fenbu'), ratesOf('rabbitmq')))
   }
   return results
 }
@@ -153,11 +151,11 @@ function clientOf({ ports }, members) {
 
 export function report({ flows, failover, delayed }) {
   const rate = (one) => (one === undefined ? '' : `${one.perSecond} (${one.cpuUs} µs)`)
-  const rows = Object.entries(flows).map(([name, { fenbu, rabbitmq, ratio }]) => [
+  const rows = Object.entries(flows).map(([name, { fenbu, rabbitmq, ...comparison }]) => [
     name,
     rate(fenbu),
     rate(rabbitmq),
-    ratio ?? '',
+    ratioCell(comparison),
   ])
   const kills = (one) => (one === undefined ? '' : `${one.medianMs} (${one.allMs.length})`)
   const more = [

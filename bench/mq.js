@@ -1,6 +1,6 @@
 // The message broker against RabbitMQ 4, interleaved in one run: one connection publishes, another one consumes.
-import { table } from './harness/page.js'
-import { median, quantile, rounded } from './harness/statistics.js'
+import { ratioCell, table } from './harness/page.js'
+import { compareRates, median, quantile, rounded } from './harness/statistics.js'
 import { cpuUs, RABBITMQ_VERSION, residentBytes, startFenbu, startRabbitMq } from './mq/brokers.js'
 import * as clients from './mq/clients.js'
 import { message, RawClient } from './mq/raw-client.js'
@@ -86,8 +86,7 @@ async function measureFlows(brokers, { rounds, roundMs, warmUpMs }, log) {
       perSecond: Math.round(median(rates)),
       cpuUs: rounded(median(cpu)),
     }))
-    const ratios = found.fenbu.rates.map((rate, round) => rate / found.rabbitmq?.rates[round])
-    if (found.rabbitmq) results[name].ratio = rounded(median(ratios))
+    if (found.rabbitmq) Object.assign(results[name], compareRates(found.fenbu.rates, found.rabbitmq.rates))
   }
   return results
 }
@@ -250,11 +249,11 @@ export function report(result) {
 
 function brokerReport({ flows, latency, idle, backlog, readyMs }) {
   const other = (value, show) => (value === undefined ? '' : show(value))
-  const rows = Object.entries(flows).map(([name, { fenbu, rabbitmq, ratio }]) => [
+  const rows = Object.entries(flows).map(([name, { fenbu, rabbitmq, ...comparison }]) => [
     name,
     `${fenbu.perSecond} (${fenbu.cpuUs} µs)`,
     other(rabbitmq, ({ perSecond, cpuUs: us }) => `${perSecond} (${us} µs)`),
-    ratio ?? '',
+    ratioCell(comparison),
   ])
   const figures = [
     ['median latency at 5,000 messages per second, ms', (one) => one.p50Ms, latency],

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { kafkaBatchProducer, kafkaTopic, openOutbox } from 'fenbu/transaction'
 import pg from 'pg'
 import { createTopic, startRealKafka } from '../test/interop/real-kafka.js'
-import { table } from './harness/page.js'
+import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
 import { freePort } from './harness/ports.js'
-import { median, rounded } from './harness/statistics.js'
+import { compareRates, median, rounded } from './harness/statistics.js'
 import { backlogSql } from './outbox/backlog.js'
 import { startPostgres } from './transaction/postgres.js'
 
@@ -78,7 +78,7 @@ async function compare(setup) {
     title: setup.title,
     fenbu: rounded(fenbu),
     byHand: rounded(byHand),
-    ratio: rounded(fenbu / byHand),
+    ...compareRates(rates.fenbu.slice(1), rates.byHand.slice(1)),
   }
 }
 
@@ -140,7 +140,12 @@ async function relayByHand({ pool, producer, events, key = 'null' }) {
 
 export function report({ sizes, versions, cases }) {
   const head = ['events per second', 'fenbu', 'a relay by hand', 'fenbu ÷ a relay by hand']
-  const rows = cases.map(({ title, fenbu, byHand, ratio }) => [title, fenbu, byHand, ratio])
+  const rows = cases.map(({ title, fenbu, byHand, ...comparison }) => [
+    title,
+    fenbu,
+    byHand,
+    ratioCell(comparison),
+  ])
   return `${table(head, rows)}
 
 One relay drains ${sizes.events.toLocaleString('en')} small events from a local PostgreSQL to three partitions of one Kafka 4 broker, through kafkajs ${versions.kafkajs}. The relay by

@@ -1,8 +1,8 @@
 // Calls over fenbu RPC, everything on, plain and over TLS, against other stacks and against raw TCP frames of the same
 // size whose bytes mean nothing. Each stack has a client and a server in processes of their own; all of them are
-// warmed up, then rounds are interleaved. Ratios are medians of the ratios within a round.
+// warmed up, then rounds are interleaved.
 import { peers } from './harness/peers.js'
-import { median, rounded } from './harness/statistics.js'
+import { compareRates, median, rounded } from './harness/statistics.js'
 import { CASES, STACKS } from './rpc/cases.js'
 import { Pair } from './rpc/pair.js'
 
@@ -69,7 +69,12 @@ function rotated(list, by) {
 /** Medians; `ours` are those of fenbu in the same rounds. */
 function figures(results, ours) {
   const of = (field) => rounded(median(results.map((result) => result[field])))
-  const ratio = (field) => rounded(median(results.map((result, i) => ours[i][field] / result[field])))
+  const compared = (field) =>
+    compareRates(
+      ours.map((round) => round[field]),
+      results.map((round) => round[field]),
+    )
+  const ratio = (field) => compared(field).ratio
   return {
     callsPerSecond: of('callsPerSecond'),
     p50Us: of('p50Us'),
@@ -77,6 +82,7 @@ function figures(results, ours) {
     cpuUs: of('cpuUs'),
     clientCpuUs: of('clientCpuUs'),
     serverCpuUs: of('serverCpuUs'),
+    throughput: compared('callsPerSecond'),
     fenbuRatio: { callsPerSecond: ratio('callsPerSecond'), p50Us: ratio('p50Us'), cpuUs: ratio('cpuUs') },
   }
 }

@@ -1,7 +1,8 @@
 // An order as two local transactions on PostgreSQL: as a saga of fenbu, as the same protocol by hand, as a workflow of DBOS, and
 // as two plain commits.
-import { table } from './harness/page.js'
+import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
+import { ratiosIn } from './harness/statistics.js'
 import { idleRoundTrips } from './saga/idle.js'
 import { ITEMS, measureOrders } from './saga/measure.js'
 import { startPostgres } from './transaction/postgres.js'
@@ -24,19 +25,20 @@ export async function run({ log, quick }) {
   const postgres = await startPostgres()
   try {
     const ways = Object.fromEntries(Object.keys(WAYS).map((way) => [way, way]))
-    const { figures, ratio } = await measureOrders(postgres, ways, quick ? QUICK : FULL, log)
-    const ratios = Object.fromEntries(
-      Object.keys(WAYS).map((way) => [way, { 1: ratio(way, 1), 16: ratio(way, 16) }]),
+    const { figures, compare } = await measureOrders(postgres, ways, quick ? QUICK : FULL, log)
+    const comparisons = Object.fromEntries(
+      Object.keys(WAYS).map((way) => [way, { 1: compare(way, 1), 16: compare(way, 16) }]),
     )
+    const ratios = Object.fromEntries(Object.keys(WAYS).map((way) => [way, ratiosIn(comparisons[way])]))
     log('counting the round trips of idle processes')
     const idle = await idleRoundTrips(postgres.urlOf('postgres'), quick ? 500 : IDLE_MS)
-    return { bench: 'saga', ratios, idle, ...figures, versions }
+    return { bench: 'saga', ratios, comparisons, idle, ...figures, versions }
   } finally {
     await postgres.stop()
   }
 }
 
-export function report({ ratios, idle, perSecond, nodeUs, postgresUs, versions }) {
+export function report({ comparisons, idle, perSecond, nodeUs, postgresUs, versions }) {
   const head = [
     '',
     'orders/s, 1 at a time',
@@ -48,7 +50,10 @@ export function report({ ratios, idle, perSecond, nodeUs, postgresUs, versions }
   ]
   const rows = Object.entries(WAYS).map(([way, name]) => [
     name,
-    ...[perSecond, ratios].flatMap((figure) => [figure[way][1], figure[way][16]]),
+    perSecond[way][1],
+    perSecond[way][16],
+    ratioCell(comparisons[way][1]),
+    ratioCell(comparisons[way][16]),
     nodeUs[way][16],
     postgresUs[way][16],
   ])
@@ -56,13 +61,9 @@ export function report({ ratios, idle, perSecond, nodeUs, postgresUs, versions }
 
 One local transaction takes the stock of one of ${ITEMS} items, and another writes the order, on one PostgreSQL with fsync on. Each variant has
 its own process and the same application statements. The protocol by hand logs the step and inserts the barrier rows with prepared
-statements, but has no timeouts, checks or recovery. DBOS has its default settings, and also stores the result of each step.
+statements, but has no timeouts, checks or recovery. DBOS has its default settings, and does more than a saga: it stores the result of each step, as [a workflow](#workflows) does.
 
-fenbu runs more statements than the protocol by hand: it sets the branch timeouts, checks that the application has not ended the transaction,
-and inserts and deletes the row that detects a half-commit. Leaving all that out gains less than a tenth. Most of the difference is CPU time in
-Node, where an order runs two transactions of the coordinator and creates about 200 promises, and no function of fenbu takes more than 1 %.
-In Node 20, each promise also runs the hooks of \`AsyncLocalStorage\`. In Node 24.24, the same command gave 0.604 of the protocol by hand with
-16 at a time, and socket writes take about 40 % of the CPU time in Node.
+fenbu is slower than the protocol by hand mainly because its coordinator needs more CPU time in Node.
 
 An idle process with one database and default options makes ${idle.bare} round trips a second, ${idle.topics} with topics, and ${idle.steps} with topics and steps.
 

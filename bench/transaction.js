@@ -4,8 +4,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Child } from './harness/child.js'
-import { table } from './harness/page.js'
+import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
+import { ratiosIn } from './harness/statistics.js'
 import { startPostgres } from './transaction/postgres.js'
 import { measureInTurns } from './transaction/turns.js'
 
@@ -73,21 +74,17 @@ export async function run({ log, quick }) {
       await teller.answer()
       tellers.push([way, teller])
     }
-    const { figures, ratio } = await measureInTurns(tellers, postgres, quick ? QUICK : FULL, log)
+    const { figures, compare } = await measureInTurns(tellers, postgres, quick ? QUICK : FULL, log)
     await checkBooks(pools)
-    return {
-      bench: 'transaction',
-      ratios: {
-        raw2pc1: ratio('raw', 1),
-        raw2pc16: ratio('raw', 16),
-        lastAgent1: ratio('lastAgent', 1),
-        lastAgent16: ratio('lastAgent', 16),
-        plain1: ratio('plain', 1),
-        plain16: ratio('plain', 16),
-      },
-      ...figures,
-      versions,
+    const comparisons = {
+      raw2pc1: compare('raw', 1),
+      raw2pc16: compare('raw', 16),
+      lastAgent1: compare('lastAgent', 1),
+      lastAgent16: compare('lastAgent', 16),
+      plain1: compare('plain', 1),
+      plain16: compare('plain', 16),
     }
+    return { bench: 'transaction', ratios: ratiosIn(comparisons), comparisons, ...figures, versions }
   } finally {
     for (const close of closing) await close()
     await postgres.stop()
@@ -95,12 +92,14 @@ export async function run({ log, quick }) {
   }
 }
 
-export function report({ ratios, perSecond, nodeUs, postgresUs, versions }) {
+export function report({ comparisons, perSecond, nodeUs, postgresUs, versions }) {
   const rows = Object.entries(WAYS).map(([way, name]) => [
     name,
     perSecond[way][1],
     perSecond[way][16],
-    ...(way === 'fenbu' ? [1, 1] : AT_A_TIME.map((n) => ratios[`${way === 'raw' ? 'raw2pc' : way}${n}`])),
+    ...(way === 'fenbu'
+      ? [1, 1]
+      : AT_A_TIME.map((n) => ratioCell(comparisons[`${way === 'raw' ? 'raw2pc' : way}${n}`]))),
     nodeUs[way][16],
     postgresUs[way][16],
   ])

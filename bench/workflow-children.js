@@ -1,6 +1,6 @@
 // A parent with many children on PostgreSQL, in fenbu and in DBOS, and a run without children beside release 0.3.0.
 import { Child } from './harness/child.js'
-import { table } from './harness/page.js'
+import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
 import { median, rounded } from './harness/statistics.js'
 import { measureOrders } from './saga/measure.js'
@@ -18,9 +18,10 @@ export async function run({ log, quick }) {
   const postgres = await startPostgres()
   try {
     const ms = await measureParents(postgres.urlOf('postgres'), plan, log)
-    const ways = { current: 'workflowSteps', released: 'releasedWorkflowSteps' }
-    const { perSecond } = (await measureOrders(postgres, ways, plan.orders, log)).figures
-    return { bench: 'workflow-children', sizes: plan.sizes, ms, perSecond, versions }
+    const ways = { fenbu: 'workflowSteps', released: 'releasedWorkflowSteps' }
+    const { figures, compare } = await measureOrders(postgres, ways, plan.orders, log)
+    const twoSteps = compare('released', 16)
+    return { bench: 'workflow-children', sizes: plan.sizes, ms, twoSteps, ...figures, versions }
   } finally {
     await postgres.stop()
   }
@@ -51,7 +52,7 @@ async function measureParents(url, { sizes, rounds }, log) {
   }
 }
 
-export function report({ sizes, ms, perSecond: { current, released }, versions }) {
+export function report({ sizes, ms, twoSteps, perSecond: { fenbu, released }, versions }) {
   const head = [
     '',
     ...sizes.map((size) => `${size.toLocaleString('en')} children, ms`),
@@ -71,7 +72,7 @@ export function report({ sizes, ms, perSecond: { current, released }, versions }
 One parent starts its children and collects their results, on one PostgreSQL with fsync on. Each child has one empty step. The parent in DBOS calls
 \`startWorkflow\` and then \`getResult\` in a loop, without a queue. Both have their default options. The figures are medians of alternating rounds.
 
-[Two steps without children](#workflows) reach ${current[16]} runs/s, and ${released[16]} in release 0.3.0, a ratio of ${rounded(current[16] / released[16])}.
+[Two steps without children](#workflows) reach ${fenbu[16]} runs/s, and ${released[16]} in release 0.3.0, a ratio of ${ratioCell(twoSteps)}.
 
 Versions: pg ${versions.pg}, @dbos-inc/dbos-sdk ${versions['@dbos-inc/dbos-sdk']}.`
 }

@@ -1,8 +1,8 @@
 // A workflow of two steps on PostgreSQL, in fenbu and in DBOS, and what waiting runs cost an idle worker.
 import { Child } from './harness/child.js'
-import { table } from './harness/page.js'
+import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
-import { rounded } from './harness/statistics.js'
+import { ratiosIn, rounded } from './harness/statistics.js'
 import { measureOrders } from './saga/measure.js'
 import { startPostgres } from './transaction/postgres.js'
 
@@ -23,13 +23,10 @@ export async function run({ log, quick }) {
   const plan = quick ? QUICK : FULL
   const postgres = await startPostgres()
   try {
-    const { figures } = await measureOrders(postgres, WAYS, plan, log)
-    const { perSecond } = figures
-    const ratios = Object.fromEntries(
-      Object.keys(WAYS).map((way) => [way, rounded(perSecond.fenbu[16] / perSecond[way][16])]),
-    )
+    const { figures, compare } = await measureOrders(postgres, WAYS, plan, log)
+    const comparisons = Object.fromEntries(Object.keys(WAYS).map((way) => [way, compare(way, 16)]))
     const idle = await measureIdle(postgres, plan, log)
-    return { bench: 'workflow', ratios, idle, ...figures, versions }
+    return { bench: 'workflow', ratios: ratiosIn(comparisons), comparisons, idle, ...figures, versions }
   } finally {
     await postgres.stop()
   }
@@ -61,12 +58,12 @@ async function measureIdle(postgres, { runs, idleMs }, log) {
   }
 }
 
-export function report({ ratios, idle, perSecond, nodeUs, postgresUs, versions }) {
+export function report({ comparisons, idle, perSecond, nodeUs, postgresUs, versions }) {
   const head = ['', 'runs/s, 16 at a time', 'fenbu ÷ this', 'CPU µs in Node', 'CPU µs in PostgreSQL']
   const rows = Object.entries(NAMES).map(([way, name]) => [
     name,
     perSecond[way][16],
-    ratios[way],
+    ratioCell(comparisons[way]),
     nodeUs[way][16],
     postgresUs[way][16],
   ])
@@ -79,7 +76,7 @@ export function report({ ratios, idle, perSecond, nodeUs, postgresUs, versions }
   return `${table(head, rows)}
 
 The order and its check are those of the [saga benchmark](#saga), on one PostgreSQL with fsync on. Each caller starts a run and waits for its
-result. fenbu and DBOS have their default options, and each variant has its own process. A ratio is that of the medians of alternating rounds.
+result. fenbu and DBOS have their default options, and each variant has its own process.
 
 ${table(['an idle worker', `round trips in ${idle.idleMs / 1_000} s`, 'heap after a garbage collection, MiB'], idleRows)}
 

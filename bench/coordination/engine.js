@@ -64,9 +64,13 @@ export class Engine {
     return rate
   }
 
-  /** Medians of the rounds. */
+  rates(operation, load) {
+    return this.#rates.get(`${operation} ${load}`)
+  }
+
+  /** The median of the rounds. */
   rate(operation, load) {
-    return median(this.#rates.get(`${operation} ${load}`))
+    return median(this.rates(operation, load))
   }
 
   /** Of all rounds together, ms. */

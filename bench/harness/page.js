@@ -19,3 +19,9 @@ export function table(head, rows) {
   const line = (cells) => `| ${cells.join(' | ')} |`
   return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n')
 }
+
+/** A result of `compareRates` as a table cell, which is empty if the other side did not run. */
+export function ratioCell({ ratio, lowest, highest }) {
+  if (ratio === undefined) return ''
+  return lowest === highest ? String(ratio) : `${ratio} (${lowest}–${highest})`
+}

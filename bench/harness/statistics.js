@@ -19,3 +19,18 @@ export function rounded(value) {
 export function speedRatio(timeRatio) {
   return timeRatio === undefined ? '' : rounded(1 / timeRatio)
 }
+
+/** The ratio of the medians of two sides' rates, with the lowest and the highest ratio within one round. */
+export function compareRates(ours, theirs) {
+  const ratios = ours.map((rate, round) => rate / theirs[round])
+  return {
+    ratio: rounded(median(ours) / median(theirs)),
+    lowest: rounded(Math.min(...ratios)),
+    highest: rounded(Math.max(...ratios)),
+  }
+}
+
+/** The ratios alone of named results of `compareRates`. */
+export function ratiosIn(comparisons) {
+  return Object.fromEntries(Object.entries(comparisons).map(([name, one]) => [name, one?.ratio]))
+}

@@ -1,10 +1,10 @@
 // Queue clients as applications use them: ours against amqplib on both brokers, and BullMQ on a Redis that syncs every write.
 import { fileURLToPath } from 'node:url'
 import { Child } from '../harness/child.js'
-import { table } from '../harness/page.js'
+import { ratioCell, table } from '../harness/page.js'
 import { peers } from '../harness/peers.js'
 import { startRedis } from '../harness/redis.js'
-import { median, rounded } from '../harness/statistics.js'
+import { compareRates, median, ratiosIn, rounded } from '../harness/statistics.js'
 import { cpuUs, RABBITMQ_VERSION } from './brokers.js'
 
 export const title = 'Message queue clients'
@@ -36,7 +36,8 @@ export async function measure(brokers, { log, quick }) {
       versions,
       many: summary(many),
       one: summary(one),
-      ratios: { many: ratiosOf(many), one: ratiosOf(one) },
+      ratios: { many: ratiosIn(comparisonsOf(many)), one: ratiosIn(comparisonsOf(one)) },
+      comparisons: { many: comparisonsOf(many), one: comparisonsOf(one) },
     }
   } finally {
     for (const { child } of sides) await child.stop()
@@ -72,10 +73,9 @@ function summary(found) {
   return Object.fromEntries(Object.entries(found).map(([name, all]) => [name, medians(all)]))
 }
 
-function ratiosOf(found) {
-  const ratio = (ours, theirs) =>
-    found[theirs] &&
-    rounded(median(found[ours].map(({ perSecond }, round) => perSecond / found[theirs][round].perSecond)))
+function comparisonsOf(found) {
+  const ratesOf = (name) => found[name].map(({ perSecond }) => perSecond)
+  const ratio = (ours, theirs) => found[theirs] && compareRates(ratesOf(ours), ratesOf(theirs))
   return {
     amqplibOnFenbu: ratio('fenbu on fenbu', 'amqplib on fenbu'),
     amqplibOnRabbitMq: ratio('fenbu on rabbitmq', 'amqplib on rabbitmq'),
@@ -83,7 +83,7 @@ function ratiosOf(found) {
   }
 }
 
-export function report({ versions, many, one, ratios }) {
+export function report({ versions, many, one, comparisons }) {
   const clients = {
     fenbu: 'fenbu',
     amqplib: `amqplib ${versions.amqplib}`,
@@ -99,8 +99,8 @@ export function report({ versions, many, one, ratios }) {
     ['amqplib, both on RabbitMQ', 'amqplibOnRabbitMq'],
     ["BullMQ on Redis, with fenbu on fenbu's broker", 'bullmq'],
   ]
-    .filter(([, key]) => ratios.many[key] !== undefined)
-    .map(([name, key]) => [name, ratios.many[key], ratios.one[key]])
+    .filter(([, key]) => comparisons.many[key] !== undefined)
+    .map(([name, key]) => [name, ratioCell(comparisons.many[key]), ratioCell(comparisons.one[key])])
   const loaded = `${LOADS.many.inFlight} in flight`
   return `${table(['client', 'server', `messages per second, ${loaded}`, 'one at a time'], rows)}
 
@@ -110,8 +110,6 @@ ${METHOD}`
 }
 
 const METHOD = `One process sends JSON orders of about 170 bytes to a durable queue, and consumes them with an asynchronous handler. A message is in flight until it is confirmed and handled, and each must arrive once and unchanged. Under load the concurrency and the prefetch are ${LOADS.many.concurrency}, otherwise 1. In brackets is the CPU time for each message, of the client and of the server.
-
-Under load on fenbu's broker, the client's CPU limits fenbu's rate. Encoding and parsing JSON take about a quarter of that time, and socket writes and garbage collection a tenth; no other function takes more than 3 %.
 
 - fenbu uses \`queue.send\` and \`queue.consume\`, with defaults for all other options.
 - amqplib uses two connections with \`noDelay\`, a confirm channel with callbacks, and one \`ack\` for each message. Its messages are persistent and mandatory, with the same properties as fenbu's.

@@ -1,4 +1,4 @@
-import { table } from '../harness/page.js'
+import { ratioCell, table } from '../harness/page.js'
 import { SMALL, STACKS } from './cases.js'
 
 export function report({ cases, versions }) {
@@ -7,7 +7,7 @@ export function report({ cases, versions }) {
     payloadTable('text of 1 KiB', cases.text64, cases.text1),
   ]
   const packages = Object.entries(versions).map(([name, version]) => `${name} ${version}`)
-  return [...tables, METHOD, PROFILE, packages.length > 0 && `Versions: ${packages.join(', ')}.`]
+  return [...tables, METHOD, packages.length > 0 && `Versions: ${packages.join(', ')}.`]
     .filter(Boolean)
     .join('\n\n')
 }
@@ -17,14 +17,11 @@ const METHOD = `Except in the last column, 64 calls are in flight, each awaited 
 Both are warmed up (20 000 calls, at least 1 s, at most 4.5 s), and the replies are checked. Raw TCP frames are as long as fenbu's but
 are not decoded, and those of one event-loop iteration leave in one write. CPU time is that of client + server.`
 
-const PROFILE = `With 64 calls in flight, the client's CPU time limits fenbu's rate. The socket writes, one for every 32 calls, take about 13 % of that
-time and the codec about 20 %; the rest is spread over the deadline, instance choice, breaker, metrics and promise of each call.`
-
 function payloadTable(payload, loaded, alone) {
   const rows = Object.entries(loaded).map(([name, one]) => [
     STACKS[name].label,
     one.callsPerSecond,
-    one.fenbuRatio.callsPerSecond,
+    ratioCell(one.throughput),
     one.p50Us,
     one.p99Us,
     `${one.clientCpuUs} + ${one.serverCpuUs}`,

@@ -1,5 +1,5 @@
 // Measures variants of a transaction, each in its own process, in alternating rounds.
-import { median, rounded } from '../harness/statistics.js'
+import { compareRates, median, rounded } from '../harness/statistics.js'
 
 /**
  * `workers`: pairs of a variant's name and its `Child`, which calls `answerRounds`. `warmUp`: the least number of transactions
@@ -24,21 +24,15 @@ export async function measureInTurns(workers, postgres, { warmUp, rounds, roundM
   }
   const medians = (what) =>
     forEachCase((way, atATime) => rounded(median(measured[way][atATime].map((each) => each[what]))))
+  const ratesOf = (way, atATime) => measured[way][atATime].map(({ perSecond }) => perSecond)
   return {
     figures: {
       perSecond: medians('perSecond'),
       nodeUs: medians('nodeUs'),
       postgresUs: medians('postgresUs'),
     },
-    /** The median over the rounds of fenbu's rate divided by that of another variant. */
-    ratio: (way, atATime) =>
-      rounded(
-        median(
-          measured.fenbu[atATime].map(
-            ({ perSecond }, at) => perSecond / measured[way][atATime][at].perSecond,
-          ),
-        ),
-      ),
+    /** Compares fenbu's rates with those of another variant. */
+    compare: (way, atATime) => compareRates(ratesOf('fenbu', atATime), ratesOf(way, atATime)),
   }
 }
 
