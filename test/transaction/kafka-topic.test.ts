@@ -171,8 +171,8 @@ describe('kafkaTopic', () => {
 
   it('checks synchronously if serialize is synchronous', () => {
     const topic = kafkaTopic(recordingProducer(), 'placed', { maxBytes: 100 })
-    expect(topic.check(1, {})).toBeUndefined()
-    expect(() => topic.check('x'.repeat(100), {})).toThrow('maxBytes')
+    expect(topic.checkOutboxEvent(1, {})).toBeUndefined()
+    expect(() => topic.checkOutboxEvent('x'.repeat(100), {})).toThrow('maxBytes')
   })
 
   it('passes on the error of serialize as the cause', async () => {
@@ -182,7 +182,10 @@ describe('kafkaTopic', () => {
     }
     for (const serialize of [fail, async () => fail()]) {
       const topic = kafkaTopic(recordingProducer(), 'placed', { serialize })
-      await expect(async () => topic.check(1, {})).rejects.toMatchObject({ code: 'OPTION_INVALID', cause })
+      await expect(async () => topic.checkOutboxEvent(1, {})).rejects.toMatchObject({
+        code: 'OPTION_INVALID',
+        cause,
+      })
     }
   })
 
@@ -235,10 +238,22 @@ describe('an outbox', () => {
     const check = (...given) => {
       throw Object.assign(new Error('refused'), { given })
     }
-    const { commit, waiting } = await outboxFor({ name: 'hook', ordered: true, check, async publish() {} })
+    const { commit, waiting } = await outboxFor({
+      name: 'hook',
+      ordered: true,
+      checkOutboxEvent: check,
+      async publish() {},
+    })
     const options = { key: 'k', headers: { a: 1 } }
     await expect(commit(7, options)).rejects.toMatchObject({ message: 'refused', given: [7, options] })
     expect(waiting()).toEqual([])
+  })
+
+  it("does not call an unrelated method check of the application's topic", async () => {
+    const check = () => Promise.reject(new Error('the health check has failed'))
+    const { commit, waiting } = await outboxFor({ name: 'hook', check, async publish() {} })
+    await commit(7, {})
+    expect(waiting()).toHaveLength(1)
   })
 
   it('refuses another destination with the name of a Kafka topic', async () => {

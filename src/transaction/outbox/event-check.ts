@@ -17,7 +17,7 @@ export interface CheckedEvent {
   /** The event as JSON. */
   readonly text: string
   readonly stored: StoredOptions | undefined
-  /** The result of an asynchronous schema or `check`. The event must not be stored before it has resolved. */
+  /** The result of an asynchronous schema or `checkOutboxEvent`. The event must not be stored before it has resolved. */
   readonly pending: Promise<void> | undefined
 }
 
@@ -41,7 +41,7 @@ export function checkTopicNames(where: string, topics: readonly EventTopic[]): v
   }
 }
 
-/** Serialises and validates an event. Throws `OPTION_…`, `MQ_BODY_INVALID` or `TX_EVENT_TOO_LARGE`, or the error of `topic.check`. */
+/** Serialises and validates an event. Throws `OPTION_…`, `MQ_BODY_INVALID` or `TX_EVENT_TOO_LARGE`, or the error of `topic.checkOutboxEvent`. */
 export function checkEvent(
   where: string,
   topic: EventTopic,
@@ -63,12 +63,12 @@ export function checkEvent(
   return { text, stored, pending: typeof bytes === 'number' ? checkBody(bytes) : bytes.then(checkBody) }
 }
 
-/** Calls `topic.check` with the event as the relay will read it. */
+/** Calls `topic.checkOutboxEvent` with the event as the relay will read it. */
 function runOwnCheck(topic: EventTopic, text: string, stored: StoredOptions = {}): Promise<void> | undefined {
-  if (typeof topic.check !== 'function') return undefined
+  if (typeof topic.checkOutboxEvent !== 'function') return undefined
 
   const { atMs, ...options } = stored
-  const result = topic.check(JSON.parse(text) as never, {
+  const result = topic.checkOutboxEvent(JSON.parse(text) as never, {
     ...options,
     ...(atMs !== undefined && { at: new Date(atMs) }),
   })

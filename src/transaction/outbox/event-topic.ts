@@ -11,7 +11,7 @@ export interface EventTopic<Event = never> {
    * Throws or rejects to refuse an event that could never be published. It gets the JSON form of the event before that is stored,
    * while the transaction can still roll back.
    */
-  check?(
+  checkOutboxEvent?(
     event: Event,
     options: { readonly key?: string; readonly at?: Date; readonly headers?: StoredHeaders },
   ): void | Promise<void>
@@ -28,7 +28,7 @@ export interface EventTopic<Event = never> {
       /** Time after which the call must reject, in ms. */
       readonly timeoutMs: number
       readonly key?: string
-      /** Earliest time of delivery. A destination without delays must refuse it in `check`. */
+      /** Earliest time of delivery. A destination without delays must refuse it in `checkOutboxEvent`. */
       readonly at?: Date
       /** A hint only: an event without it can be a duplicate too. */
       readonly mayBeDuplicate?: boolean

@@ -78,7 +78,7 @@ export function kafkaTopic<Event = unknown>(
     name,
     ordered,
 
-    check(event, given) {
+    checkOutboxEvent(event, given) {
       refuseDelay(where, given.at)
       const id = given.headers?.[ID_HEADER]
       if (id !== undefined) throw invalidOption(where, 'headers.id', id, 'none, because the relay sets it')
