@@ -112,7 +112,7 @@ describe('in an empty project', () => {
       const example = codeBlocks('README.md').find(({ language }) => language === 'ts')!
       writeFileSync(join(project, 'example.mts'), example.code)
       await commands.run(/^npm i -D typescript/, project)
-      expect(await commands.run(/example\.mts/, project)).toMatch(/item: 'HHKB键盘'.*\ndeliver \d+/)
+      expect(await commands.run(/example\.mts/, project)).toMatch(/id: '\d+', item: 'HHKB键盘'/)
     })
 
     it('the demo runs', async () => {
