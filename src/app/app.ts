@@ -64,7 +64,7 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   readonly kv: DataSets['open']
   /**
    * Connects a client for HTTP sessions, which closes with the application. Fails with `APP_NOT_CONNECTED` if connect() was
-   * given neither `session`, nor a fenbu server or Redis.
+   * given neither `session`, nor a fenbu server, Redis or PostgreSQL.
    */
   readonly sessions: <Data extends object = SessionData>(
     options?: SessionsOptions<Data>,

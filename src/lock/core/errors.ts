@@ -71,7 +71,7 @@ export const LOCK_ERRORS: ErrorTable<LockErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The worker ids of this name were first allocated for a different id layout.',
     remedy:
-      "Use the layout of the existing ids (form: 'number' has its own), or use another name for ids that are never mixed with them. If the recorded layout was a mistake, remove it as the id guide describes.",
+      "Use the layout of the existing ids (form: 'number' has its own), or use another name for ids that are never mixed with them. If the recorded layout was a mistake, remove it as docs/reference/id.md describes.",
   },
   LOCK_NOT_FENCED: {
     outcome: 'not-executed',

@@ -55,7 +55,7 @@ Each action is logged to stderr. All local users can read a command line, so put
 export function consoleCommand(): Command {
   const verb = new Command('console')
     .description('Serve a web console for services, queues, transactions, workflows, locks and the cluster.')
-    .option('--write', 'allow actions: call, read dead letters, replay, resolve and retry')
+    .option('--write', 'allow actions: call, read dead letters, replay, resolve, retry, restart and trigger')
     .option(
       '--port <port>',
       `port on 127.0.0.1; 0 picks a free port (default: ${PORT_DEFAULT} if it is free)`,
