@@ -16,7 +16,7 @@ const VIRTUAL_HOST = 'adopting-guide'
 
 const BLOCKS = codeBlocks('docs/guide/adopting.md')
 /** The programs whose output the page shows, in the order of its `text` blocks. */
-const PROGRAMS = 'outbox fanout inbox order stock payment own-barrier tickets prices checkout'.split(' ')
+const PROGRAMS = 'outbox inbox order stock payment own-barrier tickets'.split(' ')
 const OUTPUTS = BLOCKS.flatMap(({ language, code }) => (language === 'text' ? [`${code}\n`] : []))
 
 const outputOf = (name: string) => OUTPUTS[PROGRAMS.indexOf(name)]
@@ -93,7 +93,7 @@ it('the programs compile, and the page shows the output of those that the tests 
   expect(OUTPUTS).toHaveLength(PROGRAMS.length)
 })
 
-it.each(['outbox', 'fanout', 'inbox', 'own-barrier'])('%s.mts prints what the page shows', (name) =>
+it.each(['outbox', 'inbox', 'own-barrier'])('%s.mts prints what the page shows', (name) =>
   expectOutputOfPage(name),
 )
 
@@ -114,12 +114,6 @@ it('the saga commits and compensates over HTTP and gRPC, and the HTTP service is
   expect(await post('take', 'action 1 overtaken')).toBe(204)
   expect(await post('take', 'action 1 refused', 'mouse')).toBe(409)
   for (const stop of stops) await stop()
-})
-
-it('a service is called through the registry on PostgreSQL', async () => {
-  const stop = await serve('prices')
-  await expectOutputOfPage('checkout')
-  await stop()
 })
 
 it('tickets.mts prints what the page shows', () => expectOutputOfPage('tickets', recentNode()))
