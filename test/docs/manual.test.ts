@@ -23,6 +23,11 @@ it('the changelog has a section for this version', () => {
   expect(read('CHANGELOG.md')).toContain(`\n## ${JSON.parse(read('package.json')).version}\n`)
 })
 
+it('each version in the changelog begins with what a user must do', () => {
+  const [, ...versions] = read('CHANGELOG.md').split('\n## ')
+  for (const version of versions) expect(version).toMatch(/^[\d.]+\n\n### What you must do\n\n[^#\s]/)
+})
+
 it('the README installs the tarball of this version', () => {
   expect(read('README.md')).toContain(`/fenbu-${JSON.parse(read('package.json')).version}.tgz`)
 })
