@@ -20,7 +20,7 @@ export interface ConnectOptions {
   readonly name?: string
   /**
    * Receives reconnects, failed handlers, dead letters, opened breakers, lost locks and stuck transactions of this
-   * process until the application closes: a pino or winston logger, or `console`. Default none.
+   * process until the application closes: a pino or winston logger, or `console`. Default: none, or Nest's logger in `FenbuModule`.
    */
   readonly logger?: Logger
   /** Time limit for the engines to answer, in ms. Default 10 000. */

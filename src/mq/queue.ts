@@ -33,6 +33,7 @@ export type MessageHandler<Body, Reply = unknown> = (
   context: MessageContext,
 ) => Promise<Reply> | Reply
 
+/** Options of a queue. */
 export interface QueueOptions<Body = unknown> extends MessageOptions<Body>, LayoutOptions {
   /**
    * Each message needs a `key`. Messages of one key are handled in order, one at a time, across consumers and retries.

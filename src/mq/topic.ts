@@ -28,6 +28,7 @@ import { SubscriptionClaim } from './topology/subscription-claim.ts'
 import { GRACE_MS_MIN, type Lifetime, temporaryDeadQueue } from './topology/temporary-queues.ts'
 import { ROUTE_OPTIONS, type RouteOptions, TopicRoute } from './topology/topic-route.ts'
 
+/** Options of a topic. */
 export interface TopicOptions<Event = unknown> extends MessageOptions<Event>, RouteOptions {
   /**
    * Each event needs a `key`, and each subscription that is made through this handle handles the events of one key in order.
@@ -39,8 +40,9 @@ export interface TopicOptions<Event = unknown> extends MessageOptions<Event>, Ro
    * persistent. Default: the value of `reliable`.
    */
   readonly requireSubscriber?: boolean
-  /** Defaults for the options of `subscribe`. Publishers need not agree on them. */
+  /** The default for this option of `subscribe`. Publishers need not agree on it. */
   readonly replicated?: boolean
+  /** The default for this option of `subscribe`. */
   readonly partitions?: number
 }
 
