@@ -73,6 +73,7 @@ One parent starts its children and collects their results, on one PostgreSQL wit
 \`startWorkflow\` and then \`getResult\` in a loop, without a queue. Both have their default options. The figures are medians of alternating rounds.
 
 [Two steps without children](#workflows) reach ${fenbu[16]} runs/s, and ${released[16]} in release 0.3.0, a ratio of ${ratioCell(twoSteps)}.
+Each write costs PostgreSQL more than in that release, because a subquery keeps it from scanning an index when its statistics are outdated.
 
 Versions: pg ${versions.pg}, @dbos-inc/dbos-sdk ${versions['@dbos-inc/dbos-sdk']}.`
 }
