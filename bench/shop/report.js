@@ -110,7 +110,9 @@ function costs({ cases }) {
   }
 }
 
-const METHOD = `Clients on keep-alive connections post orders for the three items in turn, each as soon as it has its last response. No faults are
+const METHOD = `Most of the idle CPU time goes to the order providers, whose \`leaseMs\` is 1 s instead of the default 10 s.
+
+Clients on keep-alive connections post orders for the three items in turn, each as soon as it has its last response. No faults are
 injected. A round ends when every order has its stock deduction and its delivery, and the shop's audit checks all responses at the end.
 The shops stay up and take turns, after a warm-up of 10,000 orders or 30 s (12 s in the other modes). CPU time and wake-ups (voluntary context switches) come from \`/proc\`, for all
 threads of the shop and of PostgreSQL, without the load generator. PostgreSQL has default settings.

@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { compareRuns } from '../../bench/harness/against.js'
 // @ts-expect-error Benches are plain JavaScript.
-import { writeSection } from '../../bench/harness/page.js'
+import { ratioCell, writeSection } from '../../bench/harness/page.js'
+import { compareRates } from '../../bench/harness/statistics.js'
 import { effort } from '../effort.ts'
 
 function bench(...args: string[]): { status: number | null; stdout: string; stderr: string } {
@@ -45,6 +46,10 @@ it('compares the figures of two versions round by round, and leaves out settings
     { figure: 'rows.0.perSecond', commit: 100, workingTree: 150, ratio: 1.5, lowest: 1.1, highest: 2 },
     { figure: 'rows.0.failed', commit: 0, workingTree: 1 },
   ])
+})
+
+it('shows the ratio of the medians with the range of the ratios within a round', () => {
+  expect(ratioCell(compareRates([100, 200, 600], [200, 50, 400]))).toBe('1 (0.5–4)')
 })
 
 it('runs a bench on a commit and on the working tree', () => {

@@ -27,13 +27,14 @@ const ratios = sections.flatMap((section) =>
       const [, other] = /^fenbu ÷ (.*)/.exec(title) ?? []
       if (other === undefined) return []
       return rows
-        .filter((cells) => /^[\d.]+$/.test(cells[column]))
+        .filter((cells) => /^[\d.]+( \(.+\))?$/.test(cells[column]))
         .map((cells) => ({
           anchor: anchorOf(section),
           row: cells[0],
           title,
           other: other.startsWith('this') ? cells[0] : other,
-          ratio: cells[column],
+          cell: cells[column],
+          ratio: cells[column].split(' ')[0],
         }))
     })
   }),
@@ -43,7 +44,7 @@ it('each ratio of the summary is a figure of the section that it links to', () =
   expect(summary.length).toBeGreaterThan(10)
   for (const { anchor, ratio } of summary) {
     const section = sections.find((text) => anchorOf(text) === anchor)
-    expect(section?.match(/\d+\.\d+/g), anchor).toContain(ratio)
+    expect(section?.match(/\d+(\.\d+)?/g), anchor).toContain(ratio)
   }
 })
 
@@ -63,31 +64,26 @@ it('the summary has every row in which a peer is faster', () => {
 it.each([
   ['README.md', '## Performance'],
   ['README.zh-CN.md', '## 性能'],
-])('%s has the figures of the page, to two digits', (readme, heading) => {
-  /** The lowest and the highest ratio of these rows, or one number if they are equal. */
-  const range = (anchor, row, title) => {
-    const found = ratios
-      .filter((one) => anchor.test(one.anchor) && row.test(one.row) && title.test(one.title))
-      .map(({ ratio }) => Number(ratio))
-    return [...new Set([Math.min(...found), Math.max(...found)].map((ratio) => Number(ratio.toPrecision(2))))]
-  }
-  const smallObject = (peer) =>
-    Number(
-      Number(
-        ratios.find(({ anchor, other }) => anchor === 'rpc' && other.startsWith(peer)).ratio,
-      ).toPrecision(2),
-    )
+])('%s has the figures of the page, with their ranges', (readme, heading) => {
+  const cellOf = (anchor, row, title = '') =>
+    ratios.find((one) => one.anchor === anchor && one.row.startsWith(row) && one.title.includes(title)).cell
 
   const table = readFileSync(readme, 'utf8').split(heading)[1].split('\n## ')[0]
-  const figures = [...table.matchAll(/\*\*([\d.]+)\*\*/g)].map(([, figure]) => Number(figure))
+  const figures = [...table.matchAll(/\*\*([\d.]+)\*\* (\(.+\))/g)].map(
+    ([, ratio, range]) => `${ratio} ${range}`,
+  )
   expect(figures).toEqual([
-    smallObject('Moleculer'),
-    smallObject('NestJS'),
-    ...range(/^message-queue$/, /durable, confirmed, 1 KiB/, /RabbitMQ/),
-    ...range(/^message-queue-on-a-cluster$/, /at the leader/, /RabbitMQ/),
-    ...range(/^coordination$/, /^(set|create|multi), 1 server/, /ZooKeeper/),
-    ...range(/^saga$/, /^DBOS/, /16/),
-    ...range(/^transactions-over/, /^two plain commits/, /16/),
+    cellOf('rpc', 'Moleculer'),
+    cellOf('rpc', 'NestJS'),
+    cellOf('message-queue', 'durable, confirmed, 1 KiB'),
+    cellOf('message-queue-on-a-cluster', 'clients at the leader'),
+    cellOf('coordination', 'create, 1 server'),
+    cellOf('workflows', 'DBOS'),
+    cellOf('transactions-over-two-databases', 'two plain commits', '16'),
+    cellOf('distant-engines', 'drain, 32'),
+    cellOf('distant-engines', 'new messages, 32'),
+    cellOf('distant-engines', 'distinct keys, 32'),
+    cellOf('distant-engines', 'one key, 32'),
   ])
 })
 

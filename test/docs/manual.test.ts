@@ -13,6 +13,14 @@ const operating = pages().filter(
   (page) => page.startsWith('docs/operating/') && !page.endsWith('upgrading.md'),
 )
 
+it.each(['README.md', 'README.zh-CN.md'])(
+  '%s has its commands and a whole program on the first screen',
+  (page) => {
+    const screen = read(page).split('\n').slice(0, 35).join('\n')
+    expect(screen).toMatch(/npm start.*npm test.*```ts\n.*\n```/s)
+  },
+)
+
 it('the guides, the concepts and the main operating pages exist in Chinese', () => {
   const concepts = pages().filter((page) => page.startsWith('docs/concepts/'))
   const main = operating.filter((page) => !/monitoring|sizing/.test(page))
