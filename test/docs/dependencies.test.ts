@@ -12,7 +12,7 @@ const examples = readdirSync('examples')
   .map((name) => `examples/${name}`)
   .filter((folder) => !existsSync(`${folder}/pom.xml`))
 
-it.each(['.', 'bench', 'test/interop', 'scripts/docs', ...examples])(
+it.each(['.', 'bench', 'test/interop', 'scripts/docs', 'web/site', ...examples])(
   'docs/internals/dependencies.md lists each package that %s needs',
   (folder) => {
     const page = readFileSync('docs/internals/dependencies.md', 'utf8')

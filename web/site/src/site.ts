@@ -1,0 +1,52 @@
+import { execFileSync } from 'node:child_process'
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import type { AddressInfo } from 'node:net'
+import { dirname, join } from 'node:path'
+import { preview } from 'vite'
+import { build } from 'vitepress'
+import { checkOutput } from './check-output.ts'
+import { drawDiagrams } from './diagrams.ts'
+import { collectContent } from './pages.ts'
+import { REPOSITORY, STAGING } from './paths.ts'
+
+const OUTPUT = join(REPOSITORY, '.fenbu/site')
+
+/** VitePress copies this directory into the site as it is. */
+const PUBLIC = join(STAGING, 'public')
+
+/** Builds the site for a base path that begins and ends with a slash, and returns its directory. */
+export async function buildSite(base: string): Promise<string> {
+  const { pages, images } = collectContent(REPOSITORY)
+  for (const directory of [STAGING, OUTPUT]) rmSync(directory, { recursive: true, force: true })
+
+  for (const [page, markdown] of pages)
+    write(
+      join(STAGING, page),
+      await drawDiagrams(page, markdown, (path, svg) => write(join(PUBLIC, path), svg)),
+    )
+  for (const image of images) cpSync(join(REPOSITORY, image), join(PUBLIC, image))
+  execFileSync(process.execPath, [join(REPOSITORY, 'dist/cli/main.js'), 'lab', '--out', join(PUBLIC, 'lab')])
+
+  await build(join(REPOSITORY, 'web/site'), { base, outDir: OUTPUT })
+  checkOutput(OUTPUT, base)
+  rmSync(STAGING, { recursive: true })
+  return OUTPUT
+}
+
+/** Serves the built site on loopback, and returns its URL. The preview of VitePress would listen on every interface. */
+export async function serveSite(base: string, port: number): Promise<string> {
+  const { httpServer } = await preview({
+    configFile: false,
+    appType: 'mpa',
+    base,
+    build: { outDir: OUTPUT },
+    preview: { host: '127.0.0.1', port, strictPort: true },
+  })
+  const address = httpServer.address() as AddressInfo
+  return `http://${address.address}:${address.port}${base}`
+}
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, text)
+}
