@@ -128,11 +128,13 @@ describe('the site', () => {
   it.each([
     ['', 'outbox kafka', /^guide\/transaction\/kafka/],
     ['', 'dead letters', /^guide\//],
+    ['', 'idempotent', /^guide\//],
     ['', 'lock', /^guide\/lock/],
     ['', 'LOCK_FENCED_OFF', /^reference\/errors.html#lock_fenced_off$/],
     ['', 'MemoryFence', /lock\.html/],
     ['zh-CN/', '分布式锁', /^zh-CN\/guide\/lock/],
     ['zh-CN/', '死信', /^zh-CN\/guide\//],
+    ['zh-CN/', '容量规划', /^zh-CN\/operating\/sizing/],
     ['zh-CN/', '幂等', /^zh-CN\/guide\//],
     ['zh-CN/', 'RPC_DEADLINE_EXCEEDED', /^zh-CN\/reference\/errors.html#rpc_deadline_exceeded$/],
   ])('on /%s, a search for %s leads to %s', (path, query, expected) =>
@@ -206,7 +208,13 @@ describe('the site', () => {
   ])('is not built with %s', (_, markdown, message) => {
     // A manual without pages builds much faster.
     for (const source of SOURCES) rmSync(join(clone, source), { force: true })
-    writeFileSync(join(clone, 'CHANGELOG.md'), '')
+    for (const source of [
+      'CHANGELOG.md',
+      'docs/README.md',
+      'docs/zh-CN/README.md',
+      'docs/reference/api/README.md',
+    ])
+      writeFileSync(join(clone, source), '')
     writeFileSync(join(clone, 'README.md'), markdown)
 
     const result = spawnSync(process.execPath, ['web/site/main.js'], { cwd: clone, encoding: 'utf8' })

@@ -53,6 +53,8 @@ describe('a page without a translation', () => {
         'CHANGELOG.md': '',
         '.ci/run': '```',
         'examples/shop/README.md': '',
+        'docs/README.md': '',
+        'docs/zh-CN/README.md': '[监控](../guide/a.md)',
         'docs/plot.svg': '',
         'docs/guide/a.md': text,
         'docs/guide/b.md': '',
@@ -83,6 +85,10 @@ describe('a page without a translation', () => {
     const pages = pagesWith('[x](../../.ci/run) [y](../../examples)')
     expect(pages.get('repository/dot-ci/run.md')).toContain('````text\n```\n````')
     expect(pages.get('repository/examples.md')).toContain('shop')
+  })
+
+  it('begins with its Chinese name and a notice', () => {
+    expect(pagesWith('# Monitoring').get('zh-CN/guide/a.md')).toMatch(/^# 监控\n.*暂无中文版.*# Monitoring$/s)
   })
 
   it('keeps its code unchanged', () => {

@@ -7,6 +7,9 @@ const THEMES = { light: 'default', dark: 'dark' } as const
 /** The widths, in pixels, for which Mermaid lays a diagram out. It may turn a flowchart that is wider. */
 const WIDTHS = { wide: 1000, narrow: 440 }
 
+/** With Mermaid's own margins, five parties are wider than a page. */
+const SEQUENCE = { width: 90, height: 40, actorMargin: 20, diagramMarginX: 16, mirrorActors: false }
+
 /**
  * Replaces the Mermaid blocks of a page by images for both colour schemes, and passes each image to `save`. The browser
  * then needs no Mermaid, and a syntax error fails the build.
@@ -18,7 +21,7 @@ export async function drawDiagrams(
 ): Promise<string> {
   async function draw(code: string, scheme: keyof typeof THEMES, availableWidth: number) {
     const { svg, width, height } = await mermaid
-      .render('diagram', code, { availableWidth, config: { theme: THEMES[scheme] } })
+      .render('diagram', code, { availableWidth, config: { theme: THEMES[scheme], sequence: SEQUENCE } })
       .catch((cause: Error) => {
         throw new Error(`A diagram of ${page} is invalid: ${cause.message}`, { cause })
       })

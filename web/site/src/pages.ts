@@ -37,6 +37,7 @@ export function collectContent(root: string): Content {
     .filter((name) => name.endsWith('.md'))
     .map((name) => originalOf(`docs/${name}`))
   const originals = new Set(['README.md', 'CHANGELOG.md', ...manual])
+  const chineseIndex = readFileSync(join(root, 'docs/zh-CN/README.md'), 'utf8')
   const pages = new Map<string, string>()
   const images = new Set<string>()
   const deadLinks = new Set<string>()
@@ -86,13 +87,20 @@ export function collectContent(root: string): Content {
     const translation = translationOf(original)
     const chinese = exists(translation)
       ? convert(translation, 'zh-CN')
-      : UNTRANSLATED + convert(original, 'zh-CN')
+      : prefaceOf(original, chineseIndex) + convert(original, 'zh-CN')
     pages.set(pageOf(original, 'en'), convert(original, 'en'))
     pages.set(pageOf(original, 'zh-CN'), chinese)
   }
 
   if (deadLinks.size > 0) throw new Error(`These links lead to no file:\n${[...deadLinks].join('\n')}`)
   return { pages, images }
+}
+
+/** The start of an untranslated page. The page's name in the Chinese index becomes a heading, so that a search finds it. */
+function prefaceOf(original: string, chineseIndex: string): string {
+  const links = [...chineseIndex.matchAll(/\[([^\]]*\p{Script=Han}[^\]]*)\]\(([^)]+)\)/gu)]
+  const name = links.find(([, , target = '']) => join('docs/zh-CN', target) === original)?.[1]
+  return name ? `# ${name}\n\n${UNTRANSLATED}` : UNTRANSLATED
 }
 
 function markdownOf(root: string, file: string): string {

@@ -6,6 +6,8 @@ const SHORT_CELL_BYTES = 60
 
 /** Makes VitePress read Markdown that was written for GitHub. */
 export const MARKDOWN: MarkdownOptions = {
+  // The comments of the default dark theme have too little contrast.
+  theme: { light: 'github-light', dark: 'github-dark-default' },
   anchor: { slugify: (heading: string): string => slug(heading) },
   // This extension would take a `{ … }` at the end of a line for attributes.
   attrs: { disable: true },

@@ -25,12 +25,15 @@ export function tokenize(text: string, field?: string): string[] {
   return terms
 }
 
-/** Drops stop words, and reduces an English plural to its singular. */
+/** Drops stop words, the English plural, and the endings in which "idempotent" and "idempotency" differ. */
 export function processTerm(term: string): string | null {
   const word = term.toLowerCase()
   if (/^(a|an|and|are|do|for|how|i|in|is|it|of|on|or|that|the|to|what|with|如何|怎么|什么)$/.test(word))
     return null
-  return word.replace(/(?<=..)ies$/, 'y').replace(/(?<=.[^isu])s$/, '')
+  return word
+    .replace(/(?<=..)ies$/, 'y')
+    .replace(/(?<=.[^isu])s$/, '')
+    .replace(/(?<=.{5})en(t|ce|cy)$/, 'en')
 }
 
 /** The weight of a section, by its URL. Guides come first, and generated pages and internals last. */
