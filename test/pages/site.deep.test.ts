@@ -52,6 +52,7 @@ describe('the site', () => {
 
     preview = spawn('npm', ['run', 'site', '--', '--base', '/fenbu', '--preview', '--port', '0'], {
       cwd: clone,
+      env: { ...process.env, GITHUB_SERVER_URL: 'https://git.invalid', GITHUB_REPOSITORY: 'owner/fenbu' },
       detached: true,
       stdio: ['pipe', 'pipe', 'inherit'],
     })
@@ -159,6 +160,12 @@ describe('the site', () => {
       expect(page.url()).toBe(`${site}zh-CN/${path}`)
     }),
   )
+
+  it('links to the repository that GitHub Actions names', () =>
+    visit('', async (page) => {
+      const link = page.locator('header').getByRole('link', { name: 'GitHub' })
+      expect(await link.getAttribute('href')).toBe('https://git.invalid/owner/fenbu')
+    }))
 
   it('shows angle brackets and braces as text', () =>
     visit('literal.html', async (page) => {

@@ -58,6 +58,8 @@ export function siteConfig(): UserConfig<DefaultTheme.Config> {
 
 function menusOf(content: Content, language: Language): DefaultTheme.Config {
   const labels = LABELS[language]
+  // Only a build in GitHub Actions knows the repository that the pages tell the reader to clone.
+  const { GITHUB_SERVER_URL: server, GITHUB_REPOSITORY: repository } = process.env
   return {
     sidebar: sidebarOf(content, language),
     nav: [
@@ -65,6 +67,7 @@ function menusOf(content: Content, language: Language): DefaultTheme.Config {
       { text: 'API', link: `/${pageOf('docs/reference/api/README.md', language)}` },
       { text: labels.lab, link: `/lab/?lang=${language}#gallery`, target: '_self' },
       { text: labels.changelog, link: `/${pageOf('CHANGELOG.md', language)}` },
+      ...(server && repository ? [{ text: 'GitHub', link: `${server}/${repository}` }] : []),
     ],
   }
 }
