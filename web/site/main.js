@@ -6,7 +6,7 @@ const { base, preview, port } = new Command('npm run site --')
   .description('Build the manual and the lab as static files in .fenbu/site.')
   .option('--base <path>', 'path below which the site is hosted, such as /fenbu/', parseBase, '/')
   .option('--preview', 'after the build, serve the site on 127.0.0.1 until Ctrl-C')
-  .option('--port <port>', 'port of --preview; 0 picks a free port', parsePort, 4200)
+  .option('--port <port>', 'port of --preview; 0 picks a free port', parsePort, 4300)
   .parse()
   .opts()
 
