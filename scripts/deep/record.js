@@ -2,10 +2,8 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-/** Committed. One file for each area, so that runs of different areas in different clones merge without conflicts. */
-export const RECORD_DIRECTORY = 'test/deep-record'
-/** Ignored by git. */
-const PROGRESS_DIRECTORY = '.fenbu/deep'
+/** Ignored by git. Each area has a file with its results, and a directory with the progress of its parts. */
+export const RECORD_DIRECTORY = '.fenbu/deep'
 
 /** The last result of the part, or undefined if it has never run to its end. */
 export function readResult(root, { area, name }) {
@@ -53,7 +51,7 @@ function areaPath(root, area) {
 }
 
 function progressPath(root, { area, name }) {
-  return join(root, PROGRESS_DIRECTORY, area, `${name}.json`)
+  return join(root, RECORD_DIRECTORY, area, `${name}.json`)
 }
 
 function read(path, isValid) {

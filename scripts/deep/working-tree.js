@@ -3,17 +3,14 @@ import { createHash } from 'node:crypto'
 import { lstatSync, readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { inputFinder } from './inputs.js'
-import { RECORD_DIRECTORY } from './record.js'
-
-const WITHOUT_RECORD = ['--', '.', `:(exclude)${RECORD_DIRECTORY}`]
 
 /**
- * Reads every file that git does not ignore, except the record. The hash of a part's inputs needs no history, so it also
- * holds after the record is committed, after commits are rewritten, and in a shallow clone.
+ * Reads every file that git does not ignore. The hash of a part's inputs needs no history, so it also
+ * holds after commits are rewritten, and in a shallow clone.
  */
 export function readWorkingTree(root) {
   const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8', maxBuffer: 2 ** 26 })
-  const paths = git('ls-files', '-z', '--cached', '--others', '--exclude-standard', ...WITHOUT_RECORD)
+  const paths = git('ls-files', '-z', '--cached', '--others', '--exclude-standard')
   const entries = paths.split('\0').map((path) => [path, contentOf(join(root, path))])
   const files = new Map(entries.filter(([, content]) => content))
   const findInputs = inputFinder(files)
@@ -33,7 +30,7 @@ export function readWorkingTree(root) {
 
   return {
     commit: git('rev-parse', 'HEAD').slice(0, 12),
-    uncommittedChanges: git('status', '--porcelain', '--untracked-files=all', ...WITHOUT_RECORD) !== '',
+    uncommittedChanges: git('status', '--porcelain', '--untracked-files=all') !== '',
     inputsOf,
     hashOf,
   }

@@ -66,7 +66,7 @@ it('runs the other parts after a failure, and then repeats only the failed file,
 
 it.each([
   ['the code has changed', (repository) => repository.write('rpc/source.js', 'repaired')],
-  ['only the record is left', ({ root }) => rmSync(join(root, '.fenbu'), { recursive: true })],
+  ['only the record is left', ({ root }) => rmSync(join(root, '.fenbu/deep/rpc'), { recursive: true })],
 ])('repeats a failed part in full, with the same seed, when %s', async (_, change) => {
   const repository = createRepository()
   await repository.run({ failing: ['file-3'], seed: 7 })
@@ -103,11 +103,11 @@ it.each([
   expect(await repository.run({ areas: ['bytes', 'rpc'] })).toMatchObject({ passed: true, ran })
 })
 
-it('keeps a pass for a named area when the record is committed and the commit is rewritten', async () => {
+it('leaves the working tree clean, and keeps a pass when the commit is rewritten', async () => {
   const repository = createRepository()
   await repository.run()
   expect(repository.record('rpc').mutants.uncommittedChanges).toBe(false)
-  repository.commit('--amend')
+  repository.commit('--amend', '--message=Reworded')
   expect(repository.head()).not.toBe(repository.record('rpc').tests.commit)
   expect(await repository.run({ areas: ['rpc'] })).toMatchObject({ passed: true, ran: [] })
 })
@@ -138,7 +138,7 @@ it('stops without a result if the inputs of a part change while it runs', async 
   const repository = createRepository()
   const during = () => repository.write('bytes/source.js', 'changed')
   await expect(repository.run({ during })).rejects.toThrow('The inputs of "bytes: tests" changed')
-  expect(existsSync(join(repository.root, 'test/deep-record'))).toBe(false)
+  expect(existsSync(join(repository.root, '.fenbu/deep/bytes.json'))).toBe(false)
 })
 
 it('prints the same status at the end of a run and on request', async () => {
@@ -164,7 +164,7 @@ it.each(['', '<<<<<<< HEAD\n{}', '[]', 'null', '{"tests":null}', '{"tests":{"res
   'names a record that contains %j, before it runs anything',
   async (text) => {
     const repository = createRepository()
-    repository.write('test/deep-record/rpc.json', text)
+    repository.write('.fenbu/deep/rpc.json', text)
     const during = () => expect.unreachable()
     await expect(repository.run({ during, again: true })).rejects.toThrow(
       /rpc\.json is damaged: .*Repair it/s,
@@ -192,7 +192,7 @@ function createRepository() {
   const repository = {
     root,
     head: () => git('rev-parse', 'HEAD').slice(0, 12),
-    record: (area) => JSON.parse(readFileSync(join(root, `test/deep-record/${area}.json`), 'utf8')),
+    record: (area) => JSON.parse(readFileSync(join(root, `.fenbu/deep/${area}.json`), 'utf8')),
     write(path, text) {
       mkdirSync(dirname(join(root, path)), { recursive: true })
       writeFileSync(join(root, path), text)
