@@ -137,5 +137,29 @@ export function rebalancing(engine) {
         'events_202604',
       ])
     })
+
+    it('keeps the rows of the other periods if the oldest table is missing', async () => {
+      const sources = await made.sources(2)
+      const optionsOf = (from, to = '2026-05-01') => ({
+        sources,
+        tables: { events: { key: 'at', interval: { unit: 'month', from, to } } },
+        crossSourceWrites: 'best-effort',
+      })
+      const db = made.sharded(optionsOf('2026-01-01'))
+      await db.schema.createTable('events').addColumn('at', 'timestamptz').execute()
+      const rows = [2, 3, 4].map((month) => ({ at: new Date(`2026-0${month}-15Z`) }))
+      await db.insertInto('events').values(rows).execute()
+      await made.plain(sources.ds0).schema.dropTable('events_202601').execute()
+
+      await expect(rebalance(optionsOf('2026-03-01'))).rejects.toThrow(/events_202602.* has no shard/)
+      await expect(rebalance(optionsOf('2026-01-01', '2026-06-01'))).rejects.toThrow(
+        /events_202601.* does not exist/,
+      )
+
+      // Each remaining month changes its source.
+      await rebalance(optionsOf('2026-02-01'))
+      const shorter = made.sharded(optionsOf('2026-02-01'))
+      expect(await shorter.selectFrom('events').selectAll().orderBy('at').execute()).toEqual(rows)
+    })
   })
 }

@@ -67,7 +67,9 @@ export class TableMove {
   readonly #steps: MoveSteps
   readonly #layout: Layout
   readonly #transfers: Transfer[] = []
-  /** Empty if the table does not exist. */
+  /** The old shards whose actual table exists. */
+  #present: readonly Shard[] = []
+  /** Empty if the table exists in no old shard. */
   #columns: readonly ColumnInfo[] = []
   #key: ColumnInfo | undefined
 
@@ -98,25 +100,19 @@ export class TableMove {
     const { table } = this
     if (table.type === 'unsharded' && !this.isCorrected) return
 
-    const present = []
-    for (const shard of table.type === 'sharded' ? this.old : this.old.slice(0, 1)) {
-      const columns = await this.#columnsOf(shard)
-      if (shard === this.old[0] || isCleaning) this.#columns = columns.length > 0 ? columns : this.#columns
-      else if (this.added.length > 0) this.#checkColumns(shard, columns)
-      if (columns.length > 0) present.push(shard)
-    }
+    await this.#readColumns(isCleaning)
     if (this.#columns.length === 0) return
 
     if (table.type !== 'sharded') {
       if (this.isCorrected && !isCleaning) await this.#checkSameCopies()
-      const from = this.old[0]!
+      const from = this.#present[0]!
       const rows = Number(await this.#scalar(from, `select count(*) from ${this.#nameOf(from)}`))
       this.#transfers.push(...this.added.map((to) => ({ from, to, rows })))
       return
     }
 
     this.#key = keyColumnIn(table, this.#columns)
-    for (const from of present)
+    for (const from of this.#present)
       await this.#eachMovedKey(from, async (moved) => {
         for (const { to, rows } of moved) this.#transferOf(from, to).rows += rows
       })
@@ -127,7 +123,7 @@ export class TableMove {
     const { name } = this.table
     const models = new Map<Shard, Model>()
     for (const shard of this.#columns.length > 0 ? this.added : []) {
-      const like = this.old.find(({ suffix }) => suffix === shard.suffix) ?? this.old.at(-1)!
+      const like = this.#present.find(({ suffix }) => suffix === shard.suffix) ?? this.#present.at(-1)!
       const model = models.get(like) ?? (await this.#modelOf(like))
       models.set(like, model)
 
@@ -224,7 +220,7 @@ export class TableMove {
   async verify(step: Step): Promise<void> {
     if (this.#columns.length === 0 || this.added.length === 0) return
     const expected = new Map(this.added.map((shard) => [shard, new Checksum()]))
-    for (const from of this.table.type === 'sharded' ? this.old : this.old.slice(0, 1))
+    for (const from of this.table.type === 'sharded' ? this.#present : this.#present.slice(0, 1))
       await this.#scan(from, this.#selectAll(from), async (chunk) => {
         for (const row of chunk) for (const to of this.#destinations(from, row)) expected.get(to)!.add(row)
       })
@@ -266,6 +262,30 @@ export class TableMove {
 
       // These were deleted together with the rows to which they refer.
       if (left > 0) step(left)
+    }
+  }
+
+  /** Reads every old shard, because any of them may be missing while the others have rows. */
+  async #readColumns(isCleaning: boolean): Promise<void> {
+    const found = new Map<Shard, readonly ColumnInfo[]>()
+    for (const shard of this.old) {
+      const columns = await this.#columnsOf(shard)
+      if (columns.length > 0) found.set(shard, columns)
+    }
+    this.#present = [...found.keys()]
+    this.#columns = [...found.values()][0] ?? []
+    if (found.size === 0 || isCleaning || this.added.length === 0) return
+
+    // New shards get their rows from the old ones. Only a period that the new layout omits may be missing.
+    const suffixes = new Set(this.#layout.shardsOf(this.table).map(({ suffix }) => suffix))
+    for (const shard of this.table.type === 'sharded' ? this.old : this.old.slice(0, 1)) {
+      const columns = found.get(shard)
+      if (columns) this.#checkColumns(shard, columns)
+      else if (suffixes.has(shard.suffix)) {
+        throw failed(
+          `${this.#labelOf(shard)} does not exist, but other shards of ${this.table.name} do; restore it, or create it with the same columns`,
+        )
+      }
     }
   }
 
@@ -425,7 +445,7 @@ export class TableMove {
     const [wanted, found] = [describe(this.#columns), describe(columns)]
     if (wanted !== found)
       throw failed(
-        `${this.#labelOf(shard)} has the columns (${found}), but ${this.#labelOf(this.old[0]!)} has (${wanted}); give them the same columns`,
+        `${this.#labelOf(shard)} has the columns (${found}), but ${this.#labelOf(this.#present[0]!)} has (${wanted}); give them the same columns`,
       )
   }
 
