@@ -104,7 +104,7 @@ export class RowBatcher<Request, Reply> {
 
     const batch = new Set<Row<Request, Reply>>()
     let requests = 0
-    for (const row of renewing.concat(ready)) {
+    for (const row of new Set([...renewing, ...ready])) {
       if (requests >= REQUESTS_PER_STATEMENT) break
       batch.add(row)
       requests += Math.min(row.pending.length, REQUESTS_PER_ROW)
