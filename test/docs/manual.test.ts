@@ -36,8 +36,8 @@ it('each version in the changelog begins with what a user must do', () => {
   for (const version of versions) expect(version).toMatch(/^[\d.]+\n\n### What you must do\n\n[^#\s]/)
 })
 
-it('the README installs the tarball of this version', () => {
-  expect(read('README.md')).toContain(`/fenbu-${JSON.parse(read('package.json')).version}.tgz`)
+it('no page spells the version of the tarball', () => {
+  expect(pages().filter((page) => /fenbu-\d[\d.]*\.tgz/.test(read(page)))).toEqual([])
 })
 
 /** Each term, and the words that must not stand for it. */

@@ -12,6 +12,7 @@ import { cloneWorkingTree, expectDemoSucceeded, gateTarball, installedFiles, run
 import { PageCommands } from './page-commands.ts'
 
 const GUIDE = 'docs/guide/getting-started.md'
+const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
 const INSTALL = 'docs/guide/install.md'
 const PACK = 'npm ci && npm pack --quiet'
 
@@ -67,7 +68,6 @@ describe('in a clone that was never built', () => {
 
   // The gate begins with this command in its own clone, and its tarball is installed below.
   if (gateTarball) {
-    const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
     beforeAll(() => cpSync(gateTarball, join(clone, `fenbu-${version}.tgz`)))
     return
   }
@@ -87,7 +87,9 @@ describe('in an empty project', () => {
     await commands.run(/^npm init/, projects.tarball)
     const manifest = join(projects.tarball, 'package.json')
     const denial = codeBlocks(INSTALL).find(({ language }) => language === 'json')!
-    const { allowScripts } = JSON.parse(denial.code.replace('/path/to/fenbu', clone))
+    const { allowScripts } = JSON.parse(
+      denial.code.replace('VERSION', version).replace('/path/to/fenbu', clone),
+    )
     writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, 'utf8')), allowScripts }))
     await commands.run(/^npm i \S+\.tgz$/, projects.tarball, { npm_config_strict_allow_scripts: 'true' })
   })

@@ -2,12 +2,12 @@ import { expect, it, vi } from 'vitest'
 import { openInbox } from '../../src/transaction/index.ts'
 import { closing, openShop } from '../platform/orm/databases.ts'
 import { inCents, openDeliveries, withDefault } from '../transaction/changed-schemas.ts'
-import { buildRelease, importFrom } from './released-build.js'
+import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
 
-const released = await importFrom(await buildRelease('d5e4cd65'), 'fenbu/transaction')
+const released = await importFrom(await buildRelease(LATEST_RELEASE), 'fenbu/transaction')
 
 it.each(['postgres', 'mysql', 'sqlite'])(
-  'consumers of 0.3.0 and of this version share an inbox on %s',
+  'consumers of the previous release and of this version share an inbox on %s',
   async (dialect) => {
     const { client, another } = await openShop('driver', dialect)
     const deliver = await openDeliveries()

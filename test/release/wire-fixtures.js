@@ -21,7 +21,7 @@ export async function writePeerFrames(release) {
   const inbound = accept(InboundConnection, accepter)
   const outbound = new OutboundConnection(dialler, 'bulk', member(1), {
     opened() {
-      outbound.pace({ monotonicMs: () => 0 })
+      outbound.pace({ monotonicMs: () => 0, wallMs: () => 0 })
       outbound.message('mq', LARGE_PAYLOAD)
       outbound.request('mq', Uint8Array.of(0, 255), () => (isAnswered = true))
     },
