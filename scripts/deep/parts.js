@@ -55,6 +55,7 @@ const MODELS = {
 const FURTHER_ROOTS = {
   architecture: ['.'],
   bench: ['bench', 'src'],
+  conditions: ['src'],
   console: ['web/console'],
   docs: ['.'],
   isolation: ['test'],

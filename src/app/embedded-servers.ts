@@ -1,3 +1,4 @@
+import { describeProblem } from '../platform/base/index.ts'
 import { isLogging, log } from '../platform/telemetry/index.ts'
 
 /** The servers that run inside the application's process: one for each distinct `embedded:` URL. */
@@ -28,7 +29,7 @@ export class EmbeddedServers {
       coordination: { endSessionsAtStart: true },
     })
     server.onDeath((error) => {
-      this.#notes.push(`${url}: ${error.message}`)
+      this.#notes.push(`${url}: ${describeProblem(error)}`)
       if (isLogging()) log('warning', { type: 'FenbuEmbeddedServer', problem: `${url} has stopped`, error })
       else process.emitWarning(error)
     })

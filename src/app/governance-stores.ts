@@ -1,6 +1,6 @@
 // The start-up wait for rules and shared limits. Calls work without either, so an outage only causes a warning.
 import type { LimitStore, RuleSource } from '../governance/index.ts'
-import { boundedWait } from '../platform/base/index.ts'
+import { boundedWait, describeProblem } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/host/index.ts'
 import { warnAtStart } from '../platform/telemetry/index.ts'
 import type { ResolvedConnectOptions } from './options.ts'
@@ -25,7 +25,7 @@ export async function waitForRules(
     else
       await firstRules(source, options).catch((error: Error) => {
         options.signal?.throwIfAborted()
-        warnOfMissingRules(source, error.message)
+        warnOfMissingRules(source, describeProblem(error))
       })
   })
   await Promise.all(waits)

@@ -1,4 +1,4 @@
-import { isFenbuError, shownError } from '../platform/base/index.ts'
+import { describeError, isFenbuError } from '../platform/base/index.ts'
 import type { Engine } from '../platform/engines/index.ts'
 import { causesOf } from '../platform/host/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
@@ -21,7 +21,7 @@ export async function mqUsable(
     const outage = causesOf(error).find((cause) => isFenbuError(cause, 'MQ_UNREACHABLE'))
     if (requireMq || outage === undefined) throw error
 
-    warn(`the application starts without its broker, and keeps connecting: ${shownError(outage)}`, {
+    warn(`the application starts without its broker, and keeps connecting: ${describeError(outage)}`, {
       type: 'FenbuBrokerUnreachable',
     })
   }

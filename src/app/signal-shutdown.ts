@@ -3,8 +3,8 @@ import { runDetached } from '../platform/async-context/index.ts'
 import {
   checkFunction,
   checkKnownOptions,
+  describeError,
   invalidOption,
-  shownError,
   sleep,
   TIMER_MS_MAX,
   textsOption,
@@ -112,7 +112,7 @@ export class SignalShutdown {
       ...(await closeAll([() => this.#app.close(), async () => onClosed?.()])),
     ]
     timer.cancel()
-    for (const failure of new Set(failures)) report(shownError(failure))
+    for (const failure of new Set(failures)) report(describeError(failure))
     running.delete(this)
     if (running.size === 0) process.exit()
   }

@@ -1,6 +1,7 @@
 import type { CoordinationClient } from '../coordination/internal.ts'
 import type { LimitStore, RuleSource } from '../governance/index.ts'
 import type { MqClientStatus } from '../mq/index.ts'
+import { describeProblem } from '../platform/base/index.ts'
 import type { RegistryStatus } from '../registry/index.ts'
 import type { MethodGovernance, ProvidedMethodStatus } from '../rpc/index.ts'
 
@@ -74,12 +75,14 @@ export function notesOnRules(
   rules: RuleSource | undefined,
 ): readonly string[] {
   if (rules?.problem === undefined || (engine !== undefined && engine.state !== 'connected')) return []
-  return [`governance: ${rules.problem.message}`]
+  return [`governance: ${describeProblem(rules.problem)}`]
 }
 
 export function notesOnLimits(store: LimitStore | undefined): readonly string[] {
   if (store?.problem === undefined) return []
-  return [`limits: ${store.url} is down, so shared limits follow whenStoreDown: ${store.problem.message}`]
+  return [
+    `limits: ${store.url} is down, so shared limits follow whenStoreDown: ${describeProblem(store.problem)}`,
+  ]
 }
 
 /** Reports problems of the message client. A broker that has not been used yet is not one. */

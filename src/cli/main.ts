@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 import { constants } from 'node:os'
-import { EXIT, escapeControls, outputError, printMessage, run } from '../tools/cli/index.ts'
+import { escapeControls } from '../platform/base/index.ts'
+import { EXIT, outputError, printMessage, run } from '../tools/cli/index.ts'
 
 // The kernel applies no default action to process 1 of a container, so a command without a handler would not end.
 if (process.pid === 1)

@@ -1,7 +1,7 @@
 import {
   checkKnownOptions,
   checkOptions,
-  shownError,
+  describeError,
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
@@ -313,7 +313,7 @@ export class ClientCore {
       try {
         onDead(error, delivery)
       } catch (failure) {
-        warn(`onDead failed: ${shownError(failure)}`, { type: 'FenbuDeadLetter' })
+        warn(`onDead failed: ${describeError(failure)}`, { type: 'FenbuDeadLetter' })
       }
     }
     const { layout, batcher } = setup
@@ -425,7 +425,7 @@ function warnOfDead(queue: string): (error: unknown, message: MessageContext) =>
     if (isLogging()) return
     warn(`message ${messageId} failed and was moved to queue "${queue}.dead"`, {
       type: 'FenbuDeadLetter',
-      detail: shownError(error),
+      detail: describeError(error),
     })
   }
 }

@@ -1,16 +1,11 @@
 import { Logger as NestLogger } from '@nestjs/common'
+import { describeError } from '../platform/base/index.ts'
 import type { Logger } from '../platform/telemetry/index.ts'
 
-/** An error as a log record describes it. */
-interface LoggedError {
-  readonly name?: string
-  readonly code?: string | number
-  readonly message: string
-  readonly stack?: string
-  readonly cause?: LoggedError
+type Fields = Readonly<Record<string, unknown>> & {
+  readonly event?: string
+  readonly error?: { readonly stack?: string }
 }
-
-type Fields = Readonly<Record<string, unknown>> & { readonly event?: string; readonly error?: LoggedError }
 
 const nestLogger = new NestLogger('fenbu')
 
@@ -29,17 +24,11 @@ function lineOf(message: string, { error, ...fields }: Fields): string {
   const pairs = Object.entries(isWarning ? others : fields).map(
     ([name, value]) => `${name}=${shownValue(value)}`,
   )
-  const line = `${text}${error === undefined ? '' : `: ${shownCauses(error)}`} (${pairs.join(' ')})`
+  const line = `${text}${error === undefined ? '' : `: ${describeError(error)}`} (${pairs.join(' ')})`
   // Text from peers must not be able to begin a log entry of its own.
   return line.replace(/\s*[\r\n]\s*/g, ' ')
 }
 
 function shownValue(value: unknown): string {
   return typeof value === 'string' && /^[^\s"=()]+$/.test(value) ? value : JSON.stringify(value)
-}
-
-function shownCauses({ name, code, message, cause }: LoggedError): string {
-  const kind = code ?? name
-  const own = kind === undefined ? message : `${kind}: ${message}`
-  return cause === undefined ? own : `${own}; caused by ${shownCauses(cause)}`
 }

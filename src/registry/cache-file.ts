@@ -2,7 +2,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import type { BackgroundTask } from '../platform/base/index.ts'
+import { type BackgroundTask, errorMessage } from '../platform/base/index.ts'
 import { type CachedLists, type CacheOwner, decodeCache, encodeCache, type Instance } from './core/index.ts'
 import { registryError } from './errors.ts'
 import { registryTask } from './registry-task.ts'
@@ -144,7 +144,7 @@ export class CacheFile {
   #failed(what: string, cause: unknown): void {
     if (this.#failing.has(what)) return
     this.#failing.add(what)
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = errorMessage(cause)
     this.#onError(
       registryError('REGISTRY_CACHE_FAILED', `cannot ${what} the cache file ${this.path}: ${why}`, { cause }),
     )

@@ -1,3 +1,4 @@
+import { describeError, describeProblem } from '../platform/base/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 import type { IgnoredReason, IgnoredRecord } from './core/index.ts'
 import type { RegistryDriver } from './driver.ts'
@@ -26,7 +27,8 @@ export class RegistryContext {
 
   /** Message of the latest unresolved error. */
   get problem(): string | undefined {
-    return ([...this.#problems.values()].at(-1) ?? this.driver.problem)?.message
+    const problem = [...this.#problems.values()].at(-1) ?? this.driver.problem
+    return problem && describeProblem(problem)
   }
 
   /** The unresolved error of `owner`. */
@@ -37,7 +39,7 @@ export class RegistryContext {
   /** Records an error of `owner`, which retries and later calls `recovered`. */
   report(owner: object, error: unknown): void {
     this.#problems.delete(owner)
-    this.#problems.set(owner, error instanceof Error ? error : new Error(String(error)))
+    this.#problems.set(owner, error instanceof Error ? error : new Error(describeError(error)))
   }
 
   /** Counts an ignored record and warns of it. Any client can write records, so the warnings have a rate limit. */

@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8'
 import { callListener } from '../platform/async-context/index.ts'
-import { abortable, type FenbuError } from '../platform/base/index.ts'
+import { abortable, describeError, describeProblem, type FenbuError } from '../platform/base/index.ts'
 import {
   type Certificates,
   formatAddress,
@@ -295,12 +295,12 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     log('server.failed', { error })
     // A failure during startup rejects `open`. A later one must not go unnoticed.
     if (this.#isOpen && !isLogging() && this.#listeners.length === 0)
-      process.emitWarning(`the server at ${this.url} has stopped: ${error.message}`, {
+      process.emitWarning(`the server at ${this.url} has stopped: ${describeProblem(error)}`, {
         type: 'FenbuServer',
         code: error.code,
       })
     this.#closing = this.#close(0).catch((failure: unknown) => {
-      process.emitWarning(failure instanceof Error ? failure : String(failure))
+      process.emitWarning(failure instanceof Error ? failure : describeError(failure))
     })
     for (const listener of this.#listeners) callListener(listener, error)
   }

@@ -1,4 +1,11 @@
-import { type FenbuError, isFenbuError, sleep, type World, withTimeout } from '../platform/base/index.ts'
+import {
+  describeError,
+  type FenbuError,
+  isFenbuError,
+  sleep,
+  type World,
+  withTimeout,
+} from '../platform/base/index.ts'
 import {
   Listener,
   nodeClock,
@@ -246,7 +253,7 @@ export class ClusterServer extends BaseServer {
       await Promise.all([this.#node?.peers.close(), this.#olderCopy.store()])
     } catch (cause) {
       this.#cluster.onProblem(
-        `${this.folder.path} could not be marked as an older copy; do not restart this server: ${cause}`,
+        `${this.folder.path} could not be marked as an older copy; do not restart this server: ${describeError(cause)}`,
       )
     } finally {
       this.die(error)

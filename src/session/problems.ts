@@ -1,4 +1,4 @@
-import { isFenbuError, shownError } from '../platform/base/index.ts'
+import { describeError, isFenbuError } from '../platform/base/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 
 /** The same problem tends to occur in every request. */
@@ -29,7 +29,7 @@ export class Problems {
     const nowMs = performance.now()
     if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) < REPEAT_MS) return
     this.#reportedAtMs.set(kind, nowMs)
-    const cause = error === undefined ? '' : `: ${shownError(error)}`
+    const cause = error === undefined ? '' : `: ${describeError(error)}`
     warn(MESSAGES[problem] + cause, { type: 'FenbuSessionWarning' })
   }
 

@@ -3,8 +3,8 @@ import {
   BackgroundTask,
   checkKnownOptions,
   checkRecord,
+  describeError,
   invalidOption,
-  shownError,
 } from '../platform/base/index.ts'
 import { nodeTaskWorld } from '../platform/engines/index.ts'
 import { TaskLog } from '../platform/telemetry/index.ts'
@@ -193,7 +193,7 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     const { discardedSaves } = this.#repository
     const { takenOver } = this.#repository.unindexed
     const { problem } = this.#sweeper
-    const sweepProblem = problem === undefined ? undefined : shownError(problem)
+    const sweepProblem = problem === undefined ? undefined : describeError(problem)
     return { writes, conflicts, discardedSaves, takenOver, sweepProblem }
   }
 

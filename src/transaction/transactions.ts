@@ -2,9 +2,9 @@ import {
   type AsyncClosable,
   type BackgroundTask,
   checkFunction,
+  describeError,
   invalidOption,
   type PoolAdmission,
-  shownError,
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
@@ -195,7 +195,7 @@ export class Transactions implements AsyncClosable {
 
   /** Blocked work and its causes, such as events while the broker is down. Empty when healthy. */
   get problems(): readonly string[] {
-    return [...this.#problems()].map(([what, why]) => `${what}: ${shownError(why)}`)
+    return [...this.#problems()].map(([what, why]) => `${what}: ${describeError(why)}`)
   }
 
   /** Transactions in doubt and waiting events, for `prometheusText` or the option `metrics` of a server. */

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { type BackgroundTask, shown, shownError } from '../platform/base/index.ts'
+import { type BackgroundTask, describeError, shown } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
 import { closeTask } from '../platform/sql/internal.ts'
 import { isLogging, log, warn } from '../platform/telemetry/index.ts'
@@ -153,7 +153,7 @@ function describe(row: RunRow, { kind, version }: ProblemGroup): string {
     const input = inspect(decode(record.input), { breakLength: Number.POSITIVE_INFINITY, compact: true })
     return `${stuck}; its input is ${input.slice(0, INPUT_LENGTH_MAX)}`
   } catch (error) {
-    return shownError(error)
+    return describeError(error)
   }
 }
 

@@ -1,4 +1,4 @@
-import { type BackgroundTask, shownError } from '../platform/base/index.ts'
+import { type BackgroundTask, describeError } from '../platform/base/index.ts'
 import { keepAlive, nodeTimers } from '../platform/engines/index.ts'
 import { closeTask } from '../platform/sql/internal.ts'
 import { inspected, isLogging, log, warn } from '../platform/telemetry/index.ts'
@@ -12,7 +12,7 @@ import { Spans } from './spans.ts'
 import { WorkflowDatabase } from './store/database.ts'
 import { RunStore } from './store/run-store.ts'
 import { workflowTask } from './tasks.ts'
-import { errorOf } from './values.ts'
+import { loggedErrorOf } from './values.ts'
 import type { Definition } from './worker/running-function.ts'
 import { Worker } from './worker/worker.ts'
 
@@ -77,7 +77,7 @@ export class Runtime {
       'expired runs cannot be deleted': this.#sweep.problem,
     })
     const failed = failures.filter(([, error]) => error !== undefined)
-    return [...failed.map(([what, error]) => `${what}: ${shownError(error)}`), ...this.monitor.problems]
+    return [...failed.map(([what, error]) => `${what}: ${describeError(error)}`), ...this.monitor.problems]
   }
 
   define(where: string, definition: Definition, schedule?: Schedule): void {
@@ -153,7 +153,7 @@ export class Runtime {
     if (outcome?.type !== 'failed') return
 
     // No caller waits for a tick, so its failure must be visible even without a logger.
-    const error = thrown ?? errorOf(outcome.error)
+    const error = thrown ?? loggedErrorOf(outcome.error)
     if (isTick && !isLogging())
       warn(`${runLabel(run)} has failed`, { type: 'FenbuWorkflow', detail: inspected(error) })
     else log(isTick ? 'schedule.failed' : 'workflow.failed', { workflow, id, error })

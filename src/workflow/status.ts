@@ -94,6 +94,8 @@ export interface RunError {
   readonly code?: string | number
   /** The error that has caused this one, as text. */
   readonly cause?: string
+  /** All of its causes as text, if they say more than `cause`. Only the status of a run has it. */
+  readonly causes?: string
   readonly data?: unknown
 }
 
@@ -130,7 +132,7 @@ export function statusOf(run: Run, nowMs: number): RunStatus {
 export function childOutcomeOf(outcome: StoredOutcome): ChildOutcome<unknown> {
   return typeof outcome === 'string'
     ? { state: 'completed', result: decode(outcome) }
-    : { state: 'failed', error: runErrorOf(outcome) }
+    : { state: 'failed', error: runErrorOf({ ...outcome, causes: undefined }) }
 }
 
 function runStateOf({ owner, dueMs, record: { outcome, endedMs, problem } }: Run, nowMs: number): RunState {
@@ -170,12 +172,13 @@ function operationOf(entry: Entry): OperationStatus {
   }
 }
 
-function runErrorOf({ name, message, code, cause, data }: StoredError): RunError {
+function runErrorOf({ name, message, code, cause, causes, data }: StoredError): RunError {
   return {
     name,
     message,
     ...(code !== undefined && { code }),
     ...(cause !== undefined && { cause }),
+    ...(causes !== undefined && { causes }),
     ...(data !== undefined && { data: decode(data) }),
   }
 }

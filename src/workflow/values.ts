@@ -1,6 +1,13 @@
 // Values and errors of the application, and their stored forms.
 import { isDeepStrictEqual } from 'node:util'
-import { FenbuError, isFenbuError, shownError } from '../platform/base/index.ts'
+import {
+  describeCauses,
+  describeError,
+  FenbuError,
+  isFenbuError,
+  STORED_ERROR_LENGTH_MAX,
+  shownError,
+} from '../platform/base/index.ts'
 import { ByteWriter } from '../platform/bytes/index.ts'
 import { nestAnswerOf } from '../platform/frameworks/index.ts'
 import { driverErrorOf } from '../platform/orm/internal.ts'
@@ -63,7 +70,7 @@ export function storedErrorOf(thrown: unknown): StoredError {
     cause,
     code = nestAnswerOf(thrown) ? 'RPC_HTTP_EXCEPTION' : undefined,
   } = Object(source) as Readonly<Record<string, unknown>>
-  const error = {
+  const replayed = {
     name: typeof name === 'string' ? shortened(name) : 'Error',
     message: shortened(typeof message === 'string' && message !== '' ? message : shownError(thrown)),
     ...(typeof code === 'string' && { code: shortened(code) }),
@@ -71,6 +78,11 @@ export function storedErrorOf(thrown: unknown): StoredError {
     // The message of `fetch`, for example, says only "fetch failed".
     ...(cause !== undefined && source === thrown && { cause: shortened(shownError(cause)) }),
   }
+
+  // The stored message of a plain object says nothing, so its whole description takes the place of the causes.
+  const describe = typeof source === 'object' && !message ? describeError : describeCauses
+  const causes = describe(source, STORED_ERROR_LENGTH_MAX)
+  const error = ['', replayed.message, replayed.cause].includes(causes) ? replayed : { ...replayed, causes }
 
   // The failure itself must always be stored, so only its data is given up.
   const data = dataOf(thrown)
@@ -97,6 +109,11 @@ export function errorOf({ name, message, code, cause, data }: StoredError): Erro
     cause !== undefined && { cause },
     data !== undefined && { data: decode(data) },
   )
+}
+
+/** Like `errorOf`, with all causes, for the log. */
+export function loggedErrorOf(stored: StoredError): Error {
+  return errorOf({ ...stored, cause: stored.causes ?? stored.cause })
 }
 
 /** An `HttpException` or `RpcException` of NestJS gets the same data as it has after an RPC call. */

@@ -16,7 +16,7 @@ const MODULES_MAX = {
   'fenbu/kv': 120,
   'fenbu/lock': 180,
   'fenbu/mq': 175,
-  'fenbu/nestjs': 518,
+  'fenbu/nestjs': 530,
   'fenbu/nestjs/microservices': 190,
   'fenbu/registry': 135,
   'fenbu/rpc': 420,
@@ -24,7 +24,7 @@ const MODULES_MAX = {
   'fenbu/session': 155,
   'fenbu/spring-cloud': 400,
   'fenbu/storage': 150,
-  'fenbu/testing': 46,
+  'fenbu/testing': 50,
   'fenbu/transaction': 380,
   'fenbu/workflow': 380,
 }

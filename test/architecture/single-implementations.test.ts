@@ -100,6 +100,20 @@ const OTHER_NUMBERS = {
   'transaction/options.ts': [3650],
 }
 
+/** Local variants of the rules for errors and callbacks, each with an example. */
+const LOCAL_VARIANTS = [
+  [
+    'warning or problem that omits the causes of its error',
+    /(?:[wW]arn\w*\(\s*`.*|detail: |[pP]roblem(?::| =) )(?:shownError\(|String\((?:error|cause)\))/,
+    'warn(`failed: ` + shownError(error))',
+  ],
+  [
+    'own reading of a message, which may be empty',
+    /instanceof Error \? \w+\.message/,
+    'cause instanceof Error ? cause.message : cause',
+  ],
+] as const
+
 /** Directories whose objects hold references to each other, so that their files import each other's types. */
 const MUTUAL_TYPES = ['sim/models/tree/', 'src/server/broker/core/']
 
@@ -114,6 +128,9 @@ function findings(find) {
   const all = inProduct.map(([file, syntax]) => [file.slice('src/'.length), find(syntax)])
   return Object.fromEntries(all.filter(([, found]) => found.length > 0))
 }
+
+const texts = [...sources.keys()].map((file) => [file, readFileSync(file, 'utf8')])
+const filesWith = (pattern) => texts.filter(([, text]) => pattern.test(text)).map(([file]) => file)
 
 const exactly = (files: string[]) => Object.fromEntries(files.map((file) => [file, expect.any(Array)]))
 
@@ -172,6 +189,8 @@ describe('the source', () => {
       /epoch(?:',| from) \w*(?:now|timestamp)\(\)\)|julianday\(|utc_timestamp\(3/,
       'platform/sql/clock.ts',
     ],
+    ['the text for the causes of an error', /['`][;, (]+caused by /, 'platform/base/error-description.ts'],
+    ['the names of secrets', /password\|passwd/, 'platform/base/secrets.ts'],
     ['the settings of the planner', /enable_bitmapscan/, 'platform/engines/postgres/fragments.ts'],
     [
       'the replacement of a small file',
@@ -179,9 +198,12 @@ describe('the source', () => {
       'server/storage/shared.ts',
     ],
   ])('has %s in one file', (_, pattern, home) => {
-    expect([...sources.keys()].filter((file) => pattern.test(readFileSync(file, 'utf8')))).toEqual([
-      `src/${home}`,
-    ])
+    expect(filesWith(pattern)).toEqual([`src/${home}`])
+  })
+
+  it.each(LOCAL_VARIANTS)('has no %s', (_, pattern, example) => {
+    expect(example).toMatch(pattern)
+    expect(filesWith(pattern).filter((file) => file.startsWith('src/'))).toEqual([])
   })
 
   it('finds the strings of SQL only with the lexer', () => {

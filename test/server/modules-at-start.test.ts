@@ -40,7 +40,7 @@ describe('startServer of fenbu/testing', () => {
     expect(server?.length).toBeLessThan(390)
     expect(main).toContain('testing/index.js')
     expect(main?.filter((path) => /^server\/(?:coordination|storage|cluster)\//.test(path))).toEqual([])
-    expect(main?.length).toBeLessThan(45)
+    expect(main?.length).toBeLessThan(48)
     expectDiskThreads(disk, 1)
   })
 })
@@ -49,6 +49,6 @@ function expectDiskThreads(found: readonly Modules[], count: number): void {
   expect(found.length).toBe(count)
   for (const modules of found) {
     expect(modules).toContain('platform/host/disk/disk-thread-main.js')
-    expect(modules.length).toBeLessThan(33)
+    expect(modules.length).toBeLessThan(36)
   }
 }

@@ -57,6 +57,7 @@ describe('the task of a relay', () => {
       remove: vi.fn(async () => {}),
       postpone: vi.fn(async () => {}),
       firstRowOf: (event) => ({ message_id: event, topic: 'topic' }),
+      destinationOf: () => 'the broker',
       timedOut() {},
     }
     return { world, source, due, published, leases, relay: new RelayTask(source, { pollMs: 1_000 }, world) }

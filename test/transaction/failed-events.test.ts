@@ -96,7 +96,7 @@ describe.each([
     // Its work lease expires.
     db.exec(`update ${table} set due_ms = 0`)
     await advance(12_000)
-    expect(outbox.problems).toEqual([expect.stringContaining('the broker has not answered')])
+    expect(outbox.problems).toEqual([expect.stringMatching(/the destination of "\S+" has not answered/)])
     confirm.open()
     await advance(2_000)
     expect([tried, outbox.problems, db.prepare(`select 1 from ${table}`).all()]).toEqual([

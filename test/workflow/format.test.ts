@@ -55,6 +55,19 @@ it('failures of version 2 are reported unless they were declared, and their runs
   expect([await mail.result('bug'), await mail.result('stuck')]).toEqual(['sent', 'sent'])
 })
 
+it('a stored failure keeps all its causes for the operator, and the first for the caller', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  db.exec(readFileSync(new URL('fixtures/failures-3.sql', import.meta.url), 'utf8'))
+
+  const mail = workflows.define('mail', (flow) => flow.step('send', () => 'sent'))
+  expect((await mail.status('deep')).error.causes).toBe('Error: fetch failed; caused by Error: refused')
+  await expect(mail.result('deep')).rejects.toMatchObject({
+    message: 'not sent',
+    cause: 'Error: fetch failed',
+  })
+})
+
 it('runs of format 2 continue with their children, their first input and their signal keys', async () => {
   const db = memoryDatabase()
   const workflows = await open(db)

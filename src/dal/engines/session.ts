@@ -1,5 +1,5 @@
 import type { TransactionSettings } from 'kysely'
-import { isFenbuError } from '../../platform/base/index.ts'
+import { errorMessage, isFenbuError } from '../../platform/base/index.ts'
 import { classifySqlError, type SqlErrorKind } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { type DalErrorCode, dalError, type Flavor, type RawValue, rulesOf } from '../core/index.ts'
@@ -170,9 +170,7 @@ export abstract class Session {
     if (!code && error instanceof Error && !isFenbuError(error))
       error.stack += new Error().stack!.replace(/^.*/, '')
 
-    const reported = code
-      ? dalError(code, `${this.label}: ${(error as Error).message}`, { cause: error })
-      : error
+    const reported = code ? dalError(code, `${this.label}: ${errorMessage(error)}`, { cause: error }) : error
     return this.explainer ? this.explainer.explain(reported, kind) : reported
   }
 }

@@ -1,4 +1,4 @@
-import { BackgroundTask, shownError, type TaskWorld, TIMER_MS_MAX } from '../../platform/base/index.ts'
+import { BackgroundTask, describeError, type TaskWorld, TIMER_MS_MAX } from '../../platform/base/index.ts'
 import { nodeTaskWorld } from '../../platform/engines/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { Replay, ReplicationSupport } from '../engines/engine.ts'
@@ -160,7 +160,7 @@ export class Replicas {
     try {
       session = await replica.pool.acquire()
     } catch (error) {
-      replica.problem = shownError(error)
+      replica.problem = describeError(error)
       throw error
     }
 
@@ -200,12 +200,12 @@ export class Replicas {
   }
 
   #problemOf(replica: Replica): string | undefined {
-    if (replica.check?.problem !== undefined) return shownError(replica.check.problem)
+    if (replica.check?.problem !== undefined) return describeError(replica.check.problem)
     if (replica.problem !== undefined) return replica.problem
 
     const ofSampling = this.#sampling?.problem
     if (ofSampling === undefined || this.#canServe(replica, 'any', true)) return undefined
-    return `its lag is unknown: ${shownError(ofSampling)}`
+    return `its lag is unknown: ${describeError(ofSampling)}`
   }
 
   /** The newest state of the primary that the replica is known to have. */

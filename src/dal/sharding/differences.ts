@@ -1,6 +1,6 @@
 // The comparisons of `fenbu dal verify`: the definitions of the actual tables, and the rows of the copies of broadcast tables.
 import { createHash } from 'node:crypto'
-import { shownError } from '../../platform/base/index.ts'
+import { describeError } from '../../platform/base/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { actualName, type Layout, logicalConstraintName, type Shard, type Table } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
@@ -28,7 +28,7 @@ export async function differencesIn(sources: MoveSources, layout: Layout): Promi
     } catch (error) {
       // A role that may read only the shard keys can still check the placement of the rows.
       if (!isDriverError(error)) throw error
-      differences.push(`the actual tables of ${table.name} could not be compared: ${shownError(error)}`)
+      differences.push(`the actual tables of ${table.name} could not be compared: ${describeError(error)}`)
     }
   }
   return differences

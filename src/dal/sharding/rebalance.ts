@@ -1,5 +1,5 @@
 // Moves rows to the shards of a new layout while the application is stopped. docs/internals/dal.md lists the steps.
-import { isFenbuError, shownError, sleep } from '../../platform/base/index.ts'
+import { describeError, isFenbuError, shownError, sleep } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { actualName, dalError, type Layout, rulesOf } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
@@ -237,7 +237,7 @@ class Rebalance {
   async #check(check: () => Promise<unknown>): Promise<void> {
     await this.#problems.collect(check).catch((error) => {
       if (this.#problems.lines.length === 0 || !(isDriverError(error) || isFenbuError(error))) throw error
-      this.#problems.add(`a further check has failed: ${shownError(error)}`)
+      this.#problems.add(`a further check has failed: ${describeError(error)}`)
     })
   }
 

@@ -1,6 +1,6 @@
 // Compares the settings that commonly make two databases answer the same statement differently. An application may not
 // depend on them, so a difference is a warning.
-import { shownError } from '../../platform/base/index.ts'
+import { describeError } from '../../platform/base/index.ts'
 import { warnAtStart } from '../../platform/telemetry/index.ts'
 import { statementOf } from '../compile/template.ts'
 import type { Flavor, Layout } from '../core/index.ts'
@@ -89,7 +89,7 @@ export async function warnOfSettings(
     .map((source) =>
       source.health.unlessOverdue(source.check((session) => readSettings(session, layout))).catch((error) => {
         if (!isOutage(error))
-          warn(`the settings of ${source.name} could not be compared: ${shownError(error)}`)
+          warn(`the settings of ${source.name} could not be compared: ${describeError(error)}`)
         return []
       }),
     )

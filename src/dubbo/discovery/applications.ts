@@ -1,3 +1,4 @@
+import { describeError } from '../../platform/base/index.ts'
 import { formatAddress } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { TreeView } from '../../registry/internal.ts'
@@ -101,7 +102,7 @@ export class Applications {
     } catch (error) {
       const [cause] = (error as AggregateError).errors
       warn(
-        `the metadata service of the Dubbo application ${app} failed, so its instances are not listed: ${cause}`,
+        `the metadata service of the Dubbo application ${app} failed, so its instances are not listed: ${describeError(cause)}`,
         {
           type: 'FenbuDubbo',
         },

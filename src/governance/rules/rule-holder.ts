@@ -1,5 +1,5 @@
 import { callListener } from '../../platform/async-context/index.ts'
-import { boundedWait, FenbuError, shownError } from '../../platform/base/index.ts'
+import { boundedWait, describeProblem, FenbuError, shownError } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/host/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import { governanceError, type RuleBook } from '../core/index.ts'
@@ -93,9 +93,9 @@ export abstract class RuleHolder implements RuleSource {
   }
 
   /** Logs a new problem. */
-  protected report({ message }: FenbuError): void {
+  protected report(problem: FenbuError): void {
     const effect = this.#current ? `version ${this.#current.version} stays in force` : 'no rules are in force'
-    warn(`the ${this.name} cannot be used, so ${effect}: ${message}`, { type: 'FenbuRules' })
+    warn(`the ${this.name} cannot be used, so ${effect}: ${describeProblem(problem)}`, { type: 'FenbuRules' })
   }
 
   #notify(): void {

@@ -3,6 +3,7 @@ import {
   abortable,
   BackgroundTask,
   checkKnownOptions,
+  describeProblem,
   invalidOption,
   normalizeUrl,
   TIMER_MS_MAX,
@@ -165,7 +166,7 @@ export class PermitSource implements LimitStore {
     if (this.#isClosed || this.now() - this.#warnedMs < WARNING_GAP_MS) return
     this.#warnedMs = this.now()
     warn(
-      `the limit store ${this.url} cannot be used, so shared limits follow whenStoreDown until it recovers: ${error.message}`,
+      `the limit store ${this.url} cannot be used, so shared limits follow whenStoreDown until it recovers: ${describeProblem(error)}`,
       { type: 'FenbuLimitStore' },
     )
   }

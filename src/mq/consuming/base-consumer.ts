@@ -1,6 +1,7 @@
 import { runDetached } from '../../platform/async-context/index.ts'
 import {
   BackgroundTask,
+  describeProblem,
   type FenbuError,
   isFenbuError,
   onAbort,
@@ -111,7 +112,7 @@ export abstract class BaseConsumer implements ConnectionListener {
     const { link, problem } = this.dependencies.connection
     const stalled = link?.topology.problem(this.setup.declaration)
     if (stalled) return stalled
-    if (this.refusal) return this.refusal.message
+    if (this.refusal) return describeProblem(this.refusal)
     if (link) return this.processor.problem ?? this.#topology.problem
     return problem ? `not connected: ${problem}` : 'not connected'
   }

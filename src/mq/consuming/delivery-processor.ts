@@ -1,5 +1,6 @@
 import {
   type Clock,
+  describeError,
   type FenbuError,
   LinkedList,
   type ListNode,
@@ -162,7 +163,7 @@ export class DeliveryProcessor {
       () => true,
       (error) => {
         if (delivery.canSettle)
-          this.#warn(`a message near the delivery limit cannot be republished: ${shownError(error)}`)
+          this.#warn(`a message near the delivery limit cannot be republished: ${describeError(error)}`)
         return false
       },
     )

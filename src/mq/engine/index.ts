@@ -1,3 +1,4 @@
+import { describeError } from '../../platform/base/index.ts'
 import {
   type Engine,
   type EngineCallOptions,
@@ -66,7 +67,7 @@ class AmqpBroker implements BrokerEngine {
       await channel.close()
       return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
     } catch (error) {
-      return { state: 'down', roundTripMs: undefined, problem: String(error) }
+      return { state: 'down', roundTripMs: undefined, problem: describeError(error) }
     }
   }
 

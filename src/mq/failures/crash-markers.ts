@@ -1,4 +1,4 @@
-import { BackgroundTask, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { BackgroundTask, describeError, isFenbuError } from '../../platform/base/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { RecoveringConnection } from '../connection/recovering-connection.ts'
 import type { Delivery } from '../consuming/delivery.ts'
@@ -119,7 +119,7 @@ export class CrashMarkers implements MarkerOwner {
     const isLost = this.#connection.link === undefined || isFenbuError(error, 'MQ_CONNECTION_LOST')
     if (error === undefined || isLost) return
 
-    const problem = `crashes and timeouts of handlers cannot be counted: ${shownError(error)}`
+    const problem = `crashes and timeouts of handlers cannot be counted: ${describeError(error)}`
     // Only a refusal persists; other failures may not affect the next message.
     if (isFenbuError(error, 'MQ_ACCESS_REFUSED')) this.problem = problem
     if (this.#mayWarn) this.#warn(problem)

@@ -1,4 +1,4 @@
-import { backoffMs, isFenbuError, shownError, sleep, type Timers } from '../../platform/base/index.ts'
+import { backoffMs, describeError, isFenbuError, sleep, type Timers } from '../../platform/base/index.ts'
 import { isUnavailable, queueLimitOf } from '../connection/refusals.ts'
 import type { Delivery } from '../consuming/delivery.ts'
 import { HEADER, withHeaders, withShortError } from '../messages/message-headers.ts'
@@ -41,7 +41,7 @@ export class FailedMessages {
   get problem(): string | undefined {
     const [error] = this.#held.values()
     if (this.#held.size === 0) return undefined
-    return `${this.#held.size} failed message(s) cannot be retried or dead-lettered and stay unacknowledged: ${shownError(error)}`
+    return `${this.#held.size} failed message(s) cannot be retried or dead-lettered and stay unacknowledged: ${describeError(error)}`
   }
 
   /**
@@ -91,7 +91,7 @@ export class FailedMessages {
       await this.#publish(delivery, this.#policy.bareDeadLetter(delivery))
     }
     if (refusal)
-      this.#warn(`a message was dead-lettered because its retry was refused: ${shownError(refusal)}`)
+      this.#warn(`a message was dead-lettered because its retry was refused: ${describeError(refusal)}`)
     return 'dead'
   }
 

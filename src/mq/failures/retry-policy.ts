@@ -1,4 +1,9 @@
-import { type Clock, isFenbuError } from '../../platform/base/index.ts'
+import {
+  type Clock,
+  describeError,
+  isFenbuError,
+  STORED_ERROR_LENGTH_MAX,
+} from '../../platform/base/index.ts'
 import {
   EMPTY_TABLE,
   type FieldTable,
@@ -11,7 +16,6 @@ import {
   ATTEMPT_HEADERS,
   BROKER_HEADERS,
   brokerDeathOf,
-  errorText,
   HEADER,
   originHeaders,
   withHeaders,
@@ -124,7 +128,7 @@ export class RetryPolicy {
     if (delayMs === undefined) return undefined
     const attempt = delivery.attempt + 1
     const properties = copyOf(delivery, ATTEMPT_HEADERS, [
-      [HEADER.ERROR, errorText(failure.error)],
+      [HEADER.ERROR, describeError(failure.error, STORED_ERROR_LENGTH_MAX)],
       [HEADER.ATTEMPT, attempt],
       [HEADER.RETRY_AT, Math.floor(advancingWallMs(this.#clock)) + delayMs],
       ...this.#expiryHeader(delivery),
@@ -136,7 +140,7 @@ export class RetryPolicy {
   deadLetter(delivery: Delivery, error: unknown): MessageCopy {
     const { undecodable } = delivery.message
     const properties = copyOf(delivery, ATTEMPT_HEADERS, [
-      [HEADER.ERROR, errorText(error)],
+      [HEADER.ERROR, describeError(error, STORED_ERROR_LENGTH_MAX)],
       [HEADER.QUEUE, this.#queue],
       ...(undecodable ? ([[HEADER.PROPERTIES, undecodable.bytes]] as const) : []),
     ])

@@ -1,4 +1,3 @@
-import { shownError } from '../../platform/base/index.ts'
 import type { FieldTable, FieldValue, MessageProperties } from '../../protocols/amqp/index.ts'
 import { tableOption } from './table-option.ts'
 
@@ -133,14 +132,8 @@ export function isDeadLetter(properties: MessageProperties): boolean {
   return properties.headers?.has(HEADER.QUEUE) === true || brokerDeathOf(properties) !== undefined
 }
 
-/** Maximum length of the error text in a header: all headers must fit into one frame. */
-const ERROR_CHARS_MAX = 1_000
-/** Its length beside headers that leave no room for more. */
+/** Length of the error text beside headers that leave no room for more: all headers must fit into one frame. */
 const SHORT_ERROR_CHARS = 50
-
-export function errorText(error: unknown): string {
-  return shownError(error).slice(0, ERROR_CHARS_MAX)
-}
 
 /** Returns a copy of the properties with only the start of the error text; undefined if there is no more than that. */
 export function withShortError(properties: MessageProperties): MessageProperties | undefined {

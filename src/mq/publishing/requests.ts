@@ -1,6 +1,8 @@
 import {
+  describeError,
   invalidOption,
   isFenbuError,
+  propertyOf,
   shownError,
   TIMER_MS_MAX,
   type Timer,
@@ -12,7 +14,7 @@ import type { ClientCore } from '../client-core.ts'
 import type { Delivery } from '../consuming/delivery.ts'
 import { mqClientError } from '../errors.ts'
 import type { MessageFormat } from '../messages/message-format.ts'
-import { errorText, HEADER } from '../messages/message-headers.ts'
+import { HEADER } from '../messages/message-headers.ts'
 import type { SendOptions } from '../messages/message-options.ts'
 import type { Destination, Target } from './outgoing-message.ts'
 import { REPLIES_PREFIX, ReplyQueue } from './reply-queue.ts'
@@ -21,7 +23,8 @@ import { REPLIES_PREFIX, ReplyQueue } from './reply-queue.ts'
 const REPLY_WAIT_MS = 2_000
 /** Maximum number of pending requests. */
 const REQUESTS_MAX = 10_000
-/** Maximum length of the error code in a failure reply. */
+/** Maximum lengths of the error and of its code in a failure reply. */
+const ERROR_CHARS_MAX = 1_000
 const CODE_CHARS_MAX = 200
 
 interface Waiting {
@@ -169,9 +172,10 @@ export async function replyWithResult(
   if (isFenbuError(delivery.signal.reason, 'MQ_CLOSED')) return
 
   const sent = reply(core, format, delivery, { value }).catch((cause: unknown) => {
-    const what = `the request to ${JSON.stringify(delivery.routingKey)} was handled, but its reply was not sent: ${shownError(cause)}`
-    warn(what, { type: 'FenbuConsumer' })
-    replyWithFailure(core, format, delivery, Object.assign(new Error(what), { code: codeOf(cause) }))
+    const what = `the request to ${JSON.stringify(delivery.routingKey)} was handled, but its reply was not sent`
+    warn(`${what}: ${describeError(cause)}`, { type: 'FenbuConsumer' })
+    const error = new Error(`${what}: ${shownError(cause)}`)
+    replyWithFailure(core, format, delivery, Object.assign(error, { code: codeOf(cause) }))
   })
   await waitForReply(core, delivery.message.properties.replyTo!, sent)
 }
@@ -248,14 +252,15 @@ export function publishReply(
   })
 }
 
+/** The requester learns the error, but not its causes. */
 function failureHeaders(error: unknown): FieldTable {
-  const headers = new Map<string, FieldValue>([[HEADER.ERROR, errorText(error)]])
+  const headers = new Map<string, FieldValue>([[HEADER.ERROR, shownError(error).slice(0, ERROR_CHARS_MAX)]])
   const code = codeOf(error)
   return code === undefined ? headers : headers.set(HEADER.ERROR_CODE, code)
 }
 
 function codeOf(error: unknown): string | number | undefined {
-  const code = (error as { readonly code?: unknown } | null | undefined)?.code
+  const code = propertyOf(error, 'code')
   if (typeof code === 'string') return code.slice(0, CODE_CHARS_MAX)
   return Number.isFinite(code) ? (code as number) : undefined
 }

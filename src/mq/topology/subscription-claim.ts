@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { isFenbuError, shownError } from '../../platform/base/index.ts'
+import { describeError, isFenbuError } from '../../platform/base/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import { mqClientError } from '../errors.ts'
 import { membersName } from './partitions.ts'
@@ -89,7 +89,7 @@ export class SubscriptionClaim {
           )
         else if (isFenbuError(error, 'MQ_ACCESS_REFUSED'))
           this.#warnOnce(
-            `cannot check that no other subscription uses its queue; grant all permissions on names that begin with ${JSON.stringify(name)} (${shownError(error)})`,
+            `cannot check that no other subscription uses its queue; grant all permissions on names that begin with ${JSON.stringify(name)} (${describeError(error)})`,
           )
         else throw error
       }

@@ -1,6 +1,6 @@
 import { type MessageHandler, RmqContext, type Server, Transport } from '@nestjs/microservices'
 import { type Delivery, mqClientError, type RawQueue, type TimeLimit } from '../../mq/internal.ts'
-import { isFenbuError, shownError } from '../../platform/base/index.ts'
+import { describeError, isFenbuError, shownError } from '../../platform/base/index.ts'
 import { HandlerRun } from './handler-run.ts'
 import type { DispatchOptions } from './options.ts'
 import { INTERNAL_ERROR, Replies } from './replies.ts'
@@ -102,10 +102,10 @@ export class Dispatcher {
   }
 
   async #refuseMalformed(delivery: Delivery, cause: unknown): Promise<void> {
-    const problem = `${this.#options.where}: a message cannot be decoded: ${shownError(cause)}`
+    const problem = `${this.#options.where}: a message cannot be decoded`
     const replies = this.#repliesTo(delivery)
-    if (!replies) throw mqClientError('MQ_MESSAGE_REFUSED', problem, { cause })
-    warnOfTransport(problem)
+    if (!replies) throw mqClientError('MQ_MESSAGE_REFUSED', `${problem}: ${shownError(cause)}`, { cause })
+    warnOfTransport(`${problem}: ${describeError(cause)}`)
     await replies.end({
       err: { status: 'error', message: 'The request cannot be decoded' },
       isDisposed: true,

@@ -1,7 +1,7 @@
 import type { MessageHandler, RmqContext, WritePacket } from '@nestjs/microservices'
 import { isObservable, type Observable } from 'rxjs'
 import type { Delivery, TimeLimit } from '../../mq/internal.ts'
-import { isFenbuError, shownError } from '../../platform/base/index.ts'
+import { describeError, isFenbuError } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/host/index.ts'
 import { Cancellation } from './cancellation.ts'
 import { runEventHandlers } from './event-handlers.ts'
@@ -52,7 +52,7 @@ export class HandlerRun {
       // Nest's filter replaces the errors that it has handled with plain objects.
       if (this.#settlement.isSettled && error instanceof Error)
         warnOfTransport(
-          `${this.#options.where}: a handler failed after its message was settled: ${shownError(error)}`,
+          `${this.#options.where}: a handler failed after its message was settled: ${describeError(error)}`,
         )
       this.#settlement.fail(error)
       this.abandon()
@@ -76,7 +76,7 @@ export class HandlerRun {
     } catch (error) {
       if (signal.aborted) throw error
       // The handler has timed out, or an exception filter has thrown. Nest logs neither.
-      warnOfTransport(`${this.#options.where}: a request failed: ${shownError(error)}`)
+      warnOfTransport(`${this.#options.where}: a request failed: ${describeError(error)}`)
       this.#cancellation.cancel()
       return await replies.end(INTERNAL_ERROR)
     }

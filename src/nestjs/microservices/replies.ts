@@ -1,7 +1,7 @@
 import type { WritePacket } from '@nestjs/microservices'
 import type { Observable } from 'rxjs'
 import type { Delivery, RawQueue } from '../../mq/internal.ts'
-import { shownError } from '../../platform/base/index.ts'
+import { describeError } from '../../platform/base/index.ts'
 import { propertiesOf } from './amqplib-format.ts'
 import type { DispatchOptions } from './options.ts'
 import { warnOfTransport } from './settlement.ts'
@@ -109,7 +109,9 @@ export class Replies {
       await this.#queue.publishReply(this.#replyTo, body, properties)
     } catch (error) {
       if (!this.#hasFailed)
-        warnOfTransport(`${where}: a request was handled, but its reply was not sent: ${shownError(error)}`)
+        warnOfTransport(
+          `${where}: a request was handled, but its reply was not sent: ${describeError(error)}`,
+        )
       this.#hasFailed = true
     }
   }

@@ -9,7 +9,7 @@ import {
   type NestInterceptor,
 } from '@nestjs/common'
 import { type Observable, tap } from 'rxjs'
-import { abortableWait, isFenbuError, isHttpAnswer, shownError } from '../../platform/base/index.ts'
+import { abortableWait, describeError, isFenbuError, isHttpAnswer } from '../../platform/base/index.ts'
 import { nestAnswerOf } from '../../platform/frameworks/index.ts'
 import { isObservable, type Observable as Subscribable, warn } from '../../platform/telemetry/index.ts'
 import { type AmbientCall, destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
@@ -242,7 +242,7 @@ export class Execution {
       // A `TypeError` means that the filter has used a part of an HTTP request or response that is missing here.
       if (thrown === error || (filter !== undefined && !(thrown instanceof TypeError))) return thrown
       warn(
-        `the exception filter ${filter ? `${nameOf(filter)} ` : ''}of ${this.#method.label} failed, so the original error is kept: ${shownError(thrown)}. Let it rethrow the error if host.getType() is 'fenbu'`,
+        `the exception filter ${filter ? `${nameOf(filter)} ` : ''}of ${this.#method.label} failed, so the original error is kept: ${describeError(thrown)}. Let it rethrow the error if host.getType() is 'fenbu'`,
         { type: 'FenbuNestFilter' },
       )
       return error

@@ -79,7 +79,10 @@ export function isFenbuError<Code extends string = string>(
   }
 }
 
-/** Formats any thrown value for a message. Never throws. */
+/**
+ * Formats any thrown value for the message of another error. Never throws. It leaves out the causes, because such
+ * a message can reach a remote caller, and programs decide by it. Text for an operator needs `describeError`.
+ */
 export function shownError(error: unknown): string {
   try {
     // Node's error for a host whose addresses all failed has an empty message.
@@ -92,6 +95,21 @@ export function shownError(error: unknown): string {
     return typeof message === 'string' ? message : text
   } catch {
     return 'a value that cannot be printed'
+  }
+}
+
+/** Like `shownError`, without the name or the code in front of the message. */
+export function errorMessage(error: unknown): string {
+  const message = propertyOf(error, 'message')
+  return typeof message === 'string' && message !== '' ? message : shownError(error)
+}
+
+/** Reads a property of any thrown value. Returns undefined if its getter throws. */
+export function propertyOf(value: unknown, name: string): unknown {
+  try {
+    return Object(value)[name]
+  } catch {
+    return undefined
   }
 }
 

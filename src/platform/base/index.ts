@@ -22,12 +22,22 @@ export {
   type ErrorSpec,
   type ErrorTable,
   errorFactory,
+  errorMessage,
   FenbuError,
   isFenbuError,
   type Outcome,
+  propertyOf,
   shownError,
   unlessCode,
 } from './error.ts'
+export {
+  describeCauses,
+  describeError,
+  describeProblem,
+  membersOf,
+  reasonsOf,
+  STORED_ERROR_LENGTH_MAX,
+} from './error-description.ts'
 export {
   EXACT_INTEGERS_HEADER,
   endOfJsonString,
@@ -62,6 +72,8 @@ export {
 export { isNotExecuted, withOverallOutcome } from './overall-outcome.ts'
 export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
+export { escapeControls, printable, printableLines } from './printable.ts'
+export { HIDDEN, hideSecrets, isSecretName, withoutLoggedSecrets } from './secrets.ts'
 export { Semaphore } from './semaphore.ts'
 export {
   BACKSLASH_QUOTES,

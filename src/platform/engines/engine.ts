@@ -1,4 +1,4 @@
-import type { AsyncClosable } from '../base/index.ts'
+import { type AsyncClosable, describeError } from '../base/index.ts'
 
 /** The features that an engine can back. */
 export type EngineRole = 'coordination' | 'registry' | 'lock' | 'limits' | 'mq'
@@ -53,7 +53,7 @@ export async function healthOf(probe: () => Promise<unknown>): Promise<EngineHea
     await probe()
     return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
   } catch (error) {
-    return { state: 'down', roundTripMs: undefined, problem: String(error) }
+    return { state: 'down', roundTripMs: undefined, problem: describeError(error) }
   }
 }
 

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
-import { onAbort } from '../base/index.ts'
+import { onAbort, shownError } from '../base/index.ts'
 import { peerTimers } from '../host/index.ts'
 import type { EngineCallOptions } from './engine.ts'
 import { closedError, engineError } from './errors.ts'
@@ -72,7 +72,7 @@ export class HttpServers {
       this.#inFlight.delete(limit)
       this.#failOverFrom(at)
       const details = { cause, outcome: 'unknown' } as const
-      throw engineError('ENGINE_UNREACHABLE', `${url} did not answer: ${String(cause)}`, details)
+      throw engineError('ENGINE_UNREACHABLE', `${url} did not answer: ${shownError(cause)}`, details)
     } finally {
       timer.cancel()
       removeListener()

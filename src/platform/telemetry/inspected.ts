@@ -1,11 +1,16 @@
 import { inspect } from 'node:util'
-import { shownError } from '../base/index.ts'
+import { describeCauses, describeError, hideSecrets, printableLines } from '../base/index.ts'
 
-/** Formats an error with its stack and causes. Safe even if a getter throws. */
+const LENGTH_MAX = 6_000
+
+/** The detail of a warning: an error with its stack and properties, but without credentials. Never throws. */
 export function inspected(error: unknown): string {
+  const description = describeError(error)
   try {
-    return inspect(error)
+    const text = printableLines(hideSecrets(inspect(error).slice(0, 2 * LENGTH_MAX)).slice(0, LENGTH_MAX))
+    // `inspect` stops at the second cause, and a long message would displace even the first.
+    return describeCauses(error) === '' ? text : `${description}\n${text}`
   } catch {
-    return shownError(error)
+    return description
   }
 }

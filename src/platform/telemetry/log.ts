@@ -1,7 +1,7 @@
 import { channel } from 'node:diagnostics_channel'
 import { isNativeError } from 'node:util/types'
 import { runDetached } from '../async-context/index.ts'
-import { shownError } from '../base/index.ts'
+import { describeError, membersOf, printableLines, withoutLoggedSecrets } from '../base/index.ts'
 import { LOG_EVENTS, type LogEvent, type LogLevel } from './log-events.ts'
 
 /** A record on the diagnostics channel `fenbu:log`. */
@@ -22,6 +22,7 @@ const RECORDS_MAX = 10
 const UNLIMITED: readonly LogEvent[] = ['management.changed', 'users.loaded', 'users.deleted']
 const WINDOW_MS = 10_000
 const TEXT_LENGTH_MAX = 4_000
+/** Causes that get a record with their stack. One further record describes all others. */
 const CAUSES_MAX = 3
 
 const records = channel(LOG_CHANNEL)
@@ -41,13 +42,13 @@ export function log(event: LogEvent, fields: LogFields): void {
 /** Logs a problem. Without a logger it becomes a process warning of that type. */
 export function warn(problem: string, options: { readonly type: string; readonly detail?: string }): void {
   if (isLogging()) log('warning', { ...options, problem })
-  else process.emitWarning(problem, options)
+  else process.emitWarning(printableLines(problem), options)
 }
 
 /** Like `warn`, but without the rate limit: these problems are found once, and the operator must see each. */
 export function warnAtStart(problem: string, type = 'FenbuServer'): void {
   if (isLogging()) publish('warning', { type, problem })
-  else process.emitWarning(problem, { type })
+  else process.emitWarning(printableLines(problem), { type })
 }
 
 function isWithinRate(event: LogEvent): boolean {
@@ -68,38 +69,35 @@ function publish(event: LogEvent, given: LogFields): void {
   const fields: Record<string, unknown> = { event }
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined) continue
-    if (name === 'error') fields[name] = describeError(value, CAUSES_MAX)
-    else fields[name] = typeof value === 'string' ? withoutSecrets(value) : value
+    if (name === 'error') fields[name] = recordOf(value, CAUSES_MAX)
+    else fields[name] = typeof value === 'string' ? loggedText(value) : value
   }
   records.publish({ ...LOG_EVENTS[event], fields } satisfies LogRecord)
 }
 
 /** Leaves out all other properties, because drivers and HTTP clients keep parameters and headers in them. */
-function describeError(error: unknown, causes: number): object {
+function recordOf(error: unknown, causes: number): object {
+  const described = (each: unknown): object => ({ message: loggedText(describeError(each)) })
+  if (!isNativeError(error) || causes < 0) return described(error)
+
   try {
-    if (!isNativeError(error)) return { message: withoutSecrets(shownError(error)) }
     const { name, message, stack, cause, code } = error as Error & { readonly code?: unknown }
+    const members = membersOf(error)
     return {
       name,
       ...((typeof code === 'string' || typeof code === 'number') && { code }),
-      message: withoutSecrets(String(message)),
-      ...(typeof stack === 'string' && { stack: withoutSecrets(stack) }),
-      ...(cause !== undefined && causes > 0 && { cause: describeError(cause, causes - 1) }),
+      message: loggedText(message === '' && members.length > 0 ? describeError(error) : String(message)),
+      ...(typeof stack === 'string' && { stack: loggedText(stack) }),
+      ...(members.length > 0 && { errors: members.map(described) }),
+      ...(cause !== undefined && { cause: recordOf(cause, causes - 1) }),
     }
   } catch {
-    return { message: 'a value that cannot be printed' }
+    return described(error)
   }
 }
 
-/** Removes the credentials of URLs, `password=…` and its like, and the values of authorization headers. */
-function withoutSecrets(text: string): string {
-  return text
-    .slice(0, 2 * TEXT_LENGTH_MAX)
-    .replace(/:\/\/[^\s:/@]*:\S*@|:\/\/[^\s/@]+@/g, '://')
-    .replace(
-      /((?:password|passwd|pwd|secret|token|api[-_]?key)["']?\s?[=:]\s?)(?:"[^"]*"|'[^']*'|[^\s&;,]+)/gi,
-      '$1…',
-    )
-    .replace(/\b(Bearer|Basic) [\w.~+/=-]{8,}/g, '$1 …')
-    .slice(0, TEXT_LENGTH_MAX)
+/** A field without credentials and control characters, within the limit of its length. */
+function loggedText(text: string): string {
+  const shown = printableLines(withoutLoggedSecrets(text.slice(0, 2 * TEXT_LENGTH_MAX)))
+  return shown.slice(0, TEXT_LENGTH_MAX).replace(/\p{Cs}$/u, '')
 }

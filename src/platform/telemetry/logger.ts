@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { isPromise } from 'node:util/types'
-import { invalidOption, shownError } from '../base/index.ts'
+import { describeError, invalidOption } from '../base/index.ts'
 import { LOG_CHANNEL, type LogRecord } from './log.ts'
 
 /**
@@ -44,7 +44,7 @@ function writerOf(logger: Logger): (record: unknown) => void {
   const takesFieldsFirst = 'bindings' in logger || 'addSerializers' in logger
   let hasFailed = false
   const report = (error: unknown): void => {
-    if (!hasFailed) process.emitWarning(`the logger failed: ${shownError(error)}`, 'FenbuLogger')
+    if (!hasFailed) process.emitWarning(`the logger failed: ${describeError(error)}`, 'FenbuLogger')
     hasFailed = true
   }
   return (record) => {

@@ -1,4 +1,4 @@
-import { shownError } from '../base/index.ts'
+import { describeError } from '../base/index.ts'
 import { inspected } from './inspected.ts'
 
 /**
@@ -17,7 +17,7 @@ export class ObserverFailures {
     if (this.#reported) return
     this.#reported = true
     process.emitWarning(
-      `${this.#observer} failed: ${shownError(error)}; the observed operation is unaffected, and further failures are not reported`,
+      `${this.#observer} failed: ${describeError(error)}; the observed operation is unaffected, and further failures are not reported`,
       { type: 'FenbuObserverFailure', detail: inspected(error) },
     )
   }

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
 import type { Histogram, Tracer } from '@opentelemetry/api'
+import { describeError } from '../base/index.ts'
 
 type Api = typeof import('@opentelemetry/api')
 
@@ -62,7 +63,7 @@ function loadApi(): Api | undefined {
   } catch (error) {
     process.emitWarning(`nothing is recorded: ${PACKAGE} cannot be loaded from where fenbu is installed`, {
       type: 'FenbuTelemetry',
-      detail: String(error),
+      detail: describeError(error),
     })
     return undefined
   }

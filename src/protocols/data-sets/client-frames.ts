@@ -1,3 +1,4 @@
+import { errorMessage } from '../../platform/base/index.ts'
 import {
   type AnyFrame,
   type ByteWriter,
@@ -82,7 +83,7 @@ export function readMapFrame(bytes: Uint8Array, start: number, end: number): Map
   try {
     return codec.read(bytes, start, end)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = errorMessage(cause)
     throw kvError('KV_PROTOCOL_VIOLATION', `malformed map frame: ${why}`, { cause })
   }
 }

@@ -1,5 +1,5 @@
 import { deflateRaw, deflateRawSync, inflateRaw, inflateRawSync, type ZlibOptions } from 'node:zlib'
-import { FenbuError } from '../../platform/base/index.ts'
+import { errorMessage, FenbuError } from '../../platform/base/index.ts'
 import { type CompressedBody, compressionInvalid, encodeCompressed, FRAGMENT_BYTES } from '../core/index.ts'
 import type { ResolvedCompressionOptions } from './compression-options.ts'
 import { schedulePoolJob } from './thread-pool.ts'
@@ -143,6 +143,6 @@ function whole(body: CompressedBody, { buffer, engine }: Inflated): Uint8Array |
 }
 
 function invalid({ bytes, inflatedBytes }: CompressedBody, cause: unknown): FenbuError {
-  const why = cause instanceof Error ? cause.message : String(cause)
+  const why = errorMessage(cause)
   return compressionInvalid(`${bytes.length} bytes do not inflate to the declared ${inflatedBytes}: ${why}`)
 }

@@ -1,4 +1,4 @@
-import { log } from '../../platform/telemetry/index.ts'
+import { inspected, log } from '../../platform/telemetry/index.ts'
 import { mqError, type ReplyErrorCode, replyError } from '../../protocols/amqp/index.ts'
 import { INITIAL_USER } from '../broker/core/index.ts'
 import { ACCOUNT_ROUTES, deleteRemovedUsers } from './account-routes.ts'
@@ -60,8 +60,7 @@ export async function answer(
     if (server === undefined) throw loginRefused(request, 'the broker has no users')
     return await server.whileServing(() => dispatch(server, request))
   } catch (error) {
-    if (!replyError(error))
-      server?.warn(`A management request failed: ${error instanceof Error ? error.stack : String(error)}`)
+    if (!replyError(error)) server?.warn(`A management request failed: ${inspected(error)}`)
     return responseTo(error)
   }
 }

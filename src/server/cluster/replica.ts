@@ -2,6 +2,7 @@ import {
   type AsyncClosable,
   assert,
   type Clock,
+  errorMessage,
   type FenbuError,
   type Timer,
   type Timers,
@@ -615,7 +616,7 @@ export class Replica<Output> implements AsyncClosable {
   /** Stops the replica permanently. Requests in flight have an unknown outcome, and the node must stop. */
   #fail(cause: unknown): void {
     if (this.#failure) return
-    const reason = cause instanceof Error ? cause.message : String(cause)
+    const reason = errorMessage(cause)
     this.#failure = clusterError('CLUSTER_FAILED', `stream ${this.#setup.stream}: ${reason}`, { cause })
     this.#tick?.cancel()
     this.#snapshotter.stop(this.#failure)

@@ -1,4 +1,4 @@
-import { isFenbuError, type World } from '../../platform/base/index.ts'
+import { errorMessage, isFenbuError, type World } from '../../platform/base/index.ts'
 import type { Replica } from '../cluster/index.ts'
 import { type CoordinationOutput, type EntryEnd, type LogAccess, SERVING_LEASE_MS } from './core/index.ts'
 
@@ -104,5 +104,5 @@ export class ReplicaAccess implements LogAccess {
 }
 
 function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
+  return errorMessage(error)
 }

@@ -1,4 +1,11 @@
-import { abortable, BackgroundTask, type FenbuError, shown, type World } from '../../platform/base/index.ts'
+import {
+  abortable,
+  BackgroundTask,
+  errorMessage,
+  type FenbuError,
+  shown,
+  type World,
+} from '../../platform/base/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { RecoveredState, ReplicatedLog } from '../../protocols/consensus/index.ts'
 import {
@@ -177,7 +184,7 @@ export class CpReplica {
     try {
       await this.#replica.readBarrier()
     } catch (cause) {
-      throw kvError('KV_UNAVAILABLE', cause instanceof Error ? cause.message : String(cause), { cause })
+      throw kvError('KV_UNAVAILABLE', errorMessage(cause), { cause })
     }
     this.#recoveredIndex = 0
     this.#freshness.confirmed(beganMs)

@@ -1,4 +1,4 @@
-import type { FenbuError, Random } from '../../platform/base/index.ts'
+import { errorMessage, type FenbuError, type Random } from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
 import { kvError } from '../../protocols/data-sets/index.ts'
 import type { Replica } from '../cluster/index.ts'
@@ -88,7 +88,7 @@ export class Proposer<Result> {
           )
       })
     } catch (cause) {
-      fail(kvError('KV_UNAVAILABLE', cause instanceof Error ? cause.message : String(cause), { cause }))
+      fail(kvError('KV_UNAVAILABLE', errorMessage(cause), { cause }))
     }
   }
 }

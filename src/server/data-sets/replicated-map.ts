@@ -1,4 +1,4 @@
-import type { AsyncClosable, FenbuError, World } from '../../platform/base/index.ts'
+import { type AsyncClosable, errorMessage, type FenbuError, type World } from '../../platform/base/index.ts'
 import type { LogStatus, RecoveredState, ReplicatedLog } from '../../protocols/consensus/index.ts'
 import { type Consistency, KEY_BYTES_MAX, kvError, type MapResult } from '../../protocols/data-sets/index.ts'
 import { Replica, type ReplicaOptions, type ReplicaPeers, type StoredGroup } from '../cluster/index.ts'
@@ -121,7 +121,7 @@ export class ReplicatedMap implements AsyncClosable {
       if (consistency === 'linearizable') await this.replica.readBarrier()
       else if (consistency === 'sequential') await this.replica.hasApplied(seen)
     } catch (cause) {
-      throw kvError('KV_UNAVAILABLE', cause instanceof Error ? cause.message : String(cause), { cause })
+      throw kvError('KV_UNAVAILABLE', errorMessage(cause), { cause })
     }
     return { entry: this.#machine.get(key), applied: this.appliedIndex }
   }

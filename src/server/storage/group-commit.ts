@@ -1,4 +1,11 @@
-import { assert, type Clock, type FenbuError, type Timer, type Timers } from '../../platform/base/index.ts'
+import {
+  assert,
+  type Clock,
+  errorMessage,
+  type FenbuError,
+  type Timer,
+  type Timers,
+} from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
 import { BatchBuilder } from './batch-builder.ts'
 import { type BatchPosition, beginBatch, finishBatch } from './batch-codec.ts'
@@ -171,7 +178,7 @@ export class GroupCommit {
   /** Fails the log permanently. Also called when another part of the log sees a disk error. */
   fail(cause: unknown): void {
     if (this.#failure) return
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = errorMessage(cause)
     this.#failure = storageError(
       'STORAGE_FAILED',
       `the log failed and accepts no more writes: ${why}; stop this node, check the disk, start it again`,

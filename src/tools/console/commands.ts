@@ -1,10 +1,9 @@
 // The command line that does the same as an action. Its URLs have no credentials, and names are never changed.
 
-import { stringifyExactJson, withoutCredentials } from '../../platform/base/index.ts'
+import { hideSecrets, stringifyExactJson, withoutCredentials } from '../../platform/base/index.ts'
 import { type CommandFlags, shellCommand } from '../../platform/base/internal.ts'
 import {
   addressOf,
-  hideSecrets,
   type Inspector,
   parseArguments,
   type Source,

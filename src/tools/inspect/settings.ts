@@ -1,4 +1,10 @@
-import { isFenbuError, shownError, withoutCredentials } from '../../platform/base/index.ts'
+import {
+  describeError,
+  describeProblem,
+  isFenbuError,
+  propertyOf,
+  withoutCredentials,
+} from '../../platform/base/index.ts'
 import { accessProblemOf } from '../../platform/engines/index.ts'
 import type { ClientCredentials } from '../../rpc/index.ts'
 import type { PeerCredentials } from '../../server/cluster/peers/index.ts'
@@ -102,9 +108,8 @@ export function tlsFor({ tls }: InspectSettings, url: string): { readonly tls?: 
 
 /** Describes any thrown value, with the causes that its message does not repeat. */
 export function failureOf(error: unknown, source?: Source): Failure {
-  const { code, cause } = (error ?? {}) as { code?: unknown; cause?: unknown }
-  const message = isFenbuError(error) ? error.message : shownError(error)
-  const because = cause instanceof Error && !message.includes(cause.message) ? `: ${cause.message}` : ''
+  const code = propertyOf(error, 'code')
+  const message = isFenbuError(error) ? describeProblem(error) : describeError(error)
   const problem = accessProblemOf(error)
   const lead = problem === undefined ? '' : `${problem.what}; ${problem.todo}. `
   // Transactions, outboxes and workflows are also read from each `--database`, so it may be one of those that has failed.
@@ -112,7 +117,7 @@ export function failureOf(error: unknown, source?: Source): Failure {
     (source === 'log' || source === 'outbox' || source === 'workflows') && code !== 'INSPECT_NOT_CONFIGURED'
   return {
     code: typeof code === 'string' ? shortText(code) : 'UNKNOWN',
-    message: shortText(lead + message + because),
+    message: shortText(lead + message),
     ...(source && { source, flag: flagOf(source) + (mayBeDatabase ? ' / --database' : '') }),
   }
 }

@@ -1,47 +1,16 @@
 // Every text of the application passes through this file, which hides its secrets and limits its size.
+
+import { HIDDEN, hideSecrets, isSecretName } from '../../platform/base/index.ts'
 import type { Value } from './types.ts'
 
 const VALUE_BYTES_MAX = 64 * 1024
-const SHORT_TEXT_MAX = 1_000
+export const SHORT_TEXT_MAX = 1_000
 /** Text beyond the limit that is examined too, so that a cut does not split a secret from its marker. */
 export const LOOKAHEAD = 512
 
-export const HIDDEN = '***'
-
-/** The end of a field's name that marks its value as a secret. */
-const NAME =
-  '(?:password|passwd|pwd|secret|token|authorization|cookie|(?:api|access|secret|private)[-_.]?key)'
-const SECRET_NAME = new RegExp(`${NAME}$`, 'i')
-/** The first group of each pattern stays, and the rest is replaced. */
-const SECRETS = [
-  // JSON, and JSON within a JSON string.
-  String.raw`(${NAME}"\s{0,9}:\s{0,9}")(?:[^"\\]|\\.)+`,
-  String.raw`(${NAME}"\s{0,9}:\s{0,9})\d+`,
-  String.raw`(${NAME}\\"\s{0,9}:\s{0,9}\\")(?:\\\\\\.|[^\\]|\\[^"])+`,
-  String.raw`(${NAME}"\s{0,9}:\s{0,9}\[\s{0,99})"(?:[^"\\]|\\.)*"?(?:\s{0,9},\s{0,99}"(?:[^"\\]|\\.)*"?)*`,
-  // Objects as JavaScript and Python print them.
-  String.raw`(${NAME}'?: ?')(?:[^'\\\n]|\\.)+`,
-  // XML.
-  String.raw`(<[\w.:-]{0,100}${NAME}>)(?:<!\[CDATA\[[^]*?(?:\]\]>|(?![^]))|[^<]+)`,
-  // A line of properties, YAML or HTTP headers.
-  String.raw`(^[ \t]{0,40}(?:- )?[\w.-]{0,100}${NAME}[ \t]{0,40}[:=][ \t]{0,40})\S.*`,
-  // The same within a line, and queries. Dubbo stores a percent-encoded URL as the name of a znode.
-  String.raw`(${NAME} ?= ?|(?:password|passwd|secret): )(?:"[^"\n]*"|'[^'\n]*'|[^\s&"']+)`,
-  String.raw`(${NAME}%3D)(?:(?!%26)[^\s/])+`,
-  String.raw`(\bBearer |authorization: Basic )[\w.~+/=-]{8,}`,
-  // The password of a URL.
-  String.raw`(://[^\s:/@]{0,200}:)[^\s/]{1,200}(?=@)`,
-  String.raw`(%3A%2F%2F[\w.-]{0,200}%3A)(?:(?!%2F)\S){1,200}(?=%40)`,
-].map((pattern) => new RegExp(pattern, 'gim'))
-
-/** Replaces the passwords and tokens that it recognises by the name in front of them. */
-export function hideSecrets(text: string): string {
-  return SECRETS.reduce((rest, pattern) => rest.replace(pattern, `$1${HIDDEN}`), text)
-}
-
 export function withoutSecrets(fields: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   return Object.fromEntries(
-    Object.entries(fields).map(([name, value]) => [name, SECRET_NAME.test(name) ? HIDDEN : shortText(value)]),
+    Object.entries(fields).map(([name, value]) => [name, isSecretName(name) ? HIDDEN : shortText(value)]),
   )
 }
 

@@ -1,8 +1,8 @@
 import type { CoordinationClient } from '../../coordination/shared.ts'
-import { unlessCode } from '../../platform/base/index.ts'
+import { HIDDEN, hideSecrets, unlessCode } from '../../platform/base/index.ts'
 import { pageOf } from './paging.ts'
 import type { ListQuery, Znode } from './types.ts'
-import { HIDDEN, hideSecrets, shownValue } from './values.ts'
+import { shownValue } from './values.ts'
 import { statForJson } from './znode-stat.ts'
 
 /** A znode with one page of its children. Undefined if it does not exist. */

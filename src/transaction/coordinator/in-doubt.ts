@@ -1,6 +1,6 @@
 // Lists in-doubt transactions and resolves them manually, for `fenbu tx` and other operators' tools.
 
-import { shownError, sleep } from '../../platform/base/index.ts'
+import { describeError, sleep } from '../../platform/base/index.ts'
 import { txError, withSession } from '../../platform/sql/internal.ts'
 import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { isPivot, SAGA_AGE_MS_MAX } from '../core/index.ts'
@@ -204,7 +204,7 @@ async function withPivotRead(saga: WaitingSaga, databases: readonly ResourceMana
     if (await isPivotDatabase(database, step)) return undecided
     return unreadable(`${name} is not the database in which it ran`)
   } catch (error) {
-    return unreadable(shownError(error))
+    return unreadable(describeError(error))
   }
 }
 

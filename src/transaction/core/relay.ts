@@ -78,9 +78,12 @@ export class Relay<Event> {
     this.#host = host
   }
 
-  /** Start time of the oldest pending publish. */
-  get oldestPublishMs(): number | undefined {
-    return this.#oldest?.startedMs
+  /** The start time and the topic of the oldest pending publish. */
+  get oldestPublish(): { readonly startedMs: number; readonly topic: string } | undefined {
+    const oldest = this.#oldest
+    const [event] = oldest?.pending ?? []
+    if (oldest === undefined || event === undefined) return undefined
+    return { startedMs: oldest.startedMs, topic: this.#host.topicOf(event) }
   }
 
   /** True while a flush waits for a batch. */

@@ -3,9 +3,9 @@ import {
   type AsyncClosable,
   type BackgroundTask,
   checkKnownOptions,
+  describeError,
   invalidOption,
   shown,
-  shownError,
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
@@ -234,7 +234,7 @@ export class LocalOutbox implements Outbox<unknown> {
   }
 
   get problems(): readonly string[] {
-    return [...this.#problems()].map(([what, why]) => `${what}: ${shownError(why)}`)
+    return [...this.#problems()].map(([what, why]) => `${what}: ${describeError(why)}`)
   }
 
   readonly metrics: MetricSource = () => [

@@ -51,13 +51,23 @@ export class EventPublisher {
       })
       this.#failures.published(row)
     } catch (cause) {
-      const error = withRemedy(cause, row)
+      // For the relay, an undefined error means that there is no problem.
+      const error = withRemedy(
+        cause ?? new Error(`publish of ${shown(row.topic)} has failed with ${cause}`),
+        row,
+      )
       if (cause === ABANDONED) this.#failures.abandoned(row)
       else this.#failures.failed(row, error, startedMs)
       throw error
     } finally {
       this.#pending.delete(id)
     }
+  }
+
+  /** Names the party that confirms the events of a topic, for a message. */
+  destinationOf(name: string): string {
+    const topic = this.#topics.get(name)
+    return topic && topicCheckOf(topic) ? 'the broker' : `the destination of ${shown(name)}`
   }
 
   /** Rejects all pending and later publishes, so that the relay returns their leases. The broker may still get the pending ones. */
@@ -93,5 +103,5 @@ function withRemedy(cause: unknown, { topic }: EventRow): unknown {
   if (!isFenbuError(cause) || !['OPTION_INVALID', 'MQ_BODY_INVALID'].includes(cause.code)) return cause
 
   const text = `the present options of the topic ${shown(topic)} forbid a committed event (${cause.message}): run one process with the earlier options until such events are published, or remove them with fenbu outbox drop`
-  return optionError('OPTION_INVALID', text)
+  return optionError('OPTION_INVALID', text, { cause })
 }

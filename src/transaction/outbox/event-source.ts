@@ -16,6 +16,8 @@ export interface EventSource<Event> {
   postpone(events: readonly Event[], signal: AbortSignal): Promise<void>
   /** The row that holds the event's work lease. */
   firstRowOf(event: Event): EventRow
+  /** See `EventPublisher.destinationOf`. */
+  destinationOf(topic: string): string
   /** Called before `postpone` for a publish that has not ended by its deadline. */
   timedOut(row: EventRow, error: Error, startedMs: number): void
 }

@@ -1,4 +1,4 @@
-import { backoffMs, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { backoffMs, describeError, isFenbuError, STORED_ERROR_LENGTH_MAX } from '../../platform/base/index.ts'
 import type { EventRow } from '../../platform/sql/internal.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import type { TransactionWorld } from '../world.ts'
@@ -26,7 +26,6 @@ const REPORT_MS = 10_000
 const REMEMBERED_MAX = 10_000
 /** Time after which a failure of `fenbu_outbox_failure` is followed by another try, in ms. */
 const TABLE_RETRY_MS = 60_000
-const ERROR_CHARS_MAX = 1_000
 
 interface FailedEvent {
   readonly topic: string
@@ -160,7 +159,12 @@ export class FailedEvents {
       if (event === undefined) return []
       event.attempts = Math.max(event.attempts, (recorded.get(id) ?? 0) + 1)
       const ageMs = Math.round(this.#nowMs() - event.sinceMs)
-      return { id, attempts: event.attempts, error: storedError(event.error), ageMs }
+      return {
+        id,
+        attempts: event.attempts,
+        error: describeError(event.error, STORED_ERROR_LENGTH_MAX),
+        ageMs,
+      }
     })
     if (failures.length > 0) await this.#store.recordFailures(failures, signal)
   }
@@ -187,12 +191,4 @@ export class FailedEvents {
   #nowMs(): number {
     return this.#world.clock.monotonicMs()
   }
-}
-
-/** PostgreSQL has no text with a NUL or a lone surrogate. */
-function storedError(error: unknown): string {
-  const [text, code] = [shownError(error), isFenbuError(error) ? error.code : '']
-  return (text.includes(code) ? text : `${code}: ${text}`)
-    .slice(0, ERROR_CHARS_MAX)
-    .replace(/[\0\p{Cs}]/gu, '\ufffd')
 }

@@ -24,6 +24,7 @@ export interface KeyedEventsSetup extends PollOptions {
   mayHaveDue(): boolean
   /** Resolves when the broker has confirmed the event. */
   publish(row: EventRow, stored: StoredOptions, mayBeDuplicate: boolean): Promise<void>
+  readonly destinationOf: EventSource<unknown>['destinationOf']
 }
 
 /** The oldest events of one key, in order, or one event without a key. */
@@ -74,6 +75,7 @@ export class KeyedEvents {
       remove: (batches, signal) => this.#remove(batches, signal),
       postpone: (batches, signal) => setup.failures.postpone('fenbu_event', batches.map(firstRowOf), signal),
       firstRowOf,
+      destinationOf: setup.destinationOf,
       timedOut: (row, error, startedMs) => setup.failures.failed(row, error, startedMs),
     }
     this.relay = new RelayTask(source, setup, world)

@@ -91,7 +91,10 @@ export class RelayTask<Event> {
     const silent = (what: string): Error =>
       txError('TX_UNAVAILABLE', `${what} has not answered for ${STALLED_MS} ms`)
     if (isStalled(this.#batch?.startedMs)) return silent('the database')
-    return isStalled(this.#relay.oldestPublishMs) ? silent('the broker') : undefined
+    const oldest = this.#relay.oldestPublish
+    return oldest && isStalled(oldest.startedMs)
+      ? silent(this.#source.destinationOf(oldest.topic))
+      : undefined
   }
 
   /** Polls after `delayMs`, and from then on at intervals. */

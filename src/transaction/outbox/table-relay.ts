@@ -96,12 +96,14 @@ export class TableRelay {
       remove: (rows, signal) => this.#store.remove(this.#store.nameOf(TABLE), idsOf(rows), signal),
       postpone: (rows, signal) => this.#failures.postpone(TABLE, rows, signal),
       firstRowOf: (row) => row,
+      destinationOf: (topic) => this.#publisher.destinationOf(topic),
       timedOut: (row, error, startedMs) => this.#failures.failed(row, error, startedMs),
     }
     this.#relay = new RelayTask(source, options, world)
     const setup: KeyedEventsSetup = {
       ...options,
       select: (skipped, isFlushing) => this.#select(skipped, isFlushing),
+      destinationOf: source.destinationOf,
       store: this.#store,
       workLeaseMs,
       batchSize,

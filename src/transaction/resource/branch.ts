@@ -1,4 +1,4 @@
-import { type ConnectionHolder, isFenbuError, type Permit, shownError } from '../../platform/base/index.ts'
+import { type ConnectionHolder, describeError, isFenbuError, type Permit } from '../../platform/base/index.ts'
 import type { Session } from '../../platform/sql/internal.ts'
 import { isSingleDml, txError } from '../../platform/sql/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
@@ -323,7 +323,7 @@ export class Branch {
         this.#finish()
       } catch (error) {
         this.#finish(true)
-        const text = `${this.#id.transaction} has committed, but its NOTIFY in ${this.database} may be lost: ${shownError(error)}`
+        const text = `${this.#id.transaction} has committed, but its NOTIFY in ${this.database} may be lost: ${describeError(error)}`
         warn(text, { type: 'FenbuNotificationLost' })
       }
     })

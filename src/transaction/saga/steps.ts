@@ -5,8 +5,9 @@ import {
   BackgroundTask,
   checkFunction,
   checkRecord,
+  describeError,
   invalidOption,
-  shownError,
+  STORED_ERROR_LENGTH_MAX,
   withTimeout,
 } from '../../platform/base/index.ts'
 import { isSameObject } from '../../platform/frameworks/index.ts'
@@ -208,7 +209,7 @@ export class Steps {
           void this.#call(gid, step, decision).then(
             () => settlement.done(step.number, out),
             (error) => {
-              const problem = `${decision} of ${step.name}: ${shownError(error)}`
+              const problem = `${decision} of ${step.name}: ${describeError(error, STORED_ERROR_LENGTH_MAX)}`
               if (stuck.hasSubscribers)
                 stuck.publish({ gid, step: step.name, decision, attempt, problem } satisfies StuckStep)
               settlement.failed(step.number, problem, out)
@@ -220,7 +221,7 @@ export class Steps {
             (error) =>
               settlement.failed(
                 step.number,
-                `the outcome of ${step.name} is not known: ${shownError(error)}`,
+                `the outcome of ${step.name} is not known: ${describeError(error, STORED_ERROR_LENGTH_MAX)}`,
                 out,
               ),
           ),

@@ -153,7 +153,13 @@ function* collect(run: OwnedRun, children: Children): Procedure<Entry> {
 }
 
 function withOutcomes(entry: Entry, outcomes: readonly StoredOutcome[]): Entry {
-  if (entry.kind === 'all') return { ...entry, state: 'completed', outcomes }
+  if (entry.kind === 'all') {
+    // No limit counts the causes, and there can be thousands of children. Each keeps its own.
+    const brief = outcomes.map((each) =>
+      typeof each === 'object' && each.causes ? { ...each, causes: undefined } : each,
+    )
+    return { ...entry, state: 'completed', outcomes: brief }
+  }
   const [only] = outcomes
   return typeof only === 'string'
     ? { ...entry, state: 'completed', value: only }

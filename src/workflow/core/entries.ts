@@ -1,4 +1,4 @@
-import { shown } from '../../platform/base/index.ts'
+import { describeError, shown } from '../../platform/base/index.ts'
 import type { Operation, Procedure } from './commands.ts'
 import { excessOf } from './limits.ts'
 import type { OwnedRun } from './owned-run.ts'
@@ -23,7 +23,7 @@ export function labelOf({ kind, name }: Pick<Operation, 'kind' | 'name'>): strin
   return `the ${kind === 'all' ? 'parallel call' : kind} ${shown(name)}`
 }
 
-/** Describes a stored error in a message. */
-export function reasonOf({ code, name, message, cause }: StoredError): string {
-  return `${code ?? name}: ${message}${cause === undefined ? '' : `, caused by ${cause}`}`
+/** Describes a stored error to an operator. */
+export function reasonOf({ code, name, message, cause, causes }: Partial<Omit<StoredError, 'data'>>): string {
+  return describeError({ code, name, message, cause: causes ?? cause })
 }

@@ -3,7 +3,7 @@ import { joinChildren, performChildren } from './children.ts'
 import type { Operation, Procedure, Request, Settlement } from './commands.ts'
 import { performContinuation } from './continuation.ts'
 import { Effect } from './effects.ts'
-import { labelOf } from './entries.ts'
+import { labelOf, reasonOf } from './entries.ts'
 import { excessOf } from './limits.ts'
 import type { OwnedRun } from './owned-run.ts'
 import { type Defect, mayHaveEffect, needsCompensation, type RunRecord } from './run.ts'
@@ -116,7 +116,7 @@ function defectOf(
   const isPlainJob = record.overlap !== undefined && record.journal.length === 0
   if (request.type === 'threw' && request.isBug && !isPlainJob) {
     const { error, location } = request
-    const message = `the function has thrown ${error.name}: ${error.message}${location ? `, ${location}` : ''}`
+    const message = `the function has thrown ${reasonOf({ ...error, code: undefined })}${location ? `, ${location}` : ''}`
     return { code: 'WORKFLOW_FUNCTION_INVALID', message }
   }
 
@@ -127,7 +127,10 @@ function defectOf(
     message: `operation ${index + 1} of the journal is ${labelOf(entry)}, but the function ${found}: restore the code of this version and define the change as a new one, or move what is not deterministic into a step`,
   })
   if (request.type === 'returned') return mismatch('has returned')
-  if (request.type === 'threw') return mismatch(`has thrown ${request.error.name} (${request.error.message})`)
+  if (request.type === 'threw')
+    return mismatch(
+      `has thrown ${request.error.name} (${reasonOf({ ...request.error, name: '', code: undefined })})`,
+    )
 
   const { operation } = request
   if (operation.kind !== entry.kind || operation.name !== entry.name)

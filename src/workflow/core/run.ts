@@ -141,6 +141,8 @@ export interface StoredError {
   readonly message: string
   readonly code?: string | number | undefined
   readonly cause?: string | undefined
+  /** For operators: all causes, if they say more than `cause`. A replay never sees it, and no limit counts it. */
+  readonly causes?: string | undefined
   readonly data?: Encoded | undefined
   /** True for the application's answer, such as an error of `defineError`. Release 0.3.0 did not store it. */
   readonly isDeclared?: boolean | undefined

@@ -14,7 +14,7 @@ import {
 import type { Flow, WaitOptions } from '../flow.ts'
 import type { Retry } from '../options.ts'
 import { childOutcomeOf } from '../status.ts'
-import { decode, encodeResult, errorOf, storedErrorOf } from '../values.ts'
+import { decode, encodeResult, errorOf, loggedErrorOf, storedErrorOf } from '../values.ts'
 import { isAnswer } from './failures.ts'
 import { childrenOf, continuationOf, type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
 import { isInAttempt } from './transactions.ts'
@@ -128,9 +128,13 @@ export class RunningFunction {
   }
 
   #threw(thrown: unknown): Request {
-    this.thrown = thrown
     const ofOperation = this.#operationErrors.get(thrown)
-    const error = { ...storedErrorOf(thrown), isDeclared: ofOperation?.isDeclared ?? isAnswer(thrown) }
+    // The rebuilt error of an operation has only its first cause.
+    const causes = ofOperation?.causes
+    const isDeclared = ofOperation?.isDeclared ?? isAnswer(thrown)
+    const error = { ...storedErrorOf(thrown), ...(causes && { causes }), isDeclared }
+    this.thrown = causes ? loggedErrorOf(error) : thrown
+
     const location = /^\s+(at .{1,500})/m.exec(String(Object(thrown).stack))?.[1]
     return { type: 'threw', error, location, isBug: BUGS.includes(error.name) && !ofOperation }
   }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { runDetached } from '../../platform/async-context/index.ts'
-import { type BackgroundTask, invalidOption, shownError, withTimeout } from '../../platform/base/index.ts'
+import { type BackgroundTask, describeError, invalidOption, withTimeout } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { closeTask, PollDelay } from '../../platform/sql/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
@@ -351,6 +351,6 @@ function roomOf({ definition, executing, reserved }: Share): number {
 
 /** One damaged row must not affect other runs. It is claimed and reported again whenever its lease expires. */
 function warnOfFailure(key: RunKey, error: unknown): undefined {
-  warn(`${runLabel(key)} cannot be executed: ${shownError(error)}`, { type: 'FenbuWorkflow' })
+  warn(`${runLabel(key)} cannot be executed: ${describeError(error)}`, { type: 'FenbuWorkflow' })
   return undefined
 }

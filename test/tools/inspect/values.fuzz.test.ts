@@ -1,11 +1,18 @@
+import { inspect } from 'node:util'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { hideSecrets, shortText, shownValue } from '../../../src/tools/inspect/values.ts'
+import { hideSecrets } from '../../../src/platform/base/index.ts'
+import { shortText, shownValue } from '../../../src/tools/inspect/values.ts'
 import { firstSeed } from '../../effort.ts'
 
 const SECRET = 'hunter2'
 const RUNS = { seed: firstSeed, numRuns: 300 }
 const FORMS = [
+  (secret) => JSON.stringify({ password: { old: secret, new: [1, { text: secret }] } }, null, 2),
+  (secret) => JSON.stringify({ config: JSON.stringify({ token: [{ a: secret }, secret] }) }),
+  (secret) => inspect({ secret: new Map([['a', { b: secret }]]) }),
+  (secret) => `<password kind="a"><old>${secret}</old><new>${secret}</new></password>`,
+  (secret) => `\ndb:\n  password:\n    old: ${JSON.stringify(secret)}\n    new: ${JSON.stringify(secret)}\n`,
   (secret) => JSON.stringify({ Authorization: [secret, secret] }),
   (secret) => `{ token: '${JSON.stringify(secret).slice(1, -1)}' }`,
   (secret) => `<db><password>${secret}</password><apiKey><![CDATA[<${secret}]]></apiKey></db>`,
@@ -59,4 +66,17 @@ it('leaves ordinary text alone, hides secrets in binary data, and says that a te
   })
   expect(shownValue('a secret=你 好').text).toBe('a secret=*** 好')
   expect(shortText('a'.repeat(5_000))).toBe(`${'a'.repeat(1_000)}… (5000 characters)`)
+})
+
+it('hides exactly the object or array under the name of a secret, whatever its strings contain', () => {
+  const text = fc.string({ unit: fc.constantFrom(...'"\'\\{}[]a`') })
+  const values = fc.array(fc.oneof(text, fc.dictionary(text, fc.array(text))), { minLength: 1 })
+  const check = (password, levels) => {
+    const nested = (json, left) => (left === 0 ? json : nested(JSON.stringify(json), left - 1))
+    expect(hideSecrets(nested(JSON.stringify({ password, user: 'ann' }), levels))).toBe(
+      nested('{"password":[***],"user":"ann"}', levels),
+    )
+  }
+  fc.assert(fc.property(values, fc.nat(2), check), RUNS)
+  expect(hideSecrets('db:\n  password:\n    new: a\n  user: ann')).toBe('db:\n  password:***\n  user: ann')
 })

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import { isFenbuError, type Timers, withoutCredentials } from '../../base/index.ts'
+import { isFenbuError, shownError, type Timers, withoutCredentials } from '../../base/index.ts'
 import { peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
@@ -322,7 +322,7 @@ class Etcd implements EtcdEngine {
     try {
       return await answer
     } catch (cause) {
-      throw this.#unreachable(String(cause), cause)
+      throw this.#unreachable(shownError(cause), cause)
     }
   }
 

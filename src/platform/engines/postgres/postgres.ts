@@ -1,7 +1,14 @@
 import { createHash } from 'node:crypto'
 import { Socket } from 'node:net'
 import { runDetached } from '../../async-context/index.ts'
-import { abortable, shownError, sleep, withoutCredentials } from '../../base/index.ts'
+import {
+  abortable,
+  errorMessage,
+  propertyOf,
+  shownError,
+  sleep,
+  withoutCredentials,
+} from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
 import { loadPg } from '../driver.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
@@ -226,7 +233,8 @@ class Postgres implements PostgresEngine {
       const results = await withinTime(asked, { timeoutMs, signal: undefined })
       return (Array.isArray(results) ? results.at(-1) : results).rows as readonly Row[]
     } catch (cause) {
-      const { code, message } = cause as { readonly code?: string; readonly message: string }
+      const code = propertyOf(cause, 'code')
+      const message = errorMessage(cause)
       const isRefusal = isSqlRefusal('postgres', cause)
       if (
         client.end &&

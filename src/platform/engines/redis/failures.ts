@@ -1,4 +1,6 @@
 // Turns the errors of the driver into fenbu's. Redis 7.0 and earlier do not say which command, key or channel they have denied.
+
+import { shownError } from '../../base/index.ts'
 import { engineError } from '../errors.ts'
 import type { RedisScript } from './scripts.ts'
 
@@ -46,7 +48,7 @@ export function redisFailure(
   }
 
   const reason = name === 'MaxRetriesPerRequestError' ? (socketError ?? 'the connection was closed') : cause
-  return engineError('ENGINE_UNREACHABLE', `${url} did not answer: ${String(reason)}`, {
+  return engineError('ENGINE_UNREACHABLE', `${url} did not answer: ${shownError(reason)}`, {
     cause: reason instanceof Error ? reason : cause,
     outcome: 'unknown',
   })

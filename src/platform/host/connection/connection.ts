@@ -1,4 +1,11 @@
-import { assert, type ByteStream, type FenbuError, isFenbuError, shownError } from '../../base/index.ts'
+import {
+  assert,
+  type ByteStream,
+  describeError,
+  type FenbuError,
+  isFenbuError,
+  shownError,
+} from '../../base/index.ts'
 import type { ByteWriter } from '../../bytes/index.ts'
 import { formatAddress } from '../address.ts'
 import { peerCertificate } from '../certificate-reader.ts'
@@ -379,7 +386,7 @@ export class Connection {
   }
 
   #reportBug(error: unknown): void {
-    process.emitWarning(error instanceof Error ? error : shownError(error))
+    process.emitWarning(error instanceof Error ? error : describeError(error))
   }
 
   #name(): string {

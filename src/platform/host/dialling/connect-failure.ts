@@ -1,3 +1,4 @@
+import { errorMessage } from '../../base/index.ts'
 import type { Protocol } from '../protocol.ts'
 
 /** Describes a failed connection attempt, with advice. */
@@ -90,7 +91,7 @@ export function tlsFaultOf(error: unknown): TlsFault | undefined {
 export function reasonOf(error: unknown): string {
   const fault = tlsFaultOf(error)
   if (fault !== undefined) return `${TLS_FAULTS[fault].what} (${TLS_FAULTS[fault].todo})`
-  return error instanceof Error ? error.message : String(error)
+  return errorMessage(error)
 }
 
 /** Bounds a chain of causes that has a cycle. */

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
-import type { ByteStream } from '../../base/index.ts'
+import { type ByteStream, describeError } from '../../base/index.ts'
 import { Connection } from '../connection/connection.ts'
 import { socketPair } from '../connection/socket-pair.ts'
 import { hostError } from '../errors.ts'
@@ -164,7 +164,7 @@ export class Acceptor {
         }
       },
       unknown: (error) => {
-        if (error !== undefined) process.emitWarning(error instanceof Error ? error : String(error))
+        if (error !== undefined) process.emitWarning(error instanceof Error ? error : describeError(error))
         pending.refuse(error === undefined ? 'HOST_UNKNOWN_PROTOCOL' : 'HOST_INTERNAL')
       },
     })

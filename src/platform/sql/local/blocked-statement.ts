@@ -2,7 +2,7 @@
 // for a lock, and keeps the transaction's locks. The functions here end such a statement. Both act only on a connection that
 // has been closed, so they cannot affect a later user of it.
 import { runDetached } from '../../async-context/index.ts'
-import { runWithTimeout, shownError } from '../../base/index.ts'
+import { describeError, runWithTimeout } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
 import { mysqlQuery, pgQuery, replaceMethod, type StatementStopper } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
@@ -93,7 +93,7 @@ async function kill(database: LocalDatabase, id: number, host: string): Promise<
       database.ownTransaction(killIfFound, signal),
     )
   } catch (error) {
-    const text = `the session ${id} of an aborted transaction could not be killed (${shownError(error)}); it keeps its locks until its statement ends`
+    const text = `the session ${id} of an aborted transaction could not be killed (${describeError(error)}); it keeps its locks until its statement ends`
     warn(text, { type: 'FenbuAbandonedStatement' })
   }
 }

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../../platform/base/index.ts'
+import { errorMessage, type FenbuError } from '../../../platform/base/index.ts'
 import type { Connection } from '../../../platform/host/index.ts'
 import {
   type Agreement,
@@ -102,6 +102,6 @@ export class ClientHandshake {
 }
 
 function withoutCredentials(cause: unknown): FenbuError {
-  const why = cause instanceof Error ? cause.message : String(cause)
+  const why = errorMessage(cause)
   return rpcError('RPC_UNAUTHENTICATED', `this client could not obtain its credentials: ${why}`, { cause })
 }

@@ -1,5 +1,11 @@
 import { runDetached } from '../../../platform/async-context/index.ts'
-import { backoffMs, type FenbuError, isFenbuError, type Timer } from '../../../platform/base/index.ts'
+import {
+  backoffMs,
+  errorMessage,
+  type FenbuError,
+  isFenbuError,
+  type Timer,
+} from '../../../platform/base/index.ts'
 import { type RpcErrorCode, rpcError } from '../../core/index.ts'
 import type { ChannelWorld } from './channel-world.ts'
 import type { Reached, Route } from './route.ts'
@@ -111,6 +117,6 @@ const PERMANENT_FAILURES: readonly RpcErrorCode[] = [
 function unreachable(name: string, cause: unknown): FenbuError {
   if (isFenbuError<RpcErrorCode>(cause) && PERMANENT_FAILURES.includes(cause.code))
     return rpcError(cause.code, `${name}: ${cause.message}`, { cause, outcome: 'not-executed' })
-  const why = cause instanceof Error ? cause.message : String(cause)
+  const why = errorMessage(cause)
   return rpcError('RPC_UNREACHABLE', `no connection to ${name}: ${why}`, { cause })
 }

@@ -1,5 +1,5 @@
 import { runDetached } from '../../../platform/async-context/index.ts'
-import { checkRecord, optionError, shown, shownError } from '../../../platform/base/index.ts'
+import { checkRecord, describeError, optionError, shown } from '../../../platform/base/index.ts'
 import { type Connection, type PeerCertificate, secretProblem } from '../../../platform/host/index.ts'
 import { warn as warnOf } from '../../../platform/telemetry/index.ts'
 import { AUTH_METHOD, encodeFrame, type Frame, rpcError } from '../../core/index.ts'
@@ -223,5 +223,5 @@ function textOf(bytes: Uint8Array): string {
 
 /** Logs a hook's error. The peer learns only that it was rejected. */
 function warn(hook: string, error: unknown): void {
-  warnOf(`${hook} failed: ${shownError(error)}`, { type: 'FenbuAuthenticationFailure' })
+  warnOf(`${hook} failed: ${describeError(error)}`, { type: 'FenbuAuthenticationFailure' })
 }

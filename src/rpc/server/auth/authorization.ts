@@ -1,4 +1,4 @@
-import { type FenbuError, isFenbuError, shownError } from '../../../platform/base/index.ts'
+import { describeError, type FenbuError, isFenbuError } from '../../../platform/base/index.ts'
 import { warn } from '../../../platform/telemetry/index.ts'
 import { type Metadata, rpcError } from '../../core/index.ts'
 import { isThenable } from '../call/thenable.ts'
@@ -53,6 +53,6 @@ function unauthorized(call: CallHead, reason: string, cause: unknown): FenbuErro
 
 function reasonOf(error: unknown): string {
   if (isFenbuError(error)) return `: ${error.message}`
-  warn(`authorize failed: ${shownError(error)}`, { type: 'FenbuAuthorizationFailure' })
+  warn(`authorize failed: ${describeError(error)}`, { type: 'FenbuAuthorizationFailure' })
   return ''
 }

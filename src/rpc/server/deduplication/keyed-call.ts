@@ -1,4 +1,4 @@
-import { FenbuError, isFenbuError } from '../../../platform/base/index.ts'
+import { errorMessage, FenbuError, isFenbuError } from '../../../platform/base/index.ts'
 import { runInCall } from '../../call-context.ts'
 import { declareOutcome, type KeyEntry, type RemoteFailure, rpcError } from '../../core/index.ts'
 import type { CallResult } from '../../interceptor-chain.ts'
@@ -240,7 +240,7 @@ export class KeyedCall {
     try {
       await store.answer(lock.key, answer)
     } catch (cause) {
-      const why = cause instanceof Error ? cause.message : String(cause)
+      const why = errorMessage(cause)
       const message = `${this.#name} ran, but its result could not be stored: ${why}`
       throw declareOutcome(new FenbuError('RPC_KEY_UNANSWERED', 'executed', message, { cause }), 'executed')
     }

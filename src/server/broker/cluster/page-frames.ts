@@ -1,3 +1,4 @@
+import { errorMessage } from '../../../platform/base/index.ts'
 import { type AnyFrame, ByteWriter, type FrameTable, frameCodec } from '../../../platform/bytes/index.ts'
 import { clusterError } from '../../cluster/index.ts'
 
@@ -57,7 +58,7 @@ export function decodePageFrame(bytes: Uint8Array): PageFrame {
   try {
     return codec.read(bytes, 0, bytes.length)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = errorMessage(cause)
     throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `malformed page frame: ${why}`, { cause })
   }
 }

@@ -1,3 +1,4 @@
+import { errorMessage } from '../../../platform/base/index.ts'
 import { type AnyFrame, ByteReader, type FrameCodec } from '../../../platform/bytes/index.ts'
 
 const LENGTH_BYTES = 4
@@ -19,7 +20,7 @@ export function readCommands<Commands>(
       command = codec.read(entry, at, Math.min(end, entry.length))
       at = end
     } catch (error) {
-      ignored(error instanceof Error ? error.message : String(error))
+      ignored(errorMessage(error))
       return
     }
     take(command)

@@ -1,6 +1,11 @@
 import { existsSync } from 'node:fs'
 import { openCoordinationEngine } from '../../../coordination/shared.ts'
-import { isFenbuError, normalizeUrl, shownError, withoutCredentials } from '../../../platform/base/index.ts'
+import {
+  describeError,
+  isFenbuError,
+  normalizeUrl,
+  withoutCredentials,
+} from '../../../platform/base/index.ts'
 import {
   accessProblemOf,
   ENGINE_ERRORS,
@@ -105,13 +110,13 @@ export async function examine(given: string, options: DiagnosisOptions = {}): Pr
     const tls = url.startsWith('amqp:') ? undefined : options.tls
     const problem = await findAccessProblem(error, { url, tls })
     if (problem !== undefined) {
-      const findings = [unfit(`${problem.what}: ${shownError(rootOf(error))}`, problem.todo)]
+      const findings = [unfit(`${problem.what}: ${describeError(rootOf(error))}`, problem.todo)]
       return { url: shown, version: undefined, findings, accessProblem: `${problem.what}; ${problem.todo}` }
     }
 
     const code = isFenbuError(error) ? (error.code as EngineErrorCode) : 'ENGINE_UNREACHABLE'
     const { remedy } = ENGINE_ERRORS[code] ?? ENGINE_ERRORS.ENGINE_UNREACHABLE
-    return { url: shown, version: undefined, findings: [unfit(shownError(error), remedy)] }
+    return { url: shown, version: undefined, findings: [unfit(describeError(error), remedy)] }
   }
 }
 
@@ -137,7 +142,7 @@ async function examineCoordination(url: string, { tls, ...options }: DiagnosisOp
       await engine.ready(options)
     } catch (error) {
       if (accessProblemOf(error)) throw error
-      const finding = unfit(`it opens no session: ${shownError(error)}`, 'start a majority of its servers')
+      const finding = unfit(`it opens no session: ${describeError(error)}`, 'start a majority of its servers')
       return { version, findings: [finding] }
     }
     await checkLogin(engine.client.exists('/', options))

@@ -1,7 +1,13 @@
-import { type ErrorTable, isFenbuError } from '../../../platform/base/index.ts'
+import {
+  type ErrorTable,
+  errorMessage,
+  escapeControls,
+  isFenbuError,
+  propertyOf,
+  reasonsOf,
+} from '../../../platform/base/index.ts'
 import { type AccessTarget, findAccessProblem } from '../../../platform/engines/index.ts'
 import { readTls, type TlsFlags } from '../input/tls.ts'
-import { escapeControls } from './escape.ts'
 
 type ConnectionFlags = TlsFlags & { readonly url?: unknown }
 
@@ -11,15 +17,17 @@ type ConnectionFlags = TlsFlags & { readonly url?: unknown }
  * need them.
  */
 export async function explain(error: unknown, flags: ConnectionFlags = {}): Promise<string> {
-  if (!isFenbuError(error))
-    return `fenbu: ${error instanceof Error ? stackOf(error) : escapeControls(String(error))}`
+  const causes = reasonsOf(error)
+    .slice(1)
+    .map(({ text }) => text)
+  if (!isFenbuError(error)) return [`fenbu: ${stackOf(error)}`, ...causes.map(becauseLine)].join('\n')
 
   const problem = await findAccessProblem(error, targetOf(flags))
   const lead = problem === undefined ? [] : [`${problem.what}; ${problem.todo}`]
-  const [first, ...because] = [...lead, error.message, ...causes(error)]
+  const [first, ...because] = [...lead, error.message, ...causes]
 
   const remedy = (await allErrors())[error.code]?.remedy
-  const lines = [`fenbu: ${first}`, ...because.map((cause) => `  because  ${cause.trimEnd()}`)]
+  const lines = [`fenbu: ${first}`, ...because.map(becauseLine)]
   lines.push(`  code     ${error.code}`)
   if (remedy !== undefined) lines.push(`  fix      ${remedy}`)
   return lines.map(escapeControls).join('\n')
@@ -36,20 +44,15 @@ function targetOf(flags: ConnectionFlags): AccessTarget | undefined {
   }
 }
 
-/** The line breaks between frames stay; those of the message are escaped. */
-function stackOf({ stack, message }: Error): string {
-  return (stack ?? message).replace(message, () => escapeControls(message))
+/** The error without its causes, and its stack frames. */
+function stackOf(error: unknown): string {
+  const stack = String(propertyOf(error, 'stack')).replace(errorMessage(error), '')
+  const frames = stack.split('\n').filter((line) => /^\s+at /.test(line))
+  return [reasonsOf(error)[0]?.text, ...frames].join('\n')
 }
 
-/** Messages of the causes, outermost first, without those that the message above them repeats. */
-function causes(error: Error): readonly string[] {
-  const found: string[] = []
-  let above = error.message
-  for (let cause = error.cause; cause instanceof Error; cause = cause.cause) {
-    if (!above.includes(cause.message)) found.push(cause.message)
-    above = cause.message
-  }
-  return found
+function becauseLine(cause: string): string {
+  return `  because  ${cause.trimEnd()}`
 }
 
 /** Merges the error tables of all modules. The simulator's errors never reach a command. */

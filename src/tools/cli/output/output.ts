@@ -1,6 +1,5 @@
-import { stringifyExactJson } from '../../../platform/base/index.ts'
+import { escapeControls, stringifyExactJson } from '../../../platform/base/index.ts'
 import { cliError } from '../errors.ts'
-import { escapeControls } from './escape.ts'
 import { formatTable } from './table.ts'
 
 // Every command writes through this file. Names, values and error messages come from clients and engines, so each line

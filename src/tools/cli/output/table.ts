@@ -1,4 +1,4 @@
-import { escapeControls } from './escape.ts'
+import { escapeControls } from '../../../platform/base/index.ts'
 
 /** Formats a table: aligned columns for a terminal, tab-separated otherwise. */
 export function formatTable(

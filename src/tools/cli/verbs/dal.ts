@@ -4,7 +4,7 @@ import { inspect } from 'node:util'
 import { Command, Option } from 'commander'
 import type { ShardedOptions } from '../../../dal/index.ts'
 import type { AdoptOptions, AdoptResult, CommandOptions, RebalanceProgress } from '../../../dal/internal.ts'
-import { isFenbuError, shown, shownError } from '../../../platform/base/index.ts'
+import { describeError, isFenbuError, shown } from '../../../platform/base/index.ts'
 import { cliError } from '../errors.ts'
 import { readJsonFile } from '../input/json-file.ts'
 import { wholeNumber } from '../input/numbers.ts'
@@ -100,7 +100,7 @@ async function explainQuery(code: string, { config, json }: Flags): Promise<void
     const built = await new Function('db', 'sql', 'route', `return (${code}\n)`)(db, sql, route)
     query = built.compile(db)
   } catch (error) {
-    throw isFenbuError(error) ? error : invalidQuery(shownError(error))
+    throw isFenbuError(error) ? error : invalidQuery(describeError(error))
   }
   const plan = await preview(query)
   // On stderr, so that programs which read the output are not affected.
@@ -282,7 +282,7 @@ async function readConfig(file: string): Promise<CommandOptions> {
     : await import(pathToFileURL(resolve(file)).href).then(
         (module) => module.default,
         (cause: unknown) => {
-          throw cliError('CLI_ARGUMENT_INVALID', `--config ${file} cannot be read: ${shownError(cause)}`)
+          throw cliError('CLI_ARGUMENT_INVALID', `--config ${file} cannot be read: ${describeError(cause)}`)
         },
       )
   if (config?.sources) return config

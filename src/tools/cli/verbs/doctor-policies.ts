@@ -1,4 +1,4 @@
-import { shownError } from '../../../platform/base/index.ts'
+import { describeError } from '../../../platform/base/index.ts'
 import type { Finding } from '../../../platform/engines/index.ts'
 import { fetchList, type ManagementFlags } from '../clients/management.ts'
 
@@ -122,7 +122,7 @@ export async function policyFindings(
   } catch (error) {
     const todo =
       'give --management the URL of the management plugin, with a user that has the tag policymaker'
-    return [{ severity: 'unfit', what: `its policies cannot be checked: ${shownError(error)}`, todo }]
+    return [{ severity: 'unfit', what: `its policies cannot be checked: ${describeError(error)}`, todo }]
   }
 }
 

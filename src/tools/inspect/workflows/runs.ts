@@ -13,7 +13,7 @@ import type {
   ScheduleRow,
   Value,
 } from '../types.ts'
-import { shortText, shownValue } from '../values.ts'
+import { SHORT_TEXT_MAX, shortText, shownValue } from '../values.ts'
 import { commandOf, errorText, jsonOf } from './texts.ts'
 
 /** Most runs of one group that a poll reads, and most groups of which it reads any. */
@@ -139,5 +139,5 @@ function cellOf(value: unknown): Value {
 }
 
 function shortError(error: Partial<RunError> | undefined): string | undefined {
-  return error && shortText(errorText(error))
+  return error && shortText(errorText(error, SHORT_TEXT_MAX))
 }

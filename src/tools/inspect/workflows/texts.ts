@@ -1,5 +1,5 @@
 // The texts about a run that the command line and the console have in common.
-import { stringifyExactJson, withoutCredentials } from '../../../platform/base/index.ts'
+import { describeError, stringifyExactJson, withoutCredentials } from '../../../platform/base/index.ts'
 import { type CommandFlags, commandHint } from '../../../platform/base/internal.ts'
 import type { RunError } from '../../../workflow/index.ts'
 import type { RunAction, RunKey } from '../../../workflow/internal.ts'
@@ -11,8 +11,8 @@ export function jsonOf(value: unknown, indent: number = 0): string {
   return stringifyExactJson(value, { replacer, indent })?.text ?? 'undefined'
 }
 
-export function errorText({ name, code, message, cause, data }: Partial<RunError>): string {
-  const text = `${code ?? name}: ${message}${cause === undefined ? '' : ` (caused by ${cause})`}`
+export function errorText({ data, causes, ...error }: Partial<RunError>, lengthMax?: number): string {
+  const text = describeError({ ...error, cause: causes ?? error.cause }, lengthMax)
   return data === undefined ? text : `${text} ${jsonOf(data)}`
 }
 

@@ -1,3 +1,4 @@
+import { errorMessage } from '../../../../platform/base/index.ts'
 import {
   type AnyFrame,
   type ByteWriter,
@@ -112,7 +113,7 @@ export function readPeerFrame(bytes: Uint8Array, start: number, end: number): Pe
   try {
     return codec.read(bytes, start, end)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = errorMessage(cause)
     throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `malformed peer frame: ${why}`, { cause })
   }
 }

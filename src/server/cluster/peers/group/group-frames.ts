@@ -1,3 +1,4 @@
+import { errorMessage } from '../../../../platform/base/index.ts'
 import {
   type AnyFrame,
   ByteWriter,
@@ -74,7 +75,7 @@ export function decodeGroupFrame(bytes: Uint8Array): GroupFrame {
   try {
     return codec.read(bytes, 0, bytes.length)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = errorMessage(cause)
     throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `malformed group frame: ${why}`, { cause })
   }
 }

@@ -1,7 +1,7 @@
 import {
   BackgroundTask,
+  describeError,
   isFenbuError,
-  shownError,
   type TaskWorld,
   withTimeout,
 } from '../../../../platform/base/index.ts'
@@ -56,7 +56,7 @@ export class Reconciler {
       reporter: {
         failed: (error, failures) => {
           if (failures === LASTING_FAILURES)
-            setup.warn(`the membership change of group ${setup.name} is incomplete: ${shownError(error)}`)
+            setup.warn(`the membership change of group ${setup.name} is incomplete: ${describeError(error)}`)
         },
         recovered: () => undefined,
       },

@@ -1,9 +1,9 @@
 import {
   BackgroundTask,
   backoffMs,
+  describeError,
   type Files,
   isFenbuError,
-  shownError,
   type TaskWorld,
 } from '../../../../platform/base/index.ts'
 import type { Member, Members, NodeId } from '../../../../protocols/consensus/index.ts'
@@ -71,7 +71,7 @@ export class OptionalGroups {
       reporter: {
         failed: (error) =>
           setup.warn(
-            `cannot create the groups ${[...this.#pending.keys()].join(', ')}: ${shownError(error)}`,
+            `cannot create the groups ${[...this.#pending.keys()].join(', ')}: ${describeError(error)}`,
           ),
         recovered: () => undefined,
       },

@@ -1,3 +1,4 @@
+import { errorMessage } from '../../../../platform/base/index.ts'
 import { ByteWriter, type FrameTable, frameCodec } from '../../../../platform/bytes/index.ts'
 import {
   decodeDots,
@@ -114,7 +115,7 @@ export function decodeApMessage(bytes: Uint8Array): ApMessage {
       entries: decodeList(frame.entries, readEntry),
     }
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = errorMessage(cause)
     throw kvError('KV_PROTOCOL_VIOLATION', `malformed anti-entropy message: ${why}`, { cause })
   }
 }

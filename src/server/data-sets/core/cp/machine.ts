@@ -1,3 +1,4 @@
+import { errorMessage } from '../../../../platform/base/index.ts'
 import type {
   Entry,
   ReplicatedStateMachine,
@@ -211,7 +212,7 @@ function operationsOf(bytes: Uint8Array, out: CpOutput): WriteOperation[] | unde
   try {
     return decodeOperations(bytes)
   } catch (error) {
-    out.ignored(error instanceof Error ? error.message : String(error))
+    out.ignored(errorMessage(error))
     return undefined
   }
 }

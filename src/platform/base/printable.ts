@@ -9,3 +9,15 @@ export function escapeControls(text: string): string {
     (control) => SHORT_FORMS[control] ?? `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 }
+
+/** One line that any terminal can show and any database can store. PostgreSQL refuses NUL and lone surrogates. */
+export function printable(text: string): string {
+  // An object may have been interpolated into a message.
+  const named = text.replaceAll('[object Object]', 'an object')
+  return escapeControls(named.replace(/[\0\p{Cs}]/gu, '\ufffd'))
+}
+
+/** Like `printable`, but keeps line breaks and tabs, as those of a stack. */
+export function printableLines(text: string): string {
+  return text.replace(/[^\n\t]+/g, printable)
+}
