@@ -8,7 +8,7 @@ import type { BrokerEngine } from '../mq/engine/index.ts'
 import type { MqClient, Topic, TopicOptions } from '../mq/index.ts'
 import { checkFunction, checkKnownOptions } from '../platform/base/index.ts'
 import { checkClientTls, checkServerTls, formatAddress } from '../platform/host/index.ts'
-import { warn } from '../platform/telemetry/index.ts'
+import { METRIC_SOURCE, warn } from '../platform/telemetry/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import {
   createRpcClient,
@@ -314,7 +314,7 @@ export class ConnectedApp implements App {
       () => idMetrics(this.#idSources?.status ?? []),
       ...(mq ? [() => mqMetrics(mq.client.status)] : []),
       ...(transactions ? [transactions.client.metrics] : []),
-      () => [...this.#addedMetrics].flatMap((source) => [...source()]),
+      () => [...this.#addedMetrics].flatMap((source) => [...METRIC_SOURCE.value(source, source())]),
     ]
   }
 

@@ -2,8 +2,10 @@
 import type { LimitStore, RuleSource } from '../governance/index.ts'
 import { boundedWait, describeProblem } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/host/index.ts'
-import { warnAtStart } from '../platform/telemetry/index.ts'
+import { UserHook, warnAtStart } from '../platform/telemetry/index.ts'
 import type { ResolvedConnectOptions } from './options.ts'
+
+const SUBSCRIBE = new UserHook('subscribe of the rule source')
 
 /** Longest wait for each of these stores, in ms. */
 const WAIT_MS_MAX = 5_000
@@ -54,7 +56,8 @@ function firstRules(source: RuleSource, options: ResolvedConnectOptions): Promis
       else if (source.problem) reject(source.problem)
     }
     check()
-    return source.subscribe(check)
+    const unsubscribe = SUBSCRIBE.value(source, source.subscribe(check))
+    return () => SUBSCRIBE.call(() => unsubscribe?.())
   })
 }
 

@@ -1,4 +1,6 @@
-import { callListener } from '../platform/async-context/index.ts'
+import { UserHook } from '../platform/telemetry/index.ts'
+
+const ON_STATE = new UserHook('a listener of onState')
 
 /** A set of application listeners, called in the order of their registration. */
 export class Listeners<Event> {
@@ -12,6 +14,6 @@ export class Listeners<Event> {
   }
 
   notify(event: Event): void {
-    for (const listener of [...this.#listeners]) callListener(listener, event)
+    for (const listener of [...this.#listeners]) ON_STATE.notify(listener, event)
   }
 }

@@ -6,7 +6,7 @@ import {
   wholeNumberOption,
   withTimeout,
 } from '../platform/base/index.ts'
-import { isLogging, log, warn } from '../platform/telemetry/index.ts'
+import { isLogging, log, UserHook, warn } from '../platform/telemetry/index.ts'
 import type { MessageProperties } from '../protocols/amqp/index.ts'
 import {
   type ConnectionSetup,
@@ -20,10 +20,10 @@ import type { Delivery, MessageContext } from './consuming/delivery.ts'
 import { OrderedConsumer } from './consuming/ordered-consumer.ts'
 import { QueueConsumer } from './consuming/queue-consumer.ts'
 import { mqClientError } from './errors.ts'
-import { type HandlerLimit, HandlerTimeout } from './failures/handler-timeout.ts'
+import { HandlerTimeout } from './failures/handler-timeout.ts'
 import { IsolationMutex } from './failures/isolation.ts'
 import { type KeyAndDelay, resolveKeyAndDelay } from './messages/key-and-delay.ts'
-import { type MessageFormat, NO_OPTIONS, type Stamp } from './messages/message-format.ts'
+import { type HandlerLimit, type MessageFormat, NO_OPTIONS, type Stamp } from './messages/message-format.ts'
 import {
   type ConsumeOptions,
   type ConsumerKind,
@@ -42,6 +42,8 @@ import type { QueueLayout } from './topology/queue-layout.ts'
 import type { SubscriptionClaim } from './topology/subscription-claim.ts'
 import type { Declaration, TopologyLink } from './topology/topology.ts'
 import type { MqClientWorld } from './world.ts'
+
+const ON_DEAD = new UserHook('onDead', 'FenbuDeadLetter')
 
 /** A running consumer. */
 export interface Consumer {
@@ -75,7 +77,7 @@ export interface ConsumerSetup {
   readonly lifetime?: BaseConsumerSetup['lifetime']
   /** Present if `handle` collects batches. */
   readonly batcher?: Pick<Batcher<unknown>, 'size' | 'timeout' | 'setConcurrency' | 'setFlushing'> | undefined
-  /** Calls the application's handler through `limit`. */
+  /** Calls the application's codec and, unless there is a batcher, its handler through `limit`. */
   readonly handle: (delivery: Delivery, limit: HandlerLimit) => unknown
   /** Called before the application's `onDead` when a message has been dead-lettered. */
   readonly onDeadLetter?: (delivery: Delivery, error: unknown) => void
@@ -310,11 +312,7 @@ export class ClientCore {
         attempt: delivery.attempt,
         error,
       })
-      try {
-        onDead(error, delivery)
-      } catch (failure) {
-        warn(`onDead failed: ${describeError(failure)}`, { type: 'FenbuDeadLetter' })
-      }
+      ON_DEAD.call(() => onDead(error, delivery))
     }
     const { layout, batcher } = setup
     const all = {
@@ -351,9 +349,8 @@ export class ClientCore {
     if (handlerTimeoutMs === undefined) return NO_LIMIT
     const timeoutMs = wholeNumberOption(where, 'handlerTimeoutMs', handlerTimeoutMs, 0, 1, TIMER_MS_MAX)
     const timeout = new HandlerTimeout(where, timeoutMs, isOrdered, this.world)
-    if (batcher === undefined) return timeout.limit
-    batcher.timeout = timeout
-    return NO_LIMIT
+    if (batcher) batcher.timeout = timeout
+    return timeout.limit
   }
 
   /** Wraps the handler in a span. Replies get none: they belong to the span of their request. */

@@ -1,5 +1,6 @@
 import { runDetached } from '../platform/async-context/index.ts'
 import { checkKnownOptions, checkWaitOptions, optionError, urlOption } from '../platform/base/index.ts'
+import { UserHook } from '../platform/telemetry/index.ts'
 import type { MqClient, MqClientStatus, WaitOptions } from './client.ts'
 import { ClientCore } from './client-core.ts'
 import type { Channel, ChannelHandlers } from './connection/channel.ts'
@@ -10,6 +11,8 @@ import { type Queue, QueueHandle, type QueueOptions } from './queue.ts'
 import { type Topic, TopicHandle, type TopicOptions } from './topic.ts'
 import { type Definitions, type DefinitionsOptions, definitionsOf } from './topology/definitions.ts'
 import { type MqClientWorld, nodeMqClientWorld } from './world.ts'
+
+const CHANNEL_HANDLER = new UserHook('a handler of a channel')
 
 /**
  * Creates a client of the broker at `amqp://user:password@h1:5672,h2/virtual-host?heartbeat=30`, `amqps://…` or
@@ -43,12 +46,14 @@ export function connectIn(world: MqClientWorld, url: string, options: MqClientOp
 const CHANNEL_HANDLERS = ['message', 'returned', 'confirmed', 'cancelled', 'closed']
 
 function detached(handlers: ChannelHandlers): ChannelHandlers {
+  const call = (name: string, action: () => void): void =>
+    runDetached(() => CHANNEL_HANDLER.call(action, () => `in ${name}`))
   return {
-    message: (message) => runDetached(() => handlers.message?.(message)),
-    returned: (message) => runDetached(() => handlers.returned?.(message)),
-    confirmed: (...confirm) => runDetached(() => handlers.confirmed?.(...confirm)),
-    cancelled: (consumerTag) => runDetached(() => handlers.cancelled?.(consumerTag)),
-    closed: (reason) => runDetached(() => handlers.closed?.(reason)),
+    message: (message) => call('message', () => handlers.message?.(message)),
+    returned: (message) => call('returned', () => handlers.returned?.(message)),
+    confirmed: (...confirm) => call('confirmed', () => handlers.confirmed?.(...confirm)),
+    cancelled: (consumerTag) => call('cancelled', () => handlers.cancelled?.(consumerTag)),
+    closed: (reason) => call('closed', () => handlers.closed?.(reason)),
   }
 }
 

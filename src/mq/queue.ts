@@ -184,7 +184,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
         layout: this.#layout,
         batcher,
         handle: (delivery, limit) => {
-          const handled = this.#format.handle(delivery, limit(handler), batcher !== undefined)
+          const handled = this.#format.handle(delivery, handler, limit, batcher !== undefined)
           return delivery.message.properties.replyTo === undefined ? handled : this.#answer(delivery, handled)
         },
         onDeadLetter: (delivery, error) => replyWithFailure(this.#core, this.#format, delivery, error),

@@ -275,7 +275,7 @@ export class TopicHandle<Event> implements Topic<Event> {
         layout,
         lifetime,
         batcher,
-        handle: (delivery, limit) => this.#format.handle(delivery, limit(handler), batcher !== undefined),
+        handle: (delivery, limit) => this.#format.handle(delivery, handler, limit, batcher !== undefined),
       },
       options,
     )

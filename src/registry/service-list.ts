@@ -1,4 +1,3 @@
-import { callListener } from '../platform/async-context/index.ts'
 import {
   abortingOnReturn,
   boundedWait,
@@ -7,10 +6,13 @@ import {
   onAbort,
 } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
+import { UserHook } from '../platform/telemetry/index.ts'
 import type { Instance, InstanceList, ListSource } from './core/index.ts'
 import { registryError } from './errors.ts'
 import { timeoutOption } from './options.ts'
 import type { WaitOptions, WatchHandle } from './registry.ts'
+
+const LISTENER = new UserHook('a listener of watch.subscribe')
 
 /**
  * The newest list of one service, and its watches. Lists are complete, so a slow iterator skips to the newest one and
@@ -124,7 +126,7 @@ class Watch implements WatchHandle {
     this.#refused = undefined
     this.#shared = undefined
     for (const waiter of this.#waiters) waiter.resolve(list)
-    for (const listener of [...this.#listeners]) callListener(listener, list)
+    for (const listener of [...this.#listeners]) LISTENER.notify(listener, list)
     this.#wake()
   }
 

@@ -1,3 +1,4 @@
+import { isThenable } from '../platform/base/index.ts'
 import {
   boundedIssue,
   CallbackSchema,
@@ -22,9 +23,7 @@ export function andThen<From, To>(value: Eventual<From>, next: (value: From) => 
 
 /** Detects any thenable. Mistaken for a result, it would count as one without issues. */
 function isPromise<Value>(value: Eventual<Value>): value is Promise<Value> {
-  return (
-    typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
-  )
+  return isThenable(value)
 }
 
 /** Validates a value. Errors that the schema throws propagate. */

@@ -7,7 +7,10 @@ import {
   wholeNumberOption,
 } from '../platform/base/index.ts'
 import { type Address, checkServerSecret, formatAddress, parseAddress } from '../platform/host/index.ts'
+import { UserHook } from '../platform/telemetry/index.ts'
 import { HEARTBEATS_MIN, LOG_DEFAULTS } from '../protocols/consensus/index.ts'
+
+const ON_PROBLEM = new UserHook('onProblem')
 
 const CONSENSUS_NAMES = ['raft', 'zab', 'paxos'] as const
 
@@ -93,7 +96,13 @@ export function resolveClusterOptions(
 ): ResolvedClusterOptions {
   checkKnownOptions(WHERE, options, NAMES)
   const { secret, certificateName, onProblem: report = warn } = options
-  const onProblem = (problem: string): void => runDetached(() => report(problem))
+  const onProblem = (problem: string): void =>
+    runDetached(() =>
+      ON_PROBLEM.call(
+        () => report(problem),
+        () => `with "${problem}"`,
+      ),
+    )
   if (secret !== undefined) checkServerSecret(`${WHERE}: cluster.secret`, secret)
   if (requiresAuth && secret === undefined && certificateName === undefined)
     throw invalidOption(

@@ -1,9 +1,11 @@
 import type { Worker } from 'node:worker_threads'
-import { callListener } from '../platform/async-context/index.ts'
 import { FenbuError, type Outcome } from '../platform/base/index.ts'
 import { startThread } from '../platform/installation/index.ts'
+import { UserHook } from '../platform/telemetry/shared.ts'
 import { serverError } from './errors.ts'
 import type { ServerOptions } from './options.ts'
+
+const ON_DEATH = new UserHook('a listener of onDeath')
 
 /** Messages from the server's thread. Errors are serialized as plain fields. */
 export type FromEmbedded =
@@ -84,7 +86,7 @@ class EmbeddedThread implements EmbeddedServer {
   }
 
   onDeath(listener: (error: FenbuError) => void): void {
-    if (this.#death) listener(this.#death)
+    if (this.#death) ON_DEATH.watch(listener(this.#death))
     else this.#listeners.push(listener)
   }
 
@@ -105,7 +107,7 @@ class EmbeddedThread implements EmbeddedServer {
   #die(error: FenbuError): void {
     if (this.#death) return
     this.#death = error
-    for (const listener of this.#listeners) callListener(listener, error)
+    for (const listener of this.#listeners) ON_DEATH.notify(listener, error)
   }
 }
 

@@ -1,9 +1,11 @@
-import { callListener } from '../platform/async-context/index.ts'
+import { UserHook } from '../platform/telemetry/shared.ts'
 import type { BaseServer } from './base-server.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 import { openDataFolder } from './data-folder.ts'
 import type { FenbuServer } from './fenbu-server.ts'
 import { type ResolvedServerOptions, resolveServerOptions, type ServerOptions } from './options.ts'
+
+const ON_STARTING = new UserHook('onStarting')
 
 /**
  * Starts a fenbu server in this process. For a cluster member it resolves once a majority of the members is up and
@@ -27,7 +29,7 @@ export async function startServer(
 ): Promise<FenbuServer> {
   const resolved = resolveServerOptions(options)
   const server = await (resolved.cluster ? newMember(resolved, resolved.cluster) : newStandalone(resolved))
-  if (onStarting) callListener(onStarting, server)
+  if (onStarting) ON_STARTING.notify(onStarting, server)
   return await server.open(signal)
 }
 

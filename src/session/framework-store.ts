@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events'
-import { checkRecord, invalidOption } from '../platform/base/index.ts'
+import { checkRecord, invalidOption, propertyOf } from '../platform/base/index.ts'
+import { UserHook } from '../platform/telemetry/index.ts'
 import { assignedIn, watchAssignments } from './assignments.ts'
 import {
   GENERATION_PROPERTY,
@@ -23,6 +24,8 @@ import type { Problems } from './problems.ts'
 import type { Repository } from './repository.ts'
 import { isSessionId, SESSION_ID_FORM, type WithRepository } from './session.ts'
 import { type EarlierLogin, loginsOf, NO_LOGINS, seenBy, type View } from './view.ts'
+
+const CALLBACK = new UserHook('a callback of the session store')
 
 /** The reserved property. It is enumerable, because @fastify/session copies only such keys into its session object. */
 const LOADED = '__fenbu'
@@ -210,7 +213,7 @@ export class SessionStore extends Emitter {
     this.#settleWrite('destroy', regenerating, (error) => {
       // A closed client runs nothing.
       if (!isGenerated) this.#generate(request)
-      callback?.(error)
+      return callback?.(error)
     })
   }
 
@@ -277,10 +280,10 @@ export class SessionStore extends Emitter {
     callback: Callback | undefined,
   ): Promise<void> | undefined {
     const onFailure = (error: unknown): void => {
-      if ((error as Foreign)?.code !== ENDED) this.#problems.report(problem, error)
-      callback?.(error)
+      if (propertyOf(error, 'code') !== ENDED) this.#problems.report(problem, error)
+      CALLBACK.call(() => callback?.(error))
     }
-    writing.then(() => callback?.(null), onFailure)
+    writing.then(() => void CALLBACK.call(() => callback?.(null)), onFailure)
     return callback ? undefined : writing
   }
 
@@ -386,6 +389,9 @@ function settle<Result>(
   callback: Callback | undefined,
 ): Promise<Result> | undefined {
   if (!callback) return promise
-  promise.then((result) => callback(null, result), callback)
+  promise.then(
+    (result) => void CALLBACK.call(() => callback(null, result)),
+    (error: unknown) => void CALLBACK.call(() => callback(error)),
+  )
   return undefined
 }

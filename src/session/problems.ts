@@ -1,4 +1,4 @@
-import { describeError, isFenbuError } from '../platform/base/index.ts'
+import { describeError, isFenbuError, propertyOf } from '../platform/base/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 
 /** The same problem tends to occur in every request. */
@@ -25,7 +25,7 @@ export class Problems {
   readonly #reportedAtMs = new Map<string, number>()
 
   report(problem: keyof typeof MESSAGES, error?: unknown): void {
-    const kind = `${problem} ${(error as { readonly code?: unknown } | undefined)?.code}`
+    const kind = `${problem} ${String(propertyOf(error, 'code'))}`
     const nowMs = performance.now()
     if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) < REPEAT_MS) return
     this.#reportedAtMs.set(kind, nowMs)

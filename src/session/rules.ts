@@ -1,15 +1,18 @@
 import { invalidOption } from '../platform/base/index.ts'
+import { UserHook } from '../platform/telemetry/index.ts'
 import { parseBody, type Rules, sessionError } from './core/index.ts'
 import { storeKey } from './keys.ts'
 import { affectsUser, isUserId, type ResolvedSessionsOptions } from './options.ts'
 import type { Problems } from './problems.ts'
+
+const USER_OF = new UserHook('userOf')
 
 /** Turns the options into the `Rules` of the transitions. */
 export function rulesOf(options: ResolvedSessionsOptions, problems: Problems): Rules {
   const { idleTimeoutMs, absoluteTimeoutMs, touchIntervalMs, maxBytes } = options
 
   function userKeyIn(body: string): string | undefined {
-    const user = options.userOf(parseBody(body))
+    const user = USER_OF.value(options.userOf, options.userOf(parseBody(body)))
     if (user === undefined || user === null) return undefined
     if (isUserId(user)) return storeKey(options.namespace, 'user', `${user}`)
     throw invalidOption('sessions', 'the result of userOf', user, 'a non-empty string, a number or undefined')

@@ -1,4 +1,4 @@
-import { ObserverFailures } from '../platform/telemetry/index.ts'
+import { ObserverHook } from '../platform/telemetry/index.ts'
 import { failSpan, findOpenTelemetry, type OpenTelemetry, SDK } from '../platform/telemetry/internal.ts'
 import type { Run, RunRecord } from './core/index.ts'
 import { errorOf } from './values.ts'
@@ -6,7 +6,7 @@ import { errorOf } from './values.ts'
 /** Puts the executions of a run into the trace of its starter. An exception from the application's SDK never affects a run. */
 export class Spans {
   readonly #telemetry: OpenTelemetry
-  readonly #failures = new ObserverFailures(SDK)
+  readonly #sdk = new ObserverHook(SDK)
 
   private constructor(telemetry: OpenTelemetry) {
     this.#telemetry = telemetry
@@ -22,14 +22,14 @@ export class Spans {
   current(): RunRecord['trace'] {
     const { context, propagation } = this.#telemetry.api
     const headers: Record<string, string> = {}
-    this.#guarded(() => propagation.inject(context.active(), headers))
+    this.#sdk.call(() => propagation.inject(context.active(), headers))
     return headers
   }
 
   /** Creates the span from a claim to the release of the run. A waiting run has no open span. */
   execution(run: Run, execute: () => Promise<Run | undefined>): Promise<Run | undefined> {
     const { context, propagation, ROOT_CONTEXT } = this.#telemetry.api
-    return this.#failures.around(
+    return this.#sdk.around(
       (action) => context.with(propagation.extract(ROOT_CONTEXT, run.record.trace ?? {}), action),
       () => this.#inSpan(run, `workflow ${run.name}`, execute, failureOf),
     )
@@ -52,31 +52,22 @@ export class Spans {
       'fenbu.workflow.id': run.id,
       'fenbu.workflow.version': run.version,
     }
-    const span = this.#guarded(() => this.#telemetry.tracer.startSpan(name, { attributes }))
+    const span = this.#sdk.call(() => this.#telemetry.tracer.startSpan(name, { attributes }))
     if (span === undefined) return work()
 
     try {
-      const result = await this.#failures.around(
+      const result = await this.#sdk.around(
         (action) => context.with(trace.setSpan(context.active(), span), action),
         work,
       )
       const error = errorIn(result)
-      if (error) this.#guarded(() => failSpan(span, error))
+      if (error) this.#sdk.call(() => failSpan(span, error))
       return result
     } catch (error) {
-      this.#guarded(() => failSpan(span, error))
+      this.#sdk.call(() => failSpan(span, error))
       throw error
     } finally {
-      this.#guarded(() => span.end())
-    }
-  }
-
-  #guarded<Result>(observe: () => Result): Result | undefined {
-    try {
-      return observe()
-    } catch (error) {
-      this.#failures.report(error)
-      return undefined
+      this.#sdk.call(() => span.end())
     }
   }
 }

@@ -137,7 +137,10 @@ describe('log records', () => {
     onTestFinished(useLogger({ ...recorded.logger, error: () => Promise.reject(new Error('disk full')) }))
     log('lock.lost', {})
     await Promise.resolve()
-    expect(warning).toHaveBeenCalledWith(expect.stringContaining('disk full'), 'FenbuLogger')
+    expect(warning).toHaveBeenCalledWith(
+      expect.stringContaining('disk full'),
+      expect.objectContaining({ type: 'FenbuLogger' }),
+    )
   })
 
   it('report transaction work that stays blocked once, and its end', () => {

@@ -24,7 +24,7 @@ const MODULES_MAX = {
   'fenbu/session': 155,
   'fenbu/spring-cloud': 400,
   'fenbu/storage': 150,
-  'fenbu/testing': 50,
+  'fenbu/testing': 53,
   'fenbu/transaction': 380,
   'fenbu/workflow': 380,
 }

@@ -103,6 +103,11 @@ const OTHER_NUMBERS = {
 /** Local variants of the rules for errors and callbacks, each with an example. */
 const LOCAL_VARIANTS = [
   [
+    'own warning of a hook that failed',
+    /[wW]arn\w*\(\s*['`](?:[\w.]+|\$\{hook\}) failed/,
+    "warn('onDead failed')",
+  ],
+  [
     'warning or problem that omits the causes of its error',
     /(?:[wW]arn\w*\(\s*`.*|detail: |[pP]roblem(?::| =) )(?:shownError\(|String\((?:error|cause)\))/,
     'warn(`failed: ` + shownError(error))',
@@ -190,6 +195,12 @@ describe('the source', () => {
       'platform/sql/clock.ts',
     ],
     ['the text for the causes of an error', /['`][;, (]+caused by /, 'platform/base/error-description.ts'],
+    ['the test for a thenable', /\.then [!=]== 'function'/, 'platform/base/async.ts'],
+    [
+      'the rethrow as an uncaught exception',
+      /(?:queueMicrotask|nextTick|setImmediate)\(\(\) => \{\s*throw /,
+      'platform/telemetry/user-hook.ts',
+    ],
     ['the names of secrets', /password\|passwd/, 'platform/base/secrets.ts'],
     ['the settings of the planner', /enable_bitmapscan/, 'platform/engines/postgres/fragments.ts'],
     [
@@ -204,6 +215,13 @@ describe('the source', () => {
   it.each(LOCAL_VARIANTS)('has no %s', (_, pattern, example) => {
     expect(example).toMatch(pattern)
     expect(filesWith(pattern).filter((file) => file.startsWith('src/'))).toEqual([])
+  })
+
+  it('lets only the documented listeners cause an uncaught exception', () => {
+    expect(filesWith(/callOrThrowLater\(\(/)).toEqual([
+      'src/coordination/watch/one-shot-watches.ts',
+      'src/governance/guard/guard.ts',
+    ])
   })
 
   it('finds the strings of SQL only with the lexer', () => {

@@ -107,9 +107,14 @@ function isHidden(declaration): boolean {
 function idOf(declaration): string {
   let path = ''
   for (let node = declaration; !ts.isSourceFile(node); node = node.parent) {
-    const name = ts.isConstructorDeclaration(node) ? 'new' : node.name?.getText()
+    const name = nameOf(node)
     if (name !== undefined) path = (ts.isParameter(node) ? `(${name})` : `.${name}`) + path
   }
   const [module] = relative(`${CURRENT}dist`, declaration.getSourceFile().fileName).split('/')
   return `${module} ${path.slice(1)}`
+}
+
+function nameOf(node): string | undefined {
+  if (ts.isConstructorDeclaration(node)) return 'new'
+  return node.name && ts.isObjectBindingPattern(node.name) ? 'options' : node.name?.getText()
 }

@@ -111,8 +111,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'onCallTrace error reaches the call',
     file: 'src/rpc/client/monitoring/call-trace.ts',
-    find: 'this.#failures.report(error)',
-    replace: 'throw error',
+    find: 'this.#hook.call(() => this.#listen(trace))',
+    replace: 'this.#listen(trace)',
     why: 'A careless listener would leave its caller waiting for ever, and cut the connection under all others.',
     tests: ['test/rpc/odd-hooks.test.ts'],
     title: 'undefined costs no call its end',
@@ -121,8 +121,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'span processor error reaches the call',
     file: 'src/rpc/telemetry/guarded-spans.ts',
-    find: 'this.#failures.report(failure)',
-    replace: 'throw failure',
+    find: 'this.#sdk.call(() => this.#span.ended(trace, error))',
+    replace: 'this.#span.ended(trace, error)',
     why: 'A careless exporter would leave callers waiting for ever, and cut the connection under all others.',
     tests: ['test/rpc/telemetry.long.test.ts'],
     title: 'costs no call anything',
@@ -339,7 +339,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'promise of a schema taken for its result',
     file: 'src/rpc/validation.ts',
-    find: "typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'",
+    find: 'isThenable(value)',
     replace: 'value instanceof Promise',
     why: 'A schema library with promises of its own would let every value pass.',
     tests: ['test/rpc/defined-service.test.ts'],

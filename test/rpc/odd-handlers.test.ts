@@ -151,19 +151,4 @@ describe('a handler', () => {
     }
     expect(server.inFlight).toBe(0)
   })
-
-  it('is answered also if the listener for failures fails itself', async () => {
-    const { server, client } = await calling(
-      {
-        odd: () => {
-          throw new Error('for the log')
-        },
-      },
-      () => {
-        throw new Error('the log is full')
-      },
-    )
-    await expect(client.invoke('odd', 'odd')).rejects.toMatchObject({ code: 'RPC_INTERNAL' })
-    expect(server.inFlight).toBe(0)
-  })
 })

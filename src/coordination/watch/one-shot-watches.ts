@@ -1,4 +1,5 @@
-import { callListener } from '../../platform/async-context/index.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
+import { callOrThrowLater } from '../../platform/telemetry/index.ts'
 import type { Paths, WatchEvent, WatchListener } from '../../protocols/zookeeper/index.ts'
 import type { WatchedPath } from './watch-batches.ts'
 
@@ -57,7 +58,7 @@ export class OneShotWatches {
 
   #call({ type, path }: WatchEvent, listeners: ReadonlySet<WatchListener>): void {
     const event = { type, path: this.#paths.outside(path) }
-    for (const listener of listeners) callListener(listener, event)
+    for (const listener of listeners) callOrThrowLater(() => runDetached(() => listener(event)))
   }
 
   #take(type: WatchEvent['type'], path: string): ReadonlySet<WatchListener> {

@@ -1,6 +1,8 @@
-import { callListener } from '../../platform/async-context/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
 import type { Paths, PersistentWatch, WatchEvent } from '../../protocols/zookeeper/index.ts'
 import type { WatchBatch, WatchedPath } from './watch-batches.ts'
+
+const LISTENER = new UserHook('the listener of a watch')
 
 const KINDS = ['persistent', 'recursive'] as const
 
@@ -76,7 +78,7 @@ export class PersistentWatches {
   #notify(watches: Releases | undefined, type: WatchEvent['type'] | 'missed', path: string): void {
     if (watches === undefined) return
     const change = { type, path: this.#paths.outside(path) }
-    for (const watch of watches.keys()) callListener(watch.changed, change)
+    for (const watch of watches.keys()) LISTENER.notify(watch.changed, change)
   }
 }
 

@@ -9,6 +9,7 @@ import {
   stringOption,
   wholeNumberOption,
 } from '../../platform/base/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
 import type { Transactions, TransactionsOptions } from '../../transaction/index.ts'
 import {
   type Algorithm,
@@ -30,6 +31,8 @@ import {
   resolveOptions,
   type SourceOption,
 } from '../options.ts'
+
+const SHARD = new UserHook('the function shard of a table')
 
 /** Fills a column in rows that leave it out. */
 export interface IdOption {
@@ -176,7 +179,11 @@ function layoutOf(sources: readonly string[], options: ShardedOptions['tables'])
       )
     if (!algorithms.has(name)) {
       const own = (): Algorithm =>
-        algorithmOf(specOf(`tables.${name}`, table, sources), sources.length, table.shard)
+        algorithmOf(
+          specOf(`tables.${name}`, table, sources),
+          sources.length,
+          table.shard && watched(table.shard),
+        )
       algorithms.set(name, table.boundTo === undefined ? own() : algorithmFor(table.boundTo, [...path, name]))
     }
     return algorithms.get(name)!
@@ -258,7 +265,7 @@ function specOf(
   return {
     type: 'function',
     tablesPerSource,
-    fingerprint: fingerprintOf(shard, tablesPerSource * sources.length),
+    fingerprint: fingerprintOf(watched(shard), tablesPerSource * sources.length),
   }
 }
 
@@ -301,4 +308,8 @@ function idOf(name: string, { id }: ShardedTableOptions): [string, IdOption][] {
       'a generator of fenbu/id (await it first), or a function',
     )
   return [[name, id]]
+}
+
+function watched(shard: ShardFunction): ShardFunction {
+  return (key, shards) => SHARD.value(shard, shard(key, shards))
 }

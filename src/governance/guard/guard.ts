@@ -4,8 +4,8 @@ import {
   copyUnlessFrozen,
   invalidOption,
   sleep,
-  throwLater,
 } from '../../platform/base/index.ts'
+import { callOrThrowLater, UserHook } from '../../platform/telemetry/index.ts'
 import {
   type CallOutcome,
   callerCauseOf,
@@ -33,6 +33,9 @@ import type { Hook } from './hooks/hook.ts'
 import { LimitHook } from './hooks/limit-hook.ts'
 import { AdaptiveHook, SheddingHook } from './hooks/overload-hooks.ts'
 import { Retrier } from './retrier.ts'
+
+const IS_FAILURE = new UserHook('isFailure')
+const FALLBACK_WHEN = new UserHook('fallbackWhen')
 
 /** The argument of a governed function. */
 export interface RunContext {
@@ -136,7 +139,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
       return result
     } catch (last) {
       const error = run.withOverallOutcome(last)
-      if (!this.#fallback || options.signal?.aborted || !this.#options.fallbackWhen(error)) throw error
+      if (!this.#fallback || options.signal?.aborted || !this.#usesFallback(error)) throw error
       const answer = await this.#fallback.answer(this.#now(), key, error).catch((failure: unknown) => {
         throw run.withOverallOutcome(failure)
       })
@@ -223,12 +226,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
    */
   #retryAfterMs(call: GuardedCall, attempt: number, error: unknown, endMs: number): number | undefined {
     if (this.#retrier === undefined || !call.began || call.abortedWith(error)) return undefined
-    try {
-      return this.#retrier.afterMs(attempt, error, this.#now(), endMs)
-    } catch (bug) {
-      throwLater(bug)
-      return undefined
-    }
+    return this.#retrier.afterMs(attempt, error, this.#now(), endMs)
   }
 
   /** Runs one attempt. `endMs` is the deadline of all attempts. */
@@ -357,21 +355,23 @@ class HookedGuard<Answer> implements Guard<Answer> {
     return mock.type === 'value' ? copyUnlessFrozen(mock.value) : await mock.call(key)
   }
 
+  #usesFallback(error: unknown): boolean {
+    const { fallbackWhen } = this.#options
+    return FALLBACK_WHEN.value(fallbackWhen, fallbackWhen(error))
+  }
+
   #isFailure(error: unknown): boolean {
+    const { isFailure } = this.#options
     try {
-      return this.#options.isFailure(error)
-    } catch (bug) {
-      throwLater(bug)
+      return IS_FAILURE.value(isFailure, isFailure(error))
+    } catch (failure) {
+      IS_FAILURE.report(failure)
       return true
     }
   }
 
   #emit(event: GuardEvent): void {
-    try {
-      this.#options.on?.(event)
-    } catch (bug) {
-      throwLater(bug)
-    }
+    callOrThrowLater(() => this.#options.on?.(event))
   }
 
   #now(): number {

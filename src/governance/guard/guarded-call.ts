@@ -1,4 +1,5 @@
 import type { Timer } from '../../platform/base/index.ts'
+import { guardListeners } from '../../platform/telemetry/index.ts'
 import type { BreakerTicket, Priority } from '../core/index.ts'
 import type { GuardWorld } from './guard-world.ts'
 import type { GuardedRun } from './guarded-run.ts'
@@ -52,6 +53,7 @@ export class GuardedCall {
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController()
+      guardListeners(this.#controller.signal)
       if (this.#abort) this.#controller.abort(this.#abort.reason)
     }
     return this.#controller.signal

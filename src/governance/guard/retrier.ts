@@ -1,4 +1,5 @@
 import { backoffMs, isNotExecuted } from '../../platform/base/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
 import {
   callerCauseOf,
   Fields,
@@ -11,6 +12,8 @@ import {
   resolveRetryBudgetOptions,
 } from '../core/index.ts'
 import type { GuardWorld } from './guard-world.ts'
+
+const WHEN = new UserHook('retry.when')
 
 /** Retry options of a guard. */
 export interface RetryOptions {
@@ -61,11 +64,21 @@ export class Retrier {
 
   /** Returns the backoff after a failed attempt, in ms; undefined if there is no retry. */
   afterMs(attempt: number, error: unknown, nowMs: number, endMs: number): number | undefined {
-    const { retries, when, delayMs } = this.#options
-    if (attempt > retries || callerCauseOf(error) === 'key' || !when(error)) return undefined
+    const { retries, delayMs } = this.#options
+    if (attempt > retries || callerCauseOf(error) === 'key' || !this.#isRetried(error)) return undefined
     const delay = backoffMs(delayMs, Number.POSITIVE_INFINITY, attempt - 1, this.#world.random())
     const afterMs = Math.max(delay, pushBackMs(error) ?? 0)
     if (nowMs + afterMs >= endMs || afterMs === Number.POSITIVE_INFINITY) return undefined
     return this.#budget.takeRetry(nowMs) ? afterMs : undefined
+  }
+
+  #isRetried(error: unknown): boolean {
+    const { when } = this.#options
+    try {
+      return WHEN.value(when, when(error))
+    } catch (failure) {
+      WHEN.report(failure)
+      return false
+    }
   }
 }

@@ -1,9 +1,10 @@
-import { callListener } from '../../platform/async-context/index.ts'
 import { boundedWait, describeProblem, FenbuError, shownError } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/host/internal.ts'
-import { warn } from '../../platform/telemetry/index.ts'
+import { UserHook, warn } from '../../platform/telemetry/index.ts'
 import { governanceError, type RuleBook } from '../core/index.ts'
 import type { RuleReadyOptions, RuleSource, RulesInForce } from './rule-source.ts'
+
+const LISTENER = new UserHook('a listener of rules.subscribe')
 
 const READY_TIMEOUT_MS = 5_000
 
@@ -99,7 +100,7 @@ export abstract class RuleHolder implements RuleSource {
   }
 
   #notify(): void {
-    for (const listener of [...this.#listeners]) callListener(listener, this)
+    for (const listener of [...this.#listeners]) LISTENER.notify(listener, this)
   }
 }
 

@@ -1,4 +1,5 @@
 import { LinkedList } from '../../platform/base/index.ts'
+import { guardListeners } from '../../platform/telemetry/index.ts'
 
 /**
  * A one-time cancellation that creates its `AbortSignal` and its reason on demand. A signal, an event and a stack trace
@@ -16,6 +17,7 @@ export class CancellationToken {
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController()
+      guardListeners(this.#controller.signal)
       if (this.#makeReason) this.#controller.abort(this.#makeReason())
     }
     return this.#controller.signal

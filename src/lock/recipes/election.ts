@@ -1,4 +1,5 @@
 import { isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
+import { guardListeners } from '../../platform/telemetry/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { LockWorld } from '../world.ts'
 import type { WaitLimit } from './wait-limit.ts'
@@ -106,7 +107,7 @@ function isConnectionFailure(cause: unknown): boolean {
  * A view of the lease that ends as soon as a stop signal aborts. The lock itself stays held until the work has stopped.
  */
 function termUntil(stops: readonly AbortSignal[], lease: FencedLease): FencedLease {
-  const signal = AbortSignal.any([lease.signal, ...stops])
+  const signal = guardListeners(AbortSignal.any([lease.signal, ...stops]))
   return {
     name: lease.name,
     token: lease.token,

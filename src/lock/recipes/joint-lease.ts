@@ -1,3 +1,4 @@
+import { guardListeners } from '../../platform/telemetry/index.ts'
 import type { Lease } from '../lease.ts'
 import type { JointLease } from '../locks.ts'
 
@@ -9,7 +10,7 @@ export function jointLease<Each extends Lease>(leases: readonly Each[]): JointLe
   return {
     name: leases.map(({ name }) => name).join(', '),
     leases,
-    signal: AbortSignal.any(leases.map(({ signal }) => signal)),
+    signal: guardListeners(AbortSignal.any(leases.map(({ signal }) => signal))),
     isHeld: () => leases.every((lease) => lease.isHeld()),
     remainingMs: () => Math.min(...leases.map((lease) => lease.remainingMs())),
     close,

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { runDetached } from '../../platform/async-context/index.ts'
 import type { FenbuError } from '../../platform/base/index.ts'
+import { guardListeners } from '../../platform/telemetry/index.ts'
 import type { BrokerLink } from '../connection/broker-link.ts'
 import type { Channel } from '../connection/channel.ts'
 import { mqClientError } from '../errors.ts'
@@ -54,7 +55,7 @@ export async function openConsumerChannel(
     acknowledgements: new Acknowledgements(channel, link, world.clock),
     liveness: link.liveness,
     clock: world.clock,
-    signal: handlers.signal,
+    signal: guardListeners(handlers.signal),
     channelClosed: closed.signal,
   }
   return { channel, handlers }

@@ -1,14 +1,11 @@
 import { setMaxListeners } from 'node:events'
 import { abortableWait, onAbort, withTimeout } from '../../platform/base/index.ts'
 import { AttemptTimer } from '../../platform/base/internal.ts'
-import { warn } from '../../platform/telemetry/index.ts'
+import { guardListeners, warn } from '../../platform/telemetry/index.ts'
 import type { Delivery, MessageContext } from '../consuming/delivery.ts'
 import { mqClientError } from '../errors.ts'
-import type { DeliveryHandler } from '../messages/message-format.ts'
+import type { HandlerLimit } from '../messages/message-format.ts'
 import type { MqClientWorld } from '../world.ts'
-
-/** Returns the handler with the consumer's time limit, or the same handler if there is none. */
-export type HandlerLimit = <Body>(handler: DeliveryHandler<Body>) => DeliveryHandler<Body>
 
 /** Least time that the next message of a key waits for a handler that has timed out, in ms. */
 const ORDERED_WAIT_MS_MIN = 5_000
@@ -103,7 +100,7 @@ class AttemptSignals {
     setMaxListeners(0, controller.signal)
     this.#controllers.set(source, controller)
     this.#removers.push(onAbort(source, (reason) => controller.abort(reason)))
-    return controller.signal
+    return guardListeners(controller.signal)
   }
 
   abort(reason: unknown): void {

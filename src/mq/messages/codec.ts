@@ -1,14 +1,17 @@
 import { type JsonSender, parseExactJson, stringifyJson } from '../../platform/base/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
+
+const ENCODE = new UserHook('codec.encode')
 
 /** Converts between message bodies and bytes. */
 export interface MessageCodec {
   /** The `content-type` of every message, such as `application/json`. */
   readonly contentType: string
-  /** If it throws, the message is not sent. */
+  /** Must be synchronous. If it throws, the message is not sent. */
   encode(value: unknown): Uint8Array
   /**
-   * If it throws, the message is dead-lettered, except that the handler gets `undefined` for an empty body. The codec may keep
-   * the bytes.
+   * May return a promise; handlers still start in the order of the messages. If it fails, the message is
+   * dead-lettered, except that the handler gets `undefined` for an empty body. The codec may keep the bytes.
    */
   decode(bytes: Uint8Array): unknown
 }
@@ -39,7 +42,7 @@ export function decodeBody(codec: MessageCodec, bytes: Uint8Array, sender: JsonS
 export function encodeBody(codec: MessageCodec, value: unknown): Uint8Array {
   if (isJsonCodec(codec)) return pooled(jsonText(value))
   // Unlike the `slice` of a `Buffer`, this one shares no memory. It throws a `TypeError` for anything but a typed array.
-  return Uint8Array.prototype.slice.call(codec.encode(value))
+  return Uint8Array.prototype.slice.call(ENCODE.value(codec.encode, codec.encode(value)))
 }
 
 export function isJsonCodec(codec: MessageCodec): boolean {

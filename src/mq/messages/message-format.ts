@@ -1,6 +1,8 @@
 import {
+  abortable,
   copyOf,
   invalidOption,
+  isThenable,
   type JsonSender,
   type SchemaIssue,
   shownError,
@@ -30,6 +32,9 @@ export interface Stamp {
 
 export type DeliveryHandler<Body> = (body: Body, delivery: Delivery) => unknown
 
+/** Returns the handler with the consumer's time limit, or the same handler if there is none. */
+export type HandlerLimit = <Body>(handler: DeliveryHandler<Body>) => DeliveryHandler<Body>
+
 const PERSISTENT = 2
 const TRANSIENT = 1
 const ISSUES_SHOWN = 5
@@ -43,6 +48,8 @@ export class MessageFormat {
   readonly #stamp: Stamp
   /** Resolves when all deliveries for batches have been validated. */
   #lastBatched: Promise<unknown> | undefined
+  /** By handler, the turn of the last delivery that waits for an asynchronous codec. */
+  readonly #lastDecoded = new Map<object, Promise<unknown>>()
 
   /** `where` is the prefix of error messages, such as `queue "deliveries"`. */
   constructor(where: string, options: ResolvedMessageOptions, stamp: Stamp) {
@@ -139,10 +146,42 @@ export class MessageFormat {
 
   /**
    * Decodes and validates a body, and returns the handler's result for it. Throws or rejects with `MQ_MESSAGE_REFUSED`,
-   * which is never retried. Deliveries for batches are validated concurrently, but reach the handler in order.
+   * which is never retried. Deliveries are decoded concurrently, and those for batches are also validated so,
+   * but neither changes their order.
    */
-  handle<Body>(delivery: Delivery, handler: DeliveryHandler<Body>, isBatched = false): unknown {
+  handle<Body>(
+    delivery: Delivery,
+    handler: DeliveryHandler<Body>,
+    limit: HandlerLimit,
+    isBatched: boolean,
+  ): unknown {
+    const limited = isBatched ? handler : limit(handler)
     const value = this.decode(delivery.message, senderOf(delivery.message.properties))
+    const previous = this.#lastDecoded.get(handler)
+    if (previous === undefined && !isThenable(value))
+      return this.#handleDecoded(value, delivery, limited, isBatched)
+
+    // Later messages wait for this one, so a codec that hangs is abandoned as a handler would be.
+    const decoding = Promise.resolve(value).catch((cause: unknown) =>
+      this.#undecodable(delivery.message, cause),
+    )
+    const decoded = limit((_, { signal }) => abortable(decoding, signal))(undefined, delivery)
+    const turn = Promise.allSettled([decoded, previous]).then(([outcome]) => outcome)
+    this.#lastDecoded.set(handler, turn)
+
+    return turn.then((outcome) => {
+      if (this.#lastDecoded.get(handler) === turn) this.#lastDecoded.delete(handler)
+      if (outcome.status === 'rejected') throw outcome.reason
+      return this.#handleDecoded(outcome.value, delivery, limited, isBatched)
+    })
+  }
+
+  #handleDecoded<Body>(
+    value: unknown,
+    delivery: Delivery,
+    handler: DeliveryHandler<Body>,
+    isBatched: boolean,
+  ): unknown {
     if (!this.hasSchema) return start(value as Body, delivery, handler)
     const checked = this.#checked(value)
     const handle = (body: unknown): unknown =>
@@ -157,19 +196,24 @@ export class MessageFormat {
     return turn.then(() => checked).then(handle)
   }
 
-  /** Throws `MQ_MESSAGE_REFUSED`. */
-  decode({ body, properties }: ReceivedMessage, sender: JsonSender): unknown {
+  /** Throws `MQ_MESSAGE_REFUSED`. The promise of an asynchronous codec is returned as it is. */
+  decode(message: ReceivedMessage, sender: JsonSender): unknown {
+    const { body, properties } = message
     const { codec } = this.#options
     const isEmpty = body.length === 0
     if (isEmpty && (codec.decode === jsonCodec.decode || meansUndefined(properties))) return undefined
     try {
       return decodeBody(codec, body, sender)
     } catch (cause) {
-      // `meansUndefined` does not recognise a sender of 0.2.0 that chose its own message id.
-      if (isEmpty) return undefined
-      const what = `${this.#where}: the body cannot be decoded: ${shownError(cause)}`
-      throw mqClientError('MQ_MESSAGE_REFUSED', what, { cause })
+      return this.#undecodable(message, cause)
     }
+  }
+
+  #undecodable({ body }: ReceivedMessage, cause: unknown): undefined {
+    // `meansUndefined` does not recognise a sender of 0.2.0 that chose its own message id.
+    if (body.length === 0) return undefined
+    const what = `${this.#where}: the body cannot be decoded: ${shownError(cause)}`
+    throw mqClientError('MQ_MESSAGE_REFUSED', what, { cause })
   }
 
   /** JSON is decoded again, because a schema may change its input. The values of another codec may have no JSON form. */

@@ -1,6 +1,6 @@
 import type { Attributes, Context, Span } from '@opentelemetry/api'
 import { isFenbuError } from '../../platform/base/index.ts'
-import { ObserverFailures } from '../../platform/telemetry/index.ts'
+import { ObserverHook } from '../../platform/telemetry/index.ts'
 import { failSpan, findOpenTelemetry, type OpenTelemetry, SDK } from '../../platform/telemetry/internal.ts'
 import { EMPTY_TABLE, type FieldTable } from '../../protocols/amqp/index.ts'
 import type { Delivery } from '../consuming/delivery.ts'
@@ -27,7 +27,7 @@ export function messageSpans(): MessageSpans | undefined {
  */
 export class MessageSpans {
   readonly #telemetry: OpenTelemetry
-  readonly #failures: ObserverFailures = new ObserverFailures(SDK)
+  readonly #sdk: ObserverHook = new ObserverHook(SDK)
 
   constructor(telemetry: OpenTelemetry) {
     this.#telemetry = telemetry
@@ -41,7 +41,7 @@ export class MessageSpans {
   ): Promise<void> {
     const { api } = this.#telemetry
     const name = exchange === '' ? routingKey : `${exchange}:${routingKey}`
-    const context = this.#safely(() =>
+    const context = this.#sdk.call(() =>
       this.#begin('send', api.SpanKind.PRODUCER, name, envelope.properties.messageId, api.context.active()),
     )
     await this.#record(context, () => send(context ? this.#withTraceHeaders(envelope, context) : envelope))
@@ -51,7 +51,7 @@ export class MessageSpans {
   async handled(queue: string, delivery: Delivery, handle: () => unknown): Promise<void> {
     const { api } = this.#telemetry
     const { messageId, attempt } = delivery
-    const context = this.#safely(() => {
+    const context = this.#sdk.call(() => {
       const headers = delivery.message.properties.headers ?? EMPTY_TABLE
       const sent = api.propagation.extract(api.ROOT_CONTEXT, headers, HEADERS)
       const more = attempt > 1 ? { 'fenbu.attempt': attempt } : {}
@@ -93,30 +93,21 @@ export class MessageSpans {
     const { api } = this.#telemetry
     const span = api.trace.getSpan(context)!
     try {
-      await this.#failures.around((action) => api.context.with(context, action), work)
+      await this.#sdk.around((action) => api.context.with(context, action), work)
     } catch (error) {
-      this.#safely(() => describeFailure(span, error))
+      this.#sdk.call(() => describeFailure(span, error))
       throw error
     } finally {
-      this.#safely(() => span.end())
+      this.#sdk.call(() => span.end())
     }
   }
 
   /** Injects the trace context; the sender's own headers take precedence. */
   #withTraceHeaders(envelope: Envelope, context: Context): Envelope {
     const carried: Record<string, string> = {}
-    this.#safely(() => this.#telemetry.api.propagation.inject(context, carried))
+    this.#sdk.call(() => this.#telemetry.api.propagation.inject(context, carried))
     const headers = new Map([...Object.entries(carried), ...(envelope.properties.headers ?? [])])
     return { ...envelope, properties: { ...envelope.properties, headers } }
-  }
-
-  #safely<Result>(observe: () => Result): Result | undefined {
-    try {
-      return observe()
-    } catch (error) {
-      this.#failures.report(error)
-      return undefined
-    }
   }
 }
 

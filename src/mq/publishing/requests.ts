@@ -2,6 +2,7 @@ import {
   describeError,
   invalidOption,
   isFenbuError,
+  isThenable,
   propertyOf,
   shownError,
   TIMER_MS_MAX,
@@ -149,9 +150,13 @@ export class Requests {
     }
     try {
       // Every reply of fenbu has a message id.
-      waiting.answered(
-        waiting.format.decode(message, properties.messageId === undefined ? 'exact' : 'javascript'),
+      const reply = waiting.format.decode(
+        message,
+        properties.messageId === undefined ? 'exact' : 'javascript',
       )
+      // The request's time limit also applies while an asynchronous codec works.
+      if (isThenable(reply)) reply.then(waiting.answered, waiting.failed)
+      else waiting.answered(reply)
     } catch (error) {
       waiting.failed(error)
     }

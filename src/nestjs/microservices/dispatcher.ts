@@ -1,11 +1,14 @@
 import { type MessageHandler, RmqContext, type Server, Transport } from '@nestjs/microservices'
 import { type Delivery, mqClientError, type RawQueue, type TimeLimit } from '../../mq/internal.ts'
 import { describeError, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
 import { HandlerRun } from './handler-run.ts'
 import type { DispatchOptions } from './options.ts'
 import { INTERNAL_ERROR, Replies } from './replies.ts'
 import { CHANNEL, RmqMessage } from './rmq-message.ts'
 import { Settlement, warnOfTransport } from './settlement.ts'
+
+const END_HOOK = new UserHook('the hook of setOnProcessingEndHook')
 
 /** A hook of Nest's instrumentation, which calls `run` in the context of a trace. */
 export type StartHook = (
@@ -121,7 +124,7 @@ export class Dispatcher {
       try {
         await work()
       } finally {
-        endHook?.(transportId, context)
+        END_HOOK.watch(endHook?.(transportId, context))
       }
     }
     if (!startHook) return run()

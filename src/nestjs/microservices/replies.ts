@@ -2,9 +2,12 @@ import type { WritePacket } from '@nestjs/microservices'
 import type { Observable } from 'rxjs'
 import type { Delivery, RawQueue } from '../../mq/internal.ts'
 import { describeError } from '../../platform/base/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
 import { propertiesOf } from './amqplib-format.ts'
 import type { DispatchOptions } from './options.ts'
 import { warnOfTransport } from './settlement.ts'
+
+const SERIALIZE = new UserHook('serializer.serialize')
 
 /** Nest's answer to an error that the caller must not see. */
 export const INTERNAL_ERROR: WritePacket = {
@@ -97,7 +100,7 @@ export class Replies {
     const { serializer, where } = this.#options
     const { correlationId } = this.#delivery.message.properties
     try {
-      const serialized = serializer.serialize({ ...packet })
+      const serialized = SERIALIZE.value(serializer, serializer.serialize({ ...packet }))
       // A serializer returns the properties of the message in `options`.
       const { options } = serialized
       if (options !== undefined) delete serialized.options

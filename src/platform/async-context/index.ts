@@ -1,2 +1,1 @@
 export { AsyncContext, runDetached } from './async-context.ts'
-export { callListener } from './listener.ts'

@@ -158,3 +158,10 @@ function following<Value>(promise: Promise<Value>, signal: AbortSignal | undefin
     return () => {}
   }
 }
+
+/** True for a promise of any realm or library. Throws if the getter of `then` does. */
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return (
+    typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
+  )
+}

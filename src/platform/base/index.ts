@@ -7,6 +7,7 @@ export {
   abortableWait,
   abortingOnReturn,
   boundedWait,
+  isThenable,
   onAbort,
   runWithTimeout,
   sleep,
@@ -92,7 +93,6 @@ export {
   type SchemaResult,
   type StandardSchema,
 } from './standard-schema.ts'
-export { throwLater } from './throw-later.ts'
 export {
   isUrlObject,
   normalizeUrl,

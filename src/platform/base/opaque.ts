@@ -1,3 +1,5 @@
+import { isThenable } from './async.ts'
+
 /** Built-in types whose content is not in their enumerable properties, even if they have some. */
 const OPAQUE_TYPES: ReadonlySet<string> = new Set([
   'Promise',
@@ -32,7 +34,7 @@ export function opaqueTypeOf(value: object): string | undefined {
   const isOpaque =
     OPAQUE_TYPES.has(tag) ||
     ArrayBuffer.isView(value) ||
-    typeof (value as { readonly then?: unknown }).then === 'function' ||
+    isThenable(value) ||
     isNodeStream(value) ||
     (!hasEnumerableField(value) && hasHiddenMembers(value))
   if (!isOpaque) return hasOnlySymbolKeys(value) ? 'symbol-keyed record' : undefined

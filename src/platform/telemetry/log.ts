@@ -2,6 +2,7 @@ import { channel } from 'node:diagnostics_channel'
 import { isNativeError } from 'node:util/types'
 import { runDetached } from '../async-context/index.ts'
 import { describeError, membersOf, printableLines, withoutLoggedSecrets } from '../base/index.ts'
+import { inspected } from './inspected.ts'
 import { LOG_EVENTS, type LogEvent, type LogLevel } from './log-events.ts'
 
 /** A record on the diagnostics channel `fenbu:log`. */
@@ -26,8 +27,8 @@ const TEXT_LENGTH_MAX = 4_000
 const CAUSES_MAX = 3
 
 const records = channel(LOG_CHANNEL)
-/** Occurrences of each event in its current window. */
-const windows = new Map<LogEvent, { count: number }>()
+/** Occurrences of each event or hook in its current window. */
+const windows = new Map<string, { count: number }>()
 
 /** True if this process has a logger. */
 export function isLogging(): boolean {
@@ -51,13 +52,29 @@ export function warnAtStart(problem: string, type = 'FenbuServer'): void {
   else process.emitWarning(printableLines(problem), { type })
 }
 
-function isWithinRate(event: LogEvent): boolean {
-  const open = windows.get(event)
+/**
+ * Like `warn`, with a rate limit for each hook that also holds without a logger. A hook that fails in every call
+ * therefore displaces no other warning. `describe` is called only within that rate.
+ */
+export function warnOfHook(
+  hook: string,
+  type: string,
+  describe: () => { readonly problem: string; readonly error?: unknown },
+): void {
+  if (!isWithinRate('warning', `${type} ${hook}`)) return
+
+  const { problem, error } = describe()
+  if (isLogging()) publish('warning', { type, problem, error })
+  else warn(problem, { type, ...(error !== undefined && { detail: inspected(error) }) })
+}
+
+function isWithinRate(event: LogEvent, key: string = event): boolean {
+  const open = windows.get(key)
   if (open !== undefined) return ++open.count <= RECORDS_MAX
   const window = { count: 1 }
-  windows.set(event, window)
+  windows.set(key, window)
   const close = (): void => {
-    windows.delete(event)
+    windows.delete(key)
     if (window.count > RECORDS_MAX)
       publish('log.suppressed', { suppressed: event, count: window.count - RECORDS_MAX })
   }

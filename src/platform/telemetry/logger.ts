@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { isPromise } from 'node:util/types'
-import { describeError, invalidOption } from '../base/index.ts'
+import { invalidOption } from '../base/index.ts'
 import { LOG_CHANNEL, type LogRecord } from './log.ts'
+import { ObserverHook } from './user-hook.ts'
 
 /**
  * A pino, winston or bunyan logger, `console`, or any object whose methods take a message and an object of fields.
@@ -42,20 +42,11 @@ export function useLogger(logger: Logger): () => void {
 function writerOf(logger: Logger): (record: unknown) => void {
   // pino has `bindings` and bunyan `addSerializers`; both take the fields first.
   const takesFieldsFirst = 'bindings' in logger || 'addSerializers' in logger
-  let hasFailed = false
-  const report = (error: unknown): void => {
-    if (!hasFailed) process.emitWarning(`the logger failed: ${describeError(error)}`, 'FenbuLogger')
-    hasFailed = true
-  }
+  const hook = new ObserverHook('the logger', 'FenbuLogger')
   return (record) => {
     const { level, message, fields } = record as LogRecord
     // A copy, because winston adds to the object.
     const args = takesFieldsFirst ? [{ ...fields }, message] : [message, { ...fields }]
-    try {
-      const result: unknown = Reflect.apply(logger[level], logger, args)
-      if (isPromise(result)) result.catch(report)
-    } catch (error) {
-      report(error)
-    }
+    hook.call(() => Reflect.apply(logger[level], logger, args))
   }
 }

@@ -1,4 +1,7 @@
 import { checkFunction } from '../base/index.ts'
+import { UserHook } from './user-hook.ts'
+
+export const METRIC_SOURCE: UserHook = new UserHook('a metric source')
 
 /** A metric with all its current samples. */
 export interface MetricFamily {
@@ -51,7 +54,7 @@ export class Metrics {
   collect(): readonly MetricFamily[] {
     const families = new Map<string, { family: MetricFamily; samples: Map<string, MetricSample> }>()
     for (const source of this.#sources)
-      for (const family of source()) {
+      for (const family of METRIC_SOURCE.value(source, source())) {
         const known = families.get(family.name)
         const { samples } = known ?? { samples: new Map<string, MetricSample>() }
         if (known === undefined) families.set(family.name, { family, samples })

@@ -24,6 +24,7 @@ import {
   withoutUndefined,
 } from '../../platform/base/index.ts'
 import { checkClientTls, type TlsOptions } from '../../platform/host/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import {
   type AnyErrorDefinition,
@@ -226,9 +227,11 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
   }
 }
 
+const SERVER = new UserHook('the function in the option server')
+
 function serverOption(where: string, server: RpcClientOptions['server']): ResolvedClientOptions['server'] {
   if (server === undefined || server === false) return () => undefined
-  if (typeof server === 'function') return server
+  if (typeof server === 'function') return () => SERVER.value(server, server())
   if (typeof server?.inProcess !== 'function')
     throw invalidOption(
       where,

@@ -14,7 +14,7 @@ import {
 } from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
 import { type Certificates, MemoryBudget, renewedTls } from '../../platform/host/index.ts'
-import type { MetricSource } from '../../platform/telemetry/index.ts'
+import { type MetricSource, UserHook } from '../../platform/telemetry/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import { ambientCall } from '../call-context.ts'
 import {
@@ -82,6 +82,8 @@ import {
 import { configuredTimeoutMs } from './policies.ts'
 import { type Client, makeProxy, type ProxyTarget } from './proxy.ts'
 import { broadcast, type InstanceAnswer } from './retry/broadcast.ts'
+
+const SUBSCRIBE = new UserHook('subscribe of the rule source')
 
 /** Options of `RpcClient.close`. */
 export interface CloseOptions {
@@ -441,10 +443,12 @@ class CallingClient implements RpcClient {
   #followRules(rules: RuleSource | undefined): void {
     if (rules === undefined) return
     this.#targets.apply(rules.current?.book)
-    this.#unsubscribe = rules.subscribe(({ current }) => {
+    const unsubscribe = rules.subscribe(({ current }) => {
       if (current?.book !== this.#book) this.#targets.apply(current?.book)
       this.#book = current?.book
     })
+    SUBSCRIBE.value(rules, unsubscribe)
+    this.#unsubscribe = () => SUBSCRIBE.watch(unsubscribe())
   }
 
   /**

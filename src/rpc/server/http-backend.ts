@@ -1,6 +1,6 @@
 import { runDetached } from '../../platform/async-context/index.ts'
 import { type Clock, type FenbuError, type Timers, withTimeout } from '../../platform/base/index.ts'
-import { expose, inspected, type Metrics } from '../../platform/telemetry/index.ts'
+import { expose, METRIC_SOURCE, type Metrics, UserHook } from '../../platform/telemetry/index.ts'
 import {
   describeService,
   findMethod,
@@ -32,6 +32,8 @@ import { failureOf } from './call/failure.ts'
 import type { Invoker } from './call/invoker.ts'
 import { type CallOwner, ServerCall } from './call/server-call.ts'
 import type { ProviderState } from './provider-state.ts'
+
+const AUTHENTICATE = new UserHook('authenticate', 'FenbuHandlerFailure')
 
 /** Connects the HTTP endpoint to the provider, through the same invoker as the binary protocol. */
 export class HttpBackend implements Backend {
@@ -108,7 +110,13 @@ export class HttpBackend implements Backend {
   }
 
   metrics(): string {
-    return expose(this.#metrics.collect())
+    try {
+      return expose(this.#metrics.collect())
+    } catch (error) {
+      // The scraper learns only that its request has failed.
+      METRIC_SOURCE.report(error)
+      throw error
+    }
   }
 }
 
@@ -119,7 +127,7 @@ async function runCheck(check: () => unknown, timeoutMs: number, timers: Timers)
       throw new Error(`no result within ${timeoutMs} ms`)
     })
   } catch (error) {
-    process.emitWarning('authenticate failed', { type: 'FenbuHandlerFailure', detail: inspected(error) })
+    AUTHENTICATE.report(error)
     return undefined
   }
 }

@@ -1,4 +1,4 @@
-import { ObserverFailures } from '../../platform/telemetry/index.ts'
+import { ObserverHook } from '../../platform/telemetry/index.ts'
 import { SDK } from '../../platform/telemetry/internal.ts'
 import type { CallTrace } from '../client/internal.ts'
 import { type Metadata, NO_METADATA } from '../core/index.ts'
@@ -15,73 +15,60 @@ const UNRECORDED: ConsumerSpan & ProviderSpan = {
 /** Wraps consumer spans, so that an error in the SDK cannot fail a call. */
 export class GuardedConsumerSpans implements ConsumerSpans {
   readonly #spans: ConsumerSpans
-  readonly #failures: ObserverFailures = new ObserverFailures(SDK)
+  readonly #sdk: ObserverHook = new ObserverHook(SDK)
 
   constructor(spans: ConsumerSpans) {
     this.#spans = spans
   }
 
   start(service: string, group: string, method: string, inherited: Metadata, startMs: number): ConsumerSpan {
-    try {
-      const span = this.#spans.start(service, group, method, inherited, startMs)
-      return new GuardedConsumerSpan(span, this.#failures)
-    } catch (error) {
-      this.#failures.report(error)
-      return UNRECORDED
-    }
+    const span = this.#sdk.call(() => this.#spans.start(service, group, method, inherited, startMs))
+    return span ? new GuardedConsumerSpan(span, this.#sdk) : UNRECORDED
   }
 }
 
 class GuardedConsumerSpan implements ConsumerSpan {
   readonly carried: Metadata
   readonly #span: ConsumerSpan
-  readonly #failures: ObserverFailures
+  readonly #sdk: ObserverHook
 
-  constructor(span: ConsumerSpan, failures: ObserverFailures) {
+  constructor(span: ConsumerSpan, sdk: ObserverHook) {
     this.carried = span.carried
     this.#span = span
-    this.#failures = failures
+    this.#sdk = sdk
   }
 
   ended(trace: CallTrace, error: unknown): void {
-    try {
-      this.#span.ended(trace, error)
-    } catch (failure) {
-      this.#failures.report(failure)
-    }
+    this.#sdk.call(() => this.#span.ended(trace, error))
   }
 }
 
 /** Wraps provider spans, so that an error in the SDK cannot fail a call. */
 export class GuardedProviderSpans implements ProviderSpans {
   readonly #spans: ProviderSpans
-  readonly #failures: ObserverFailures = new ObserverFailures(SDK)
+  readonly #sdk: ObserverHook = new ObserverHook(SDK)
 
   constructor(spans: ProviderSpans) {
     this.#spans = spans
   }
 
   start(call: HandledCall, startMs: number, active: boolean): ProviderSpan {
-    try {
-      return new GuardedProviderSpan(this.#spans.start(call, startMs, active), this.#failures)
-    } catch (error) {
-      this.#failures.report(error)
-      return UNRECORDED
-    }
+    const span = this.#sdk.call(() => this.#spans.start(call, startMs, active))
+    return span ? new GuardedProviderSpan(span, this.#sdk) : UNRECORDED
   }
 }
 
 class GuardedProviderSpan implements ProviderSpan {
   readonly #span: ProviderSpan
-  readonly #failures: ObserverFailures
+  readonly #sdk: ObserverHook
 
-  constructor(span: ProviderSpan, failures: ObserverFailures) {
+  constructor(span: ProviderSpan, sdk: ObserverHook) {
     this.#span = span
-    this.#failures = failures
+    this.#sdk = sdk
   }
 
   run<Result>(action: () => Result): Result {
-    return this.#failures.around((inner) => this.#span.run(inner), action)
+    return this.#sdk.around((inner) => this.#span.run(inner), action)
   }
 
   failed(error: unknown): void {
@@ -89,10 +76,6 @@ class GuardedProviderSpan implements ProviderSpan {
   }
 
   ended(code: string, durationMs: number): void {
-    try {
-      this.#span.ended(code, durationMs)
-    } catch (error) {
-      this.#failures.report(error)
-    }
+    this.#sdk.call(() => this.#span.ended(code, durationMs))
   }
 }

@@ -1,9 +1,12 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { isFenbuError, shownError } from '../../platform/base/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
 import { serverError } from '../errors.ts'
 import { type BackupRecord, decodeBackup, type Manifest } from './format.ts'
 import type { BackupProgress, BackupSummary, ProgressOptions } from './types.ts'
+
+export const ON_PROGRESS: UserHook = new UserHook('onProgress')
 
 /** Reads a whole backup file and passes its records to `take`. Rejects with `SERVER_BACKUP_INVALID`. */
 export async function readBackupFile(
@@ -31,7 +34,7 @@ export async function readBackupFile(
       signal?.throwIfAborted()
       if (record.type === 'manifest') manifest = record.manifest
       await take?.(record)
-      onProgress?.({ phase, doneBytes, totalBytes: size })
+      ON_PROGRESS.watch(onProgress?.({ phase, doneBytes, totalBytes: size }))
     }
     const { dataBytes: _, ...described } = manifest!
     return { file, bytes: size, ...described }

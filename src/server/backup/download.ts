@@ -18,7 +18,7 @@ import { nodeUnrefTimers, SELECTIONS_MAX, type Selection, ServerSelector } from 
 import { type AdminOptions, type AdminSession, openAdminSession } from '../cluster/peers/index.ts'
 import { syncNames } from '../data-folder.ts'
 import { serverError } from '../errors.ts'
-import { isSystemError, readBackupFile } from './backup-file.ts'
+import { isSystemError, ON_PROGRESS, readBackupFile } from './backup-file.ts'
 import { ask, REQUEST } from './requests.ts'
 import { backupProtocol } from './service.ts'
 import type { BackupOptions, BackupSummary } from './types.ts'
@@ -188,7 +188,7 @@ async function receive(
       for (let at = 0; at < part.length; )
         at += (await handle.write(part, at, part.length - at, doneBytes + at)).bytesWritten
       doneBytes += part.length
-      onProgress?.({ phase: 'copying', doneBytes, totalBytes: undefined })
+      ON_PROGRESS.watch(onProgress?.({ phase: 'copying', doneBytes, totalBytes: undefined }))
       if (doneBytes - syncedBytes < SYNC_BYTES) continue
       await handle.datasync()
       syncedBytes = doneBytes

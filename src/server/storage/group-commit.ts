@@ -7,6 +7,7 @@ import {
   type Timers,
 } from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
+import { UserHook } from '../../platform/telemetry/shared.ts'
 import { BatchBuilder } from './batch-builder.ts'
 import { type BatchPosition, beginBatch, finishBatch } from './batch-codec.ts'
 import { CommitQueue, type CommitUnit, type CopyUnit, type StreamPriority } from './commit-queue.ts'
@@ -18,6 +19,8 @@ import { batchRoomOf } from './segment.ts'
 import type { SegmentSet } from './segment-set.ts'
 import type { BatchLocation } from './stream-state.ts'
 import { SyncTimes } from './sync-times.ts'
+
+const WRITE_END = new UserHook('the callback of a write')
 
 /** Initial size of the buffer in which batches are built. It grows to the largest batch. */
 const WRITER_BYTES = 1 << 20
@@ -200,7 +203,7 @@ export class GroupCommit {
     const thrown: unknown[] = []
     for (const { done } of waiting)
       try {
-        done(error)
+        WRITE_END.watch(done(error))
       } catch (cause) {
         thrown.push(cause)
       }

@@ -1,4 +1,4 @@
-import { ObserverFailures } from '../../platform/telemetry/index.ts'
+import { ObserverHook } from '../../platform/telemetry/index.ts'
 import { findOpenTelemetry, type OpenTelemetry, SDK } from '../../platform/telemetry/internal.ts'
 import { HEADERS_BYTES_MAX } from './event-headers.ts'
 import type { TraceHeaders } from './stored-trace.ts'
@@ -9,7 +9,7 @@ const SUPPRESS_TRACING = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRAC
 /** Carries the trace context from `publish` to the relay. An exception from the application's SDK never fails an event. */
 export class EventTraces {
   readonly #api: OpenTelemetry['api']
-  readonly #failures = new ObserverFailures(SDK)
+  readonly #sdk = new ObserverHook(SDK)
 
   private constructor({ api }: OpenTelemetry) {
     this.#api = api
@@ -35,7 +35,7 @@ export class EventTraces {
         `the trace context has ${bytes} bytes, and an outbox event carries ${HEADERS_BYTES_MAX}`,
       )
     } catch (error) {
-      this.#failures.report(error)
+      this.#sdk.report(error)
       return undefined
     }
   }
@@ -43,7 +43,7 @@ export class EventTraces {
   /** Runs `publish` in a context in which instrumentation neither starts spans nor writes trace headers. */
   suppressed(publish: () => Promise<void>): Promise<void> {
     const { context, ROOT_CONTEXT } = this.#api
-    return this.#failures.around(
+    return this.#sdk.around(
       (action) => context.with(ROOT_CONTEXT.setValue(SUPPRESS_TRACING, true), action),
       publish,
     )
@@ -52,7 +52,7 @@ export class EventTraces {
   /** Runs `publish` in a stored context, so that its span belongs to that trace. */
   within(trace: TraceHeaders, publish: () => Promise<void>): Promise<void> {
     const { context, propagation, ROOT_CONTEXT } = this.#api
-    return this.#failures.around(
+    return this.#sdk.around(
       (action) => context.with(propagation.extract(ROOT_CONTEXT, trace), action),
       publish,
     )

@@ -1,7 +1,7 @@
 import { abortable, isFenbuError } from '../../platform/base/index.ts'
 import { AttemptTimer } from '../../platform/base/internal.ts'
 import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
-import { isObservable, log } from '../../platform/telemetry/index.ts'
+import { guardListeners, isObservable, log } from '../../platform/telemetry/index.ts'
 import { checkCallsOfStep, STEP_KEY } from '../../rpc/internal.ts'
 import {
   type Attempt,
@@ -19,7 +19,7 @@ import type { FlowCall } from '../flow.ts'
 import type { Spans } from '../spans.ts'
 import type { RunStore } from '../store/run-store.ts'
 import { decode, encodeResult, storedErrorOf } from '../values.ts'
-import { isAnswer } from './failures.ts'
+import { isAnswer, readableErrorOf } from './failures.ts'
 import type { RunningFunction } from './running-function.ts'
 import type { Steps } from './steps.ts'
 import type { Transactions } from './transactions.ts'
@@ -123,6 +123,7 @@ export class Attempts {
     const world = { timers: nodeTimers, clock: nodeClock }
     const timer = new AttemptTimer(world, operation.timeoutMs, timedOut, !isTransaction)
     timer.attachTo(current.signal)
+    if (!isTransaction) guardListeners(current.signal)
 
     const name = `${isAction ? operation.kind : 'compensate'} ${operation.name}`
     const limited = (): Promise<Encoded> => abortable(work(current.signal), current.signal)
@@ -130,7 +131,8 @@ export class Attempts {
       if (this.#interruption) throw this.#interruption
       const value = await context.run(() => (spans ? spans.attempt(this.#run, name, limited) : limited()))
       return { type: 'succeeded', value }
-    } catch (error) {
+    } catch (thrown) {
+      const error = readableErrorOf(thrown)
       // An action that has timed out may still be running, so it has not stopped.
       const hasStopped = !current.signal.aborted && this.#function.isStoppedBy(error)
 
@@ -163,7 +165,9 @@ export class Attempts {
     return Object.defineProperties(
       {
         metadata,
-        signal: operation.isInterruptible ? AbortSignal.any([signal, this.#function.readSignal()]) : signal,
+        signal: operation.isInterruptible
+          ? guardListeners(AbortSignal.any([signal, this.#function.readSignal()]))
+          : signal,
       },
       { progress: { value: report }, lastProgress: { value: decode(progress.last) } },
     )

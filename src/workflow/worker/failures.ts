@@ -1,6 +1,6 @@
-import { isFenbuError } from '../../platform/base/index.ts'
+import { describeError, isFenbuError } from '../../platform/base/index.ts'
 import { nestAnswerOf } from '../../platform/frameworks/index.ts'
-import { dataOf } from '../values.ts'
+import { dataOf, storedErrorOf } from '../values.ts'
 
 /** The areas of fenbu's own error codes. A remote error of `defineError` differs from those only in its code. */
 const OWN_CODE =
@@ -17,4 +17,15 @@ export function isAnswer(error: unknown): boolean {
     return !(status >= 500 || RETRIED_STATUSES.includes(status))
   }
   return isFenbuError(error) && ('definition' in error || !OWN_CODE.test(error.code))
+}
+
+/** Returns a thrown value, or an error with its description if one of the getters that the worker reads throws. */
+export function readableErrorOf(thrown: unknown): unknown {
+  try {
+    isAnswer(thrown)
+    storedErrorOf(thrown)
+    return thrown
+  } catch {
+    return new Error(describeError(thrown))
+  }
 }

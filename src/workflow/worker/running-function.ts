@@ -1,5 +1,6 @@
 import { AsyncContext } from '../../platform/async-context/index.ts'
-import { assert, shownError } from '../../platform/base/index.ts'
+import { assert, propertyOf, shownError } from '../../platform/base/index.ts'
+import { guardListeners } from '../../platform/telemetry/index.ts'
 import {
   type Defect,
   type EffectOperation,
@@ -15,7 +16,7 @@ import type { Flow, WaitOptions } from '../flow.ts'
 import type { Retry } from '../options.ts'
 import { childOutcomeOf } from '../status.ts'
 import { decode, encodeResult, errorOf, loggedErrorOf, storedErrorOf } from '../values.ts'
-import { isAnswer } from './failures.ts'
+import { isAnswer, readableErrorOf } from './failures.ts'
 import { childrenOf, continuationOf, type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
 import { isInAttempt } from './transactions.ts'
 
@@ -94,6 +95,7 @@ export class RunningFunction {
 
   /** Returns `flow.signal`, to which the application's code may react from now on. */
   readSignal(): AbortSignal {
+    if (!this.#hasReadSignal) guardListeners(this.#stop.signal)
     this.#hasReadSignal = true
     return this.#stop.signal
   }
@@ -118,7 +120,8 @@ export class RunningFunction {
         typeof encoded === 'string'
           ? { type: 'returned', value: encoded }
           : { type: 'defect', defect: encoded }
-    } catch (thrown) {
+    } catch (error) {
+      const thrown = readableErrorOf(error)
       end = this.isStoppedBy(thrown) ? { type: 'interrupted' } : this.#threw(thrown)
     }
 
@@ -135,7 +138,7 @@ export class RunningFunction {
     const error = { ...storedErrorOf(thrown), ...(causes && { causes }), isDeclared }
     this.thrown = causes ? loggedErrorOf(error) : thrown
 
-    const location = /^\s+(at .{1,500})/m.exec(String(Object(thrown).stack))?.[1]
+    const location = /^\s+(at .{1,500})/m.exec(String(propertyOf(thrown, 'stack')))?.[1]
     return { type: 'threw', error, location, isBug: BUGS.includes(error.name) && !ofOperation }
   }
 

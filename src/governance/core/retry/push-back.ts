@@ -1,3 +1,5 @@
+import { propertyOf } from '../../../platform/base/index.ts'
+
 /**
  * A longer push-back means "do not retry". With a small bound, one instance's hourly limit would also stop retries on
  * the others.
@@ -9,8 +11,7 @@ export const PUSH_BACK_MS_MAX: number = 24 * 60 * 60 * 1000
  * is none. The value comes from a peer; a negative or excessive one means "do not retry".
  */
 export function pushBackMs(error: unknown): number | undefined {
-  if (typeof error !== 'object' || error === null || !('retryAfterMs' in error)) return undefined
-  const { retryAfterMs } = error
+  const retryAfterMs = propertyOf(error, 'retryAfterMs')
   if (typeof retryAfterMs !== 'number') return undefined
   return retryAfterMs >= 0 && retryAfterMs <= PUSH_BACK_MS_MAX ? retryAfterMs : Number.POSITIVE_INFINITY
 }

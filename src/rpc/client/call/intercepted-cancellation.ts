@@ -1,3 +1,4 @@
+import { guardListeners } from '../../../platform/telemetry/index.ts'
 import { ambientCall, backInCall, type DependentCall } from '../../call-context.ts'
 import { unwatchSignal, watchSignal } from './abort-watch.ts'
 
@@ -22,7 +23,10 @@ export class InterceptedCancellation {
 
   /** The signal for the interceptors. It is created on first use, because a signal costs more than the rest of a call. */
   get signal(): AbortSignal {
-    this.#controller ??= new AbortController()
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController()
+      guardListeners(this.#controller.signal)
+    }
     if (this.#aborted !== undefined) this.#controller.abort(this.#aborted.reason)
     return this.#controller.signal
   }

@@ -6,12 +6,15 @@ import {
   rotatingLookup,
   withServerName,
 } from '../../../platform/host/index.ts'
+import { UserHook } from '../../../platform/telemetry/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import type { ConnectInProcess } from '../../in-process.ts'
 import { rpcProtocol } from '../../transport/protocol.ts'
 import type { ChannelConnection } from './channel-call.ts'
 import type { ChannelWorld } from './channel-world.ts'
 import type { ConnectionOwner } from './client-connection.ts'
+
+const ON_INSTANCE_FAILURE = new UserHook('onInstanceFailure of the registry')
 
 /** An open connection, or the factory of a connection in a foreign protocol, which connects when it is opened. */
 export type Reached = ReachedNatively | { foreign(owner: ConnectionOwner): ChannelConnection }
@@ -58,7 +61,8 @@ export class Route {
 
   /** Tells the registry that this address drains or has failed. */
   reportFailure(): void {
-    for (const instance of this.#listed.values()) this.#world.registry.onInstanceFailure?.(instance)
+    for (const instance of this.#listed.values())
+      ON_INSTANCE_FAILURE.call(() => this.#world.registry.onInstanceFailure?.(instance))
   }
 
   async connect(signal: AbortSignal): Promise<Reached> {

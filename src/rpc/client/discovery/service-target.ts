@@ -1,10 +1,12 @@
 import { GovernanceRefusal, type LimitStore, type RuleBook } from '../../../governance/index.ts'
 import { causedByCaller, type RoutedCall } from '../../../governance/internal.ts'
 import type { FenbuError } from '../../../platform/base/index.ts'
+import { UserHook } from '../../../platform/telemetry/index.ts'
 import type {
   InstanceList,
   Instance as ListedInstance,
   Registry,
+  RegistryStatus,
   ServiceWatch,
 } from '../../../registry/index.ts'
 import { rpcError, type VersionRange } from '../../core/index.ts'
@@ -15,6 +17,12 @@ import { type MethodPolicy, Policies } from '../policies.ts'
 import type { ServiceChoices } from '../policy-options.ts'
 import { Failback } from '../retry/failback.ts'
 import { Instance } from './instance.ts'
+
+// The application may have implemented the registry.
+const WATCH = new UserHook('watch of the registry')
+const STATUS = new UserHook('status of the registry')
+const SUBSCRIBE = new UserHook("subscribe of the registry's watch")
+const CLOSE = new UserHook("close of the registry's watch")
 
 /** The instance filter and the policies of a service target. */
 export interface TargetOptions {
@@ -71,8 +79,11 @@ export class ServiceTarget {
     this.#maxQueued = options.maxQueued
     this.#channels = channels
     this.#registry = registry
-    this.#watch = registry.watch(options.service)
-    this.#unsubscribe = this.#watch.subscribe((list) => this.#update(list))
+    this.#watch = WATCH.value(registry, registry.watch(options.service))
+    this.#unsubscribe = SUBSCRIBE.value(
+      registry,
+      this.#watch.subscribe((list) => this.#update(list)),
+    )
     if (this.#watch.current !== undefined) this.#update(this.#watch.current)
   }
 
@@ -83,7 +94,7 @@ export class ServiceTarget {
 
   /** True if the addresses come from a static list, in which one address may stand for several servers. */
   get isStatic(): boolean {
-    return /(?:^|,)static:/.test(this.#registry.status?.().url ?? '')
+    return /(?:^|,)static:/.test(this.#registryStatus()?.url ?? '')
   }
 
   /** Queues a call until the first list arrives. All calls share one registry request. Throws `RPC_QUEUE_FULL`. */
@@ -178,9 +189,18 @@ export class ServiceTarget {
     )
   }
 
+  #registryStatus(): RegistryStatus | undefined {
+    try {
+      // An application's own registry may have only `watch`.
+      return STATUS.value(this.#registry, this.#registry.status?.())
+    } catch (error) {
+      STATUS.report(error)
+      return undefined
+    }
+  }
+
   #whyNoneIsListed(): string {
-    // An application's own registry may have only `watch`.
-    const { url, problem } = this.#registry.status?.() ?? {}
+    const { url, problem } = this.#registryStatus() ?? {}
     if (this.isStatic && this.list?.source === 'kept' && problem !== undefined) return problem
     // `connect` opens an empty static registry if no URL names any.
     if (url === 'static:')
@@ -193,9 +213,9 @@ export class ServiceTarget {
   /** Calls that wait for a list fail with `reason`. */
   close(reason: FenbuError): void {
     this.#closed = reason
-    this.#unsubscribe()
+    CLOSE.watch(this.#unsubscribe())
     for (const waiter of this.#takeWaiting()) waiter.unlisted(reason)
-    this.#watch.close()
+    CLOSE.watch(this.#watch.close())
     for (const instance of this.#instances.values()) instance.channel.listed(-1)
     this.#instances.clear()
     this.failback.close()

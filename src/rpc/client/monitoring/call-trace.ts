@@ -1,6 +1,6 @@
 import type { UnhealthyReason } from '../../../governance/index.ts'
 import type { Outcome } from '../../../platform/base/index.ts'
-import { ObserverFailures } from '../../../platform/telemetry/index.ts'
+import { ObserverHook } from '../../../platform/telemetry/index.ts'
 import type { Metadata } from '../../core/index.ts'
 import type { ServiceMode } from '../policy-options.ts'
 
@@ -89,17 +89,13 @@ export const CALL_TRACE_CHANNEL = 'fenbu:rpc:call'
 /** Wraps `onCallTrace`, so that its errors cannot fail a call. */
 export class CallTraceListener {
   readonly #listen: (trace: CallTrace) => void
-  readonly #failures: ObserverFailures = new ObserverFailures('onCallTrace')
+  readonly #hook: ObserverHook = new ObserverHook('onCallTrace')
 
   constructor(listen: (trace: CallTrace) => void) {
     this.#listen = listen
   }
 
   notify(trace: CallTrace): void {
-    try {
-      this.#listen(trace)
-    } catch (error) {
-      this.#failures.report(error)
-    }
+    this.#hook.call(() => this.#listen(trace))
   }
 }

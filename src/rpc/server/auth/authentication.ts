@@ -1,7 +1,7 @@
 import { runDetached } from '../../../platform/async-context/index.ts'
-import { checkRecord, describeError, optionError, shown } from '../../../platform/base/index.ts'
+import { checkRecord, optionError, shown } from '../../../platform/base/index.ts'
 import { type Connection, type PeerCertificate, secretProblem } from '../../../platform/host/index.ts'
-import { warn as warnOf } from '../../../platform/telemetry/index.ts'
+import { UserHook } from '../../../platform/telemetry/index.ts'
 import { AUTH_METHOD, encodeFrame, type Frame, rpcError } from '../../core/index.ts'
 import {
   type Exchange,
@@ -14,6 +14,9 @@ import {
   sameText,
   secretBytes,
 } from '../../transport/challenge.ts'
+
+const AUTHENTICATE = new UserHook('authenticate', 'FenbuAuthenticationFailure')
+const PRINCIPAL_OF = new UserHook('principalOf', 'FenbuAuthenticationFailure')
 
 /** The credential that a client presents in the handshake. */
 export type Credential =
@@ -103,9 +106,9 @@ export function certifiedPrincipal(
 ): string | undefined {
   if (certificate === undefined) return undefined
   try {
-    return asPrincipal(runDetached(() => principalOf(certificate)))
+    return asPrincipal(runDetached(() => PRINCIPAL_OF.value(principalOf, principalOf(certificate))))
   } catch (error) {
-    warn('principalOf', error)
+    PRINCIPAL_OF.report(error)
     return undefined
   }
 }
@@ -191,7 +194,8 @@ export class Authenticator {
         ),
       )
     } catch (error) {
-      warn('authenticate', error)
+      // The peer learns only that it was rejected.
+      AUTHENTICATE.report(error)
     }
     if (this.#connection.closed) return
     if (principal === undefined) this.#refused(`${describe(credential)} was not accepted`)
@@ -219,9 +223,4 @@ function textOf(bytes: Uint8Array): string {
   } catch (cause) {
     throw rpcError('RPC_FRAME_INVALID', 'a token that is not UTF-8', { cause })
   }
-}
-
-/** Logs a hook's error. The peer learns only that it was rejected. */
-function warn(hook: string, error: unknown): void {
-  warnOf(`${hook} failed: ${describeError(error)}`, { type: 'FenbuAuthenticationFailure' })
 }

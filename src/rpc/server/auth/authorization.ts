@@ -1,7 +1,8 @@
-import { describeError, type FenbuError, isFenbuError } from '../../../platform/base/index.ts'
-import { warn } from '../../../platform/telemetry/index.ts'
+import { type FenbuError, isFenbuError } from '../../../platform/base/index.ts'
+import { UserHook } from '../../../platform/telemetry/index.ts'
 import { type Metadata, rpcError } from '../../core/index.ts'
-import { isThenable } from '../call/thenable.ts'
+
+const AUTHORIZE = new UserHook('authorize', 'FenbuAuthorizationFailure')
 
 /** The description of a call that is available before its arguments are decoded. */
 export interface CallHead {
@@ -26,22 +27,12 @@ export type Authorize = (call: CallHead) => boolean
 export function checkAuthorized(authorize: Authorize, call: CallHead): void {
   let answer: unknown
   try {
-    answer = authorize(call)
+    answer = AUTHORIZE.value(authorize, authorize(call))
   } catch (error) {
     throw unauthorized(call, reasonOf(error), error)
   }
   if (answer === true) return
-  // A promise never allows the call, but its rejection must not crash the process.
-  if (looksLikePromise(answer)) Promise.resolve(answer).catch((error: unknown) => reasonOf(error))
   throw unauthorized(call, '', undefined)
-}
-
-function looksLikePromise(answer: unknown): answer is PromiseLike<unknown> {
-  try {
-    return isThenable(answer)
-  } catch {
-    return false
-  }
 }
 
 function unauthorized(call: CallHead, reason: string, cause: unknown): FenbuError {
@@ -53,6 +44,6 @@ function unauthorized(call: CallHead, reason: string, cause: unknown): FenbuErro
 
 function reasonOf(error: unknown): string {
   if (isFenbuError(error)) return `: ${error.message}`
-  warn(`authorize failed: ${describeError(error)}`, { type: 'FenbuAuthorizationFailure' })
+  AUTHORIZE.report(error)
   return ''
 }

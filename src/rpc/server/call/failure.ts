@@ -1,11 +1,13 @@
 import { randomBytes } from 'node:crypto'
-import type { FenbuError } from '../../../platform/base/index.ts'
-import { inspected, isLogging, log } from '../../../platform/telemetry/index.ts'
+import { describeError, type FenbuError, STORED_ERROR_LENGTH_MAX } from '../../../platform/base/index.ts'
+import { inspected, isLogging, log, UserHook } from '../../../platform/telemetry/index.ts'
 import { ERROR_CODE, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { withCallerCause } from '../../policy/caller-cause.ts'
 import { pushBackDetails } from '../../policy/push-back.ts'
 import { publicFailureOf } from '../../public-failure.ts'
 import { isInvalidAnswer } from '../schema/invalid-answer.ts'
+
+const ON_HANDLER_FAILURE = new UserHook('onHandlerFailure', 'FenbuHandlerFailure')
 
 /** An error of a handler that is hidden from the caller. Passed to `onHandlerFailure`. */
 export interface HandlerFailure {
@@ -29,7 +31,12 @@ export function failureForCaller(
   const visible = publicFailureOf(error)
   if (visible !== undefined) return withCallerCause(visible, error)
   const id = randomBytes(4).toString('hex')
-  reportSafely({ id, service, method, error }, report)
+  // If the hook fails, its warning is the only record of the handler's error.
+  ON_HANDLER_FAILURE.call(
+    () => report({ id, service, method, error }),
+    () => `with failure ${id} (${describeError(error, STORED_ERROR_LENGTH_MAX)})`,
+  )
+
   const name = `${service}.${method}`
   const hidden: RemoteFailure = isInvalidAnswer(error)
     ? {
@@ -52,18 +59,6 @@ export function codeOf(error: unknown): string {
   const visible = publicFailureOf(error)?.code
   if (visible !== undefined && ERROR_CODE.test(visible)) return visible
   return isInvalidAnswer(error) ? 'RPC_OUTPUT_INVALID' : 'RPC_INTERNAL'
-}
-
-/** An error in the listener must not prevent the response. */
-function reportSafely(failure: HandlerFailure, report: (failure: HandlerFailure) => void): void {
-  try {
-    report(failure)
-  } catch (error) {
-    process.emitWarning(`onHandlerFailure failed with failure ${failure.id}`, {
-      type: 'FenbuHandlerFailure',
-      detail: inspected(error),
-    })
-  }
 }
 
 /** The error for a caller that does not support streams. The stream is not iterated, so a generator never starts. */

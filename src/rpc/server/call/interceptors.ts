@@ -1,5 +1,5 @@
 import { AsyncContext } from '../../../platform/async-context/index.ts'
-import { checkKnownOptions, invalidOption, isFenbuError } from '../../../platform/base/index.ts'
+import { checkKnownOptions, invalidOption, isFenbuError, isThenable } from '../../../platform/base/index.ts'
 import { backInCall, type CurrentCall } from '../../call-context.ts'
 import type { OutcomeRules } from '../../chain-outcome.ts'
 import { declarationOf, RemoteError } from '../../core/index.ts'
@@ -12,8 +12,8 @@ import {
 import { publicFailureOf } from '../../public-failure.ts'
 import { alreadyRead, isReadOnce } from '../../transport/stream-kinds.ts'
 import { StreamReader } from '../../transport/stream-reader.ts'
+import { isAsyncIterable } from './async-iterable.ts'
 import type { ServerCall } from './server-call.ts'
-import { isAsyncIterable, isThenable } from './thenable.ts'
 
 /** A call as a provider's interceptor receives it. */
 export interface IncomingCall extends CurrentCall {

@@ -1,4 +1,4 @@
-import { type Clock, isFenbuError } from '../../../platform/base/index.ts'
+import { type Clock, isFenbuError, isThenable } from '../../../platform/base/index.ts'
 import { runInCall } from '../../call-context.ts'
 import { OK_CODE, type RecentCalls, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { DeadlineTimer } from '../../deadline-timer.ts'
@@ -9,11 +9,11 @@ import type { RpcWorld } from '../../world.ts'
 import { type Authorize, checkAuthorized } from '../auth/authorization.ts'
 import type { ResolvedServerLimits } from '../limits.ts'
 import type { ProviderGovernance } from '../provider-governance.ts'
+import { isAsyncIterable } from './async-iterable.ts'
 import { failureForCaller, type HandlerFailure } from './failure.ts'
 import { handlerRunner } from './handler-runner.ts'
 import type { ProviderInterceptor } from './interceptors.ts'
 import type { ServerCall } from './server-call.ts'
-import { isAsyncIterable, isThenable } from './thenable.ts'
 
 /**
  * Runs the calls of a provider, for both the binary protocol and HTTP. It enforces limits, authorization and

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events'
 import { type AdaptiveConcurrency, causedByCaller, type LoadShedder } from '../../../governance/internal.ts'
 import { AsyncContext } from '../../../platform/async-context/index.ts'
 import type { Clock, FenbuError } from '../../../platform/base/index.ts'
-import { inspected, warn } from '../../../platform/telemetry/index.ts'
+import { guardListeners } from '../../../platform/telemetry/index.ts'
 import type { AmbientCall, DependentCall } from '../../call-context.ts'
 import {
   type Deadline,
@@ -18,7 +18,6 @@ import type { Admission } from '../../policy/admission.ts'
 import type { ProviderSpan } from '../../telemetry/index.ts'
 import type { OwnedStream } from '../../transport/owned-stream.ts'
 import { codeOf } from './failure.ts'
-import { guardListeners } from './guarded-signal.ts'
 
 /**
  * The transport that received a call and sends its response. It gets `ended` and then, if that returned true, `result`,
@@ -151,16 +150,12 @@ export class ServerCall implements AmbientCall, Deadline {
     const controller = new AbortController()
     // A handler may legitimately add more than ten listeners, and the signal ends with the call.
     setMaxListeners(0, controller.signal)
-    guardListeners(controller.signal, (error) => this.#listenerFailed(error))
+    guardListeners(controller.signal, {
+      occasion: () => `in ${this.service}.${this.method}`,
+      bind: inCurrentContext,
+    })
     if (this.#aborted) controller.abort(this.#abortReason)
     return controller
-  }
-
-  #listenerFailed(error: unknown): void {
-    warn(`${this.service}.${this.method}: a listener of its signal failed`, {
-      type: 'FenbuHandlerFailure',
-      detail: inspected(error),
-    })
   }
 
   get aborted(): boolean {
@@ -255,4 +250,10 @@ export class ServerCall implements AmbientCall, Deadline {
   detach(call: DependentCall): void {
     this.#dependents?.delete(call)
   }
+}
+
+/** A listener of a call's signal runs in the async context that has added it. */
+function inCurrentContext(listener: (event: Event) => void): (event: Event) => void {
+  const context = AsyncContext.current()
+  return (event) => context.run(() => listener(event))
 }

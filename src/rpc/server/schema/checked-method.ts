@@ -1,3 +1,4 @@
+import { isThenable } from '../../../platform/base/index.ts'
 import { ambientCall } from '../../call-context.ts'
 import {
   CallbackSchema,
@@ -11,7 +12,7 @@ import {
 } from '../../core/index.ts'
 import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
 import { andThen, validate, validateArguments } from '../../validation.ts'
-import { isAsyncIterable, isThenable } from '../call/thenable.ts'
+import { isAsyncIterable } from '../call/async-iterable.ts'
 import { type CallerFunction, checkedFunction } from './checked-function.ts'
 import { checkedStream } from './checked-stream.ts'
 import { InvalidAnswer } from './invalid-answer.ts'

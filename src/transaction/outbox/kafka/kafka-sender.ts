@@ -1,4 +1,4 @@
-import { shown, shownError, type Timers } from '../../../platform/base/index.ts'
+import { isThenable, shown, shownError, type Timers } from '../../../platform/base/index.ts'
 import { txError } from '../../../platform/sql/internal.ts'
 import { EventTraces } from '../event-traces.ts'
 import { bytesOf, ID_HEADER } from './kafka-message.ts'
@@ -109,7 +109,7 @@ export class KafkaSender {
     const sent = this.#producer.send({ topic: this.#topic, messages })
 
     // An Observable or a forgotten `return` would otherwise count as a confirm.
-    if (typeof sent?.then !== 'function') throw new TypeError('producer.send must return a promise')
+    if (!isThenable(sent)) throw new TypeError('producer.send must return a promise')
     return sent
   }
 

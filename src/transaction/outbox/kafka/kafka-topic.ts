@@ -4,6 +4,7 @@ import {
   checkFunction,
   checkKnownOptions,
   invalidOption,
+  isThenable,
   optionError,
   shown,
   shownError,
@@ -101,8 +102,9 @@ export function kafkaTopic<Event = unknown>(
       }
 
       // The check is synchronous if `serialize` is, because the transaction can end during an asynchronous one.
-      const isPending = typeof Object(serialized).then === 'function'
-      return isPending ? Promise.resolve(serialized).then(checkSize, refuse) : checkSize(serialized)
+      return isThenable(serialized)
+        ? Promise.resolve(serialized).then(checkSize, refuse)
+        : checkSize(serialized)
     },
 
     async publish(event, given) {

@@ -1,0 +1,46 @@
+import { UserHook } from './user-hook.ts'
+
+type Listener = ((event: Event) => unknown) | { handleEvent(event: Event): unknown }
+type Guard = (event: Event) => void
+
+interface GuardOptions {
+  /** See `UserHook.call`. */
+  readonly occasion?: () => string
+  /** Wraps a listener at the time at which it is added. */
+  readonly bind?: (guard: Guard) => Guard
+}
+
+const ABORT_LISTENER = new UserHook('a listener of a signal', 'FenbuHandlerFailure')
+
+/**
+ * Makes a signal for the application report the errors and rejections of its listeners, and returns it. Node would
+ * treat them as uncaught exceptions, so one timeout would end the process with all its other work.
+ */
+export function guardListeners(signal: AbortSignal, { occasion, bind }: GuardOptions = {}): AbortSignal {
+  const guards = new WeakMap<object, Guard>()
+  const guardOf = (listener: Listener): Guard => {
+    const known = guards.get(listener)
+    if (known !== undefined) return known
+
+    const run = (event: Event): unknown =>
+      typeof listener === 'function' ? listener.call(signal, event) : listener.handleEvent(event)
+    const guard: Guard = (event) => void ABORT_LISTENER.call(() => run(event), occasion)
+    const bound = bind?.(guard) ?? guard
+    guards.set(listener, bound)
+    return bound
+  }
+
+  const { addEventListener: add, removeEventListener: remove } = signal
+  // A test may spy on these methods, and Node itself deals with a listener that is no object.
+  const method = (
+    value: (type: string, listener: Listener, options?: object) => void,
+  ): PropertyDescriptor => ({ value, writable: true, configurable: true })
+  return Object.defineProperties(signal, {
+    addEventListener: method((type, listener, options) =>
+      add.call(signal, type, Object(listener) === listener ? guardOf(listener) : listener, options),
+    ),
+    removeEventListener: method((type, listener, options) =>
+      remove.call(signal, type, guards.get(listener) ?? listener, options),
+    ),
+  })
+}
