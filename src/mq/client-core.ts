@@ -174,7 +174,7 @@ export class ClientCore {
         body,
         timeoutMs,
         signal: options.signal,
-        ready: both(IS_VALIDATED in options ? undefined : format.check(value), request?.ready),
+        ready: both(IS_VALIDATED in options ? undefined : format.check(value, body), request?.ready),
       }
       // The publisher may refuse the message before it waits.
       envelope.ready?.catch(() => undefined)

@@ -1,5 +1,5 @@
 import { describeError, isFenbuError, propertyOf } from '../platform/base/index.ts'
-import { warn } from '../platform/telemetry/index.ts'
+import { warn, warnOfLostMessage } from '../platform/telemetry/index.ts'
 
 /** The same problem tends to occur in every request. */
 const REPEAT_MS = 60_000
@@ -39,4 +39,9 @@ export class Problems {
     this.report('touch', error)
     return loaded
   }
+}
+
+/** The `onObject` of `serializeFields`. */
+export function checkSavedObject(name: string, value: unknown, json: string): void {
+  warnOfLostMessage(`the session field ${name}`, value, json)
 }

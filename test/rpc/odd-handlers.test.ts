@@ -23,9 +23,9 @@ function counting(): AsyncIterable<number> {
   }
 }
 
-async function calling(methods: Record<string, () => unknown>, onHandlerFailure: () => void = () => {}) {
+async function calling(methods: Record<string, () => unknown>) {
   const registry = new MemoryRegistry()
-  const server = await serve(registry, { onHandlerFailure, http: {} })
+  const server = await serve(registry, { onHandlerFailure() {}, http: {} })
   await server.provide('odd', { ...methods, fine: () => 'fine' })
   return { server, client: callFrom(registry) }
 }

@@ -9,6 +9,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../platform/base/index.ts'
+import { warnOfLostMessage } from '../../platform/telemetry/index.ts'
 import type { KeyRange } from '../../protocols/data-sets/index.ts'
 import {
   KEY_BYTES_MAX,
@@ -108,6 +109,7 @@ export class ValueFormat<Value> {
     }
     if (text === undefined) throw this.#invalid(key, `is ${shown(value)}, which JSON cannot hold`)
     if (this.#schema) await this.decode(key, text)
+    warnOfLostMessage(`data set ${this.#name}`, value, text)
     return text
   }
 

@@ -1,5 +1,5 @@
 import { type JsonSender, parseExactJson, stringifyJson } from '../../platform/base/index.ts'
-import { UserHook } from '../../platform/telemetry/index.ts'
+import { UserHook, warnOfLostMessage } from '../../platform/telemetry/index.ts'
 
 const ENCODE = new UserHook('codec.encode')
 
@@ -39,8 +39,8 @@ export function decodeBody(codec: MessageCodec, bytes: Uint8Array, sender: JsonS
  * Encodes a body that only the client sees. Small JSON bodies share a buffer, which saves an allocation outside the heap.
  * Another codec may return memory that it or the caller reuses.
  */
-export function encodeBody(codec: MessageCodec, value: unknown): Uint8Array {
-  if (isJsonCodec(codec)) return pooled(jsonText(value))
+export function encodeBody(where: string, codec: MessageCodec, value: unknown): Uint8Array {
+  if (isJsonCodec(codec)) return pooled(jsonText(where, value))
   // Unlike the `slice` of a `Buffer`, this one shares no memory. It throws a `TypeError` for anything but a typed array.
   return Uint8Array.prototype.slice.call(ENCODE.value(codec.encode, codec.encode(value)))
 }
@@ -70,11 +70,12 @@ function decodeJson(bytes: Uint8Array): unknown {
 }
 
 function encodeJson(value: unknown): Uint8Array {
-  return encoder.encode(jsonText(value))
+  return encoder.encode(jsonText('jsonCodec', value))
 }
 
-function jsonText(value: unknown): string {
+function jsonText(where: string, value: unknown): string {
   const text = stringifyJson(value)
   if (text === undefined) throw new TypeError(`JSON has no ${typeof value}`)
+  warnOfLostMessage(where, value, text)
   return text
 }

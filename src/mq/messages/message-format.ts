@@ -1,18 +1,23 @@
 import {
   abortable,
   copyOf,
+  describeError,
   invalidOption,
   isThenable,
   type JsonSender,
   type SchemaIssue,
+  type SchemaResult,
+  type StandardSchema,
   shownError,
 } from '../../platform/base/index.ts'
+import { warnOfValue } from '../../platform/telemetry/index.ts'
 import { EMPTY_TABLE, type MessageProperties } from '../../protocols/amqp/index.ts'
 import type { ReceivedMessage } from '../connection/content.ts'
 import type { Delivery } from '../consuming/delivery.ts'
 import { type MqClientErrorCode, mqClientError } from '../errors.ts'
 import { slotOf } from '../topology/partitions.ts'
 import { decodeBody, encodeBody, isJsonCodec, jsonCodec } from './codec.ts'
+import { hasNewConversion } from './json-conversions.ts'
 import type { KeyAndDelay } from './key-and-delay.ts'
 import { HEADER, ROUTE_HEADERS, withHeaders } from './message-headers.ts'
 import {
@@ -66,13 +71,43 @@ export class MessageFormat {
     return this.#options.schema !== undefined
   }
 
-  /** Validates an outgoing body as it is now. Throws `MQ_BODY_INVALID`, or rejects with it if the schema is asynchronous. */
-  check(value: unknown): Promise<void> | undefined {
-    const result = this.#options.schema?.['~standard'].validate(copyOf(value))
+  /**
+   * Validates an outgoing body as it is now; `body` is its encoded form. Throws `MQ_BODY_INVALID`, or rejects with
+   * it if the schema is asynchronous.
+   */
+  check(value: unknown, body: Uint8Array): Promise<void> | undefined {
+    const { schema } = this.#options
+    if (schema === undefined) return undefined
+
+    const result = schema['~standard'].validate(copyOf(value))
     if (result === undefined) return undefined
-    if ('then' in result) return Promise.resolve(result).then((settled) => this.#accept(settled))
-    this.#accept(result)
-    return undefined
+    const accept = (settled: SchemaResult<unknown>): undefined => {
+      this.#accept(settled)
+      if (this.#isJson(body) && hasNewConversion(schema, value)) void this.#checkJsonForm(schema, body)
+    }
+    return 'then' in result ? Promise.resolve(result).then(accept) : accept(result)
+  }
+
+  /** False for another `decode`, which may restore what JSON has converted. */
+  #isJson(body: Uint8Array): boolean {
+    const { codec } = this.#options
+    return body.length > 0 && isJsonCodec(codec) && codec.decode === jsonCodec.decode
+  }
+
+  /** Warns if a consumer with this schema will refuse the body. Never rejects. */
+  async #checkJsonForm(schema: StandardSchema, body: Uint8Array): Promise<void> {
+    let reason: string
+    try {
+      const { issues } = await schema['~standard'].validate(jsonCodec.decode(body))
+      if (issues === undefined) return
+      reason = describeError(issuesText(issues))
+    } catch (error) {
+      reason = describeError(error)
+    }
+    warnOfValue(
+      `${this.#where}: a message was sent whose JSON form does not match the schema`,
+      `(${reason}), so a consumer with this schema dead-letters it; make the schema accept that form, as z.coerce.date() does for a Date, or use another codec`,
+    )
   }
 
   /** See `TopicCheck.bodyBytes`. */
@@ -137,7 +172,7 @@ export class MessageFormat {
   encode(value: unknown): Uint8Array {
     if (value === undefined) return EMPTY_BODY
     try {
-      return encodeBody(this.#options.codec, value)
+      return encodeBody(this.#where, this.#options.codec, value)
     } catch (cause) {
       const what = `${this.#where}: the body cannot be encoded: ${shownError(cause)}`
       throw mqClientError('MQ_BODY_INVALID', what, { cause })
@@ -235,8 +270,7 @@ export class MessageFormat {
   }
 
   #mismatch(all: readonly SchemaIssue[], code: MqClientErrorCode): Error {
-    const issues = all.slice(0, ISSUES_SHOWN).map(issueText).join('; ')
-    return mqClientError(code, `${this.#where}: the body does not match the schema: ${issues}`)
+    return mqClientError(code, `${this.#where}: the body does not match the schema: ${issuesText(all)}`)
   }
 }
 
@@ -285,6 +319,10 @@ function delayed(
   }
   const kept = [...headers].filter(([name]) => !ROUTE_HEADERS.includes(name))
   return { ...properties, headers: new Map([...kept, [HEADER.DUE_AT, dueMs]]) }
+}
+
+function issuesText(issues: readonly SchemaIssue[]): string {
+  return issues.slice(0, ISSUES_SHOWN).map(issueText).join('; ')
 }
 
 function issueText({ path = [], message }: SchemaIssue): string {

@@ -15,3 +15,4 @@ export { isObservable, type Observable, warningOfObservables } from './observabl
 export { expose, prometheusText } from './prometheus.ts'
 export { TaskLog } from './task-log.ts'
 export { callOrThrowLater, ObserverHook, UserHook } from './user-hook.ts'
+export { visitConverted, warnOfLostMessage, warnOfValue } from './value-warnings.ts'

@@ -50,7 +50,7 @@ export function checkEvent(
   maxEventBytes: number,
 ): CheckedEvent {
   const check = topicCheckOf(topic)
-  const text = jsonOf(where, 'event', event)
+  const text = jsonOf(where, 'event', event, topic.name)
   const stored = storedOptionsOf(where, topic, options)
   const checkBody = (bytes: number): Promise<void> | undefined => {
     if (bytes <= maxEventBytes) return runOwnCheck(topic, text, stored)

@@ -1,7 +1,8 @@
 import { invalidOption, optionError, shownError, stringifyJson } from '../../platform/base/index.ts'
+import { warnOfLostMessage } from '../../platform/telemetry/index.ts'
 
-/** Serialises an event or a step input, which another process may have to read. */
-export function jsonOf(where: string, name: string, value: unknown): string {
+/** Serialises an event or a step input, which another process may have to read. `receiver` names its topic or step. */
+export function jsonOf(where: string, name: string, value: unknown, receiver: string): string {
   let text: string | undefined
   try {
     text = stringifyJson(value)
@@ -10,5 +11,6 @@ export function jsonOf(where: string, name: string, value: unknown): string {
     throw optionError('OPTION_INVALID', `${where}: ${name} is kept as JSON (${advice}): ${shownError(cause)}`)
   }
   if (text === undefined) throw invalidOption(where, name, value, 'a JSON value')
+  warnOfLostMessage(`${where} to ${receiver}`, value, text)
   return text
 }

@@ -84,7 +84,7 @@ export class StepCalls {
     if (joinable?.transaction.gid === this.#gid) this.context = joinable.caller
     this.#inFlight++
     try {
-      const text = jsonOf('tx.call', 'input', input)
+      const text = jsonOf('tx.call', 'input', input, name)
       this.#checkNotRevoked()
       const number = this.#steps.length + 1
       if (number === 1) this.#pivot = database && this.#pivots.of(database)

@@ -1,0 +1,26 @@
+import { openTransport, serveInNest } from '../../setups/nestjs.js'
+import { BINARY, carrier, JSON_TEXT } from '../kinds.js'
+
+const echo = () => serveInNest((value) => value, { root: { pipeline: true } })
+
+export const rows = {
+  '@Provide': carrier([], BINARY, async () => (await echo()).service.run),
+  '@Consume': carrier([], JSON_TEXT, async () => {
+    const { queue } = await echo()
+    return (value) => queue.request(value)
+  }),
+  // Replies are written as `Transport.RMQ` writes them.
+  'reply of the transport': carrier(
+    [],
+    { ...JSON_TEXT, 'a Map': {}, 'a Set': {}, 'a bigint': 'Internal server error' },
+    async () => {
+      let reply
+      const { request } = await openTransport(() => reply)
+      return async (value) => {
+        reply = value
+        const { response, err } = await request(1)
+        return response ?? { field: err.message }
+      }
+    },
+  ),
+}
