@@ -312,7 +312,7 @@ export class ClientCore {
         attempt: delivery.attempt,
         error,
       })
-      ON_DEAD.call(() => onDead(error, delivery))
+      ON_DEAD.call(() => onDead(error, delivery.context))
     }
     const { layout, batcher } = setup
     const all = {

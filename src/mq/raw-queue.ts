@@ -34,7 +34,8 @@ export class RawQueue {
   /** As `Queue.consume`, but it neither decodes nor replies. */
   consume(handlers: RawHandlers, options: ConsumeOptions): Promise<Consumer> {
     const handle: ConsumerSetup['handle'] = (delivery, limit) => {
-      const timeLimit: TimeLimit = (work) => limit((_body, { signal }) => work(signal))(undefined, delivery)
+      const timeLimit: TimeLimit = (work) =>
+        limit((_body, { signal }) => work(signal))(undefined, delivery.context, delivery)
       return start(undefined, delivery, () => handlers.handle(delivery, timeLimit))
     }
     return this.#core.consume({ ...this.#setup, ...handlers, handle }, options)

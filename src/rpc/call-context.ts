@@ -38,6 +38,8 @@ export interface DependentCall {
 
 /** The current call as seen by the outgoing calls that its handler makes. */
 export interface AmbientCall extends CurrentCall {
+  /** The call as the application gets it. */
+  readonly view: CurrentCall
   /** True once the handler has returned. Work that it left running no longer inherits the deadline or cancellation. */
   readonly ended: boolean
   /** The OpenTelemetry span of the call. Undefined if no SDK is registered. */
@@ -57,7 +59,7 @@ const storage = incomingCalls as AsyncLocalStorage<AmbientCall | undefined>
 export function currentCall(): CurrentCall {
   const call = storage.getStore()
   if (call === undefined) throw rpcError('RPC_NO_CURRENT_CALL', 'currentCall() outside a remote method')
-  return call
+  return call.view
 }
 
 export function ambientCall(): AmbientCall | undefined {
@@ -67,7 +69,7 @@ export function ambientCall(): AmbientCall | undefined {
 /** The call whose handler is running. Undefined outside handlers, and in work that continues after its handler has returned. */
 export function runningCall(): CurrentCall | undefined {
   const call = ambientCall()
-  return call?.ended === false ? call : undefined
+  return call?.ended === false ? call.view : undefined
 }
 
 /** Runs `action` with no current call, and so without its deadline. Other stores of the async context remain. */

@@ -4,5 +4,6 @@ import type { Transactions } from './transactions.ts'
 
 export { DATABASE_GROUP } from './run/database-group.ts'
 export type { OpenTransaction } from './run/open-transaction.ts'
+export { originalOf } from './run/transaction-view.ts'
 
 export type DatabaseGroup = Group<Transactions>

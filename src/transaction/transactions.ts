@@ -43,7 +43,7 @@ import { Barrier } from './saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from './saga/guard.ts'
 import { Pivots } from './saga/pivot.ts'
 import { runningStep } from './saga/running-step.ts'
-import { type Step, type StepFunctions, signalOf } from './saga/step.ts'
+import { type IdempotentContext, type Step, type StepFunctions, signalOf } from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
 import { stuckWorkTask } from './stuck-work-logger.ts'
 import type { TransactionWorld } from './world.ts'
@@ -251,10 +251,12 @@ export class Transactions implements AsyncClosable {
     const { key, request, independent } = checkRunOptions(options)
     const outer = independent ? undefined : transactionToJoin(this, this.#databases, key)
     if (outer) return outer.join(work)
-    if (key === undefined) return this.#start(work)
+
+    const withView = (tx: OpenTransaction): Promise<Result> => work(tx.view)
+    if (key === undefined) return this.#start(withView)
     if (this.#keys === undefined)
       throw invalidOption('run', 'key', key, 'none, unless connect() is given keys: { database }')
-    return this.#keys.once(key, request, work, (attempt) => this.#start(attempt))
+    return this.#keys.once(key, request, withView, (attempt) => this.#start(attempt))
   }
 
   #barrierOf(where: string, handle: DatabaseHandle): Barrier<ResourceManager> {
@@ -301,7 +303,7 @@ export class Transactions implements AsyncClosable {
       reportEnd = database.pool?.reportToCaller(signal, tx.holder, () => tx.poolWait)
       return pass(await branch, () => {
         hasStarted = true
-        return tx.perform(work)
+        return tx.perform(() => work(tx.view))
       })
     }
 
@@ -329,7 +331,7 @@ export class Transactions implements AsyncClosable {
    * }))
    * ```
    */
-  idempotent<Message, Context extends { readonly messageId: string | undefined }>(
+  idempotent<Message, Context extends { readonly messageId: string | undefined } = IdempotentContext>(
     name: string,
     database: DatabaseHandle,
     handler: (message: Message, tx: Transaction, context: Context) => Promise<void>,

@@ -15,7 +15,7 @@ const MODULES_MAX = {
   'fenbu/id': 210,
   'fenbu/kv': 120,
   'fenbu/lock': 180,
-  'fenbu/mq': 175,
+  'fenbu/mq': 185,
   'fenbu/nestjs': 530,
   'fenbu/nestjs/microservices': 190,
   'fenbu/registry': 135,

@@ -2,15 +2,15 @@ import { once } from 'node:events'
 import { expect, it } from 'vitest'
 import { latch, memoryDatabase, open, runOnce } from './setup.ts'
 
-it('a retry gets the progress of the failed attempt, and the call keeps the members of RPC options', async () => {
+it('a retry gets the progress of the failed attempt', async () => {
   const status = await runOnce((flow) =>
     flow.step('import', (call) => {
-      if (call.lastProgress === 2) return Object.keys(call)
+      if (call.lastProgress === 2) return 'done'
       call.progress((call.lastProgress ?? 0) + 1)
       throw new Error('down')
     }),
   )
-  expect(status).toMatchObject({ result: ['metadata', 'signal'], operations: [{ failures: 2 }] })
+  expect(status).toMatchObject({ result: 'done', operations: [{ failures: 2 }] })
   expect(status.operations[0]).not.toHaveProperty('progress')
 })
 

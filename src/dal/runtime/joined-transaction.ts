@@ -3,7 +3,7 @@ import { isFenbuError } from '../../platform/base/index.ts'
 import type { SqlErrorKind } from '../../platform/engines/index.ts'
 import { txError } from '../../platform/sql/shared.ts'
 import type { Transaction as GlobalTransaction, Transactions } from '../../transaction/index.ts'
-import type { OpenTransaction } from '../../transaction/shared.ts'
+import { type OpenTransaction, originalOf } from '../../transaction/shared.ts'
 import { dalError, rulesOf } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
@@ -27,7 +27,7 @@ export class JoinedTransaction extends Transaction {
     manager?: Transactions,
   ) {
     super(cluster, settings)
-    this.#tx = tx as OpenTransaction
+    this.#tx = originalOf(tx) as OpenTransaction
     this.#end = end
     this.#manager = manager
   }
@@ -46,7 +46,7 @@ export class JoinedTransaction extends Transaction {
     return new Promise((resolve, reject) => {
       const stayOpen = (tx: GlobalTransaction): Promise<void> =>
         new Promise((commit, rollBack) => {
-          if (isolation) (tx as OpenTransaction).setIsolation(isolation)
+          if (isolation) (originalOf(tx) as OpenTransaction).setIsolation(isolation)
 
           const end: End = (commits) => {
             if (commits) commit()

@@ -33,17 +33,10 @@ import type { Hook } from './hooks/hook.ts'
 import { LimitHook } from './hooks/limit-hook.ts'
 import { AdaptiveHook, SheddingHook } from './hooks/overload-hooks.ts'
 import { Retrier } from './retrier.ts'
+import { AttemptContext, type RunContext } from './run-context.ts'
 
 const IS_FAILURE = new UserHook('isFailure')
 const FALLBACK_WHEN = new UserHook('fallbackWhen')
-
-/** The argument of a governed function. */
-export interface RunContext {
-  /** Aborts on timeout, when the caller aborts, or when a concurrent hedged attempt wins. */
-  readonly signal: AbortSignal
-  /** Attempt number, from 1; each retry or hedge increments it. Use it to choose another replica. */
-  readonly attempt: number
-}
 
 export interface Guard<Answer = never> {
   /**
@@ -275,7 +268,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     call.began = true
     call.run.began()
     call.startMs = this.#now()
-    const running = started(fn, call)
+    const running = started(fn, new AttemptContext(call))
     if (this.#settling.length > 0) {
       const settled = (): void => {
         for (const hook of this.#settling) hook.onSettled?.()

@@ -1,5 +1,5 @@
 import { isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
-import { guardListeners } from '../../platform/telemetry/index.ts'
+import { guardListeners, loggable } from '../../platform/telemetry/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { LockWorld } from '../world.ts'
 import type { WaitLimit } from './wait-limit.ts'
@@ -108,7 +108,7 @@ function isConnectionFailure(cause: unknown): boolean {
  */
 function termUntil(stops: readonly AbortSignal[], lease: FencedLease): FencedLease {
   const signal = guardListeners(AbortSignal.any([lease.signal, ...stops]))
-  return {
+  const term: FencedLease = {
     name: lease.name,
     token: lease.token,
     signal,
@@ -117,4 +117,5 @@ function termUntil(stops: readonly AbortSignal[], lease: FencedLease): FencedLea
     close: () => lease.close(),
     [Symbol.asyncDispose]: () => lease.close(),
   }
+  return loggable(term, term.token)
 }

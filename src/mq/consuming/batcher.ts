@@ -23,7 +23,7 @@ export interface BatchOptions extends ConsumeOptions {
 
 interface Entry<Body> {
   readonly body: Body
-  readonly context: Delivery
+  readonly delivery: Delivery
   /** Monotonic time from which it starts a batch that is not full. */
   readonly dueMs: number
   readonly resolve: () => void
@@ -60,10 +60,10 @@ export class Batcher<Body> {
   }
 
   /** Settles as the batch of the message does. */
-  readonly handle = (body: Body, context: Delivery): Promise<void> =>
+  readonly handle = (body: Body, _context: MessageContext, delivery: Delivery): Promise<void> =>
     new Promise((resolve, reject) => {
       const dueMs = this.#world.clock.monotonicMs() + this.#waitMs
-      this.#waiting.push({ body, context, dueMs, resolve, reject })
+      this.#waiting.push({ body, delivery, dueMs, resolve, reject })
       this.#dispatch()
     })
 
@@ -80,9 +80,9 @@ export class Batcher<Body> {
 
   #dispatch(): void {
     while (this.#running < this.#concurrency && this.#waiting.length > 0) {
-      const { dueMs, context } = this.#waiting[0]!
+      const { dueMs, delivery } = this.#waiting[0]!
       const leftMs = dueMs - this.#world.clock.monotonicMs()
-      if (!runsAlone(context) && this.#waiting.length < this.size && leftMs > 0 && !this.#isFlushing) {
+      if (!runsAlone(delivery) && this.#waiting.length < this.size && leftMs > 0 && !this.#isFlushing) {
         this.#timer ??= this.#world.timers.after(leftMs, () => {
           this.#timer = undefined
           this.#dispatch()
@@ -91,7 +91,7 @@ export class Batcher<Body> {
       }
       this.#timer?.cancel()
       this.#timer = undefined
-      const end = this.#waiting.findIndex((entry, at) => at === this.size || runsAlone(entry.context))
+      const end = this.#waiting.findIndex((entry, at) => at === this.size || runsAlone(entry.delivery))
       void this.#run(this.#waiting.splice(0, end < 0 ? this.size : Math.max(1, end)))
     }
   }
@@ -99,13 +99,13 @@ export class Batcher<Body> {
   async #run(entries: readonly Entry<Body>[]): Promise<void> {
     this.#running++
     const probe = (): Promise<unknown> | undefined =>
-      entries.find(({ context }) => context.canSettle)?.context.probe()
+      entries.find(({ delivery }) => delivery.canSettle)?.delivery.probe()
     for (let pending = probe(); pending; pending = probe()) await pending
 
     // A message may have expired meanwhile, or lost its channel.
     const batch: Entry<Body>[] = []
     for (const entry of entries) {
-      const { startError } = entry.context
+      const { startError } = entry.delivery
       if (startError) entry.reject(startError)
       else batch.push(entry)
     }
@@ -123,7 +123,7 @@ export class Batcher<Body> {
 
   #call(batch: readonly Entry<Body>[]): unknown {
     const bodies = batch.map(({ body }) => body)
-    const contexts = batch.map(({ context }) => context)
+    const contexts = batch.map(({ delivery }) => delivery.context)
     if (this.timeout === undefined) return this.#handler(bodies, contexts)
     return this.timeout.run(contexts, (limited) => this.#handler(bodies, limited))
   }
@@ -137,7 +137,7 @@ export class Batcher<Body> {
     }
 
     // The error does not say which message is the bad one.
-    for (const { context } of batch) context.runsAlone = true
+    for (const { delivery } of batch) delivery.runsAlone = true
     this.#waiting = [...batch, ...this.#waiting]
   }
 }

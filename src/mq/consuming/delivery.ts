@@ -1,5 +1,6 @@
 import type { Clock, ListNode } from '../../platform/base/index.ts'
 import { crc32 } from '../../platform/bytes/index.ts'
+import { loggable } from '../../platform/telemetry/index.ts'
 import type { FieldValue } from '../../protocols/amqp/index.ts'
 import type { Channel } from '../connection/channel.ts'
 import type { ReceivedMessage } from '../connection/content.ts'
@@ -56,7 +57,7 @@ export interface DeliverySource {
 }
 
 /** A message that the broker has delivered to a consumer, with the means to acknowledge or requeue it. */
-export class Delivery implements MessageContext {
+export class Delivery {
   readonly message: ReceivedMessage<'basic.deliver'>
   readonly signal: AbortSignal
   /** Undefined if the message has no id. */
@@ -79,6 +80,7 @@ export class Delivery implements MessageContext {
   /** Number of failed attempts that were retried in place. */
   #retries = 0
   #retryDelayMs: number | undefined
+  #context: MessageContext | undefined
 
   constructor(message: ReceivedMessage<'basic.deliver'>, source: DeliverySource, receivedMs: number) {
     this.message = message
@@ -200,10 +202,32 @@ export class Delivery implements MessageContext {
     return originalExchangeOf(this.message)
   }
 
-  get headers(): Readonly<Record<string, FieldValue>> {
-    const { headers } = this.message.properties
-    markReceivedRoutes(headers)
-    return Object.fromEntries(headers ?? [])
+  /**
+   * The context for the application, which may copy or log it. It is a plain object with the values of one attempt,
+   * because a delivery that is retried in place changes while an earlier handler may still be running.
+   */
+  get context(): MessageContext {
+    const { attempt, redelivered } = this
+    if (this.#context?.attempt === attempt && this.#context.redelivered === redelivered) return this.#context
+
+    const { signal, messageId, sentAt, application, type, routingKey, exchange, key } = this
+    const table = this.message.properties.headers
+    markReceivedRoutes(table)
+    const headers = table ? Object.fromEntries(table) : {}
+    this.#context = {
+      signal,
+      redelivered,
+      attempt,
+      messageId,
+      sentAt,
+      application,
+      type,
+      routingKey,
+      exchange,
+      key,
+      headers,
+    }
+    return table ? loggable(this.#context, headers) : this.#context
   }
 
   /** See `Liveness.probe`. Start the handler in the same microtask in which this returns undefined, unless there is a `startError`. */

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events'
 import { abortableWait, onAbort, withTimeout } from '../../platform/base/index.ts'
 import { AttemptTimer } from '../../platform/base/internal.ts'
 import { guardListeners, warn } from '../../platform/telemetry/index.ts'
-import type { Delivery, MessageContext } from '../consuming/delivery.ts'
+import type { MessageContext } from '../consuming/delivery.ts'
 import { mqClientError } from '../errors.ts'
 import type { HandlerLimit } from '../messages/message-format.ts'
 import type { MqClientWorld } from '../world.ts'
@@ -31,9 +31,8 @@ export class HandlerTimeout {
   }
 
   /** Returns the handler of single messages with the time limit. */
-  readonly limit: HandlerLimit = (handler) => (body, delivery) =>
-    // Only a batcher needs more than the context, and it applies the limit itself.
-    this.run([delivery], ([context]) => handler(body, context as Delivery))
+  readonly limit: HandlerLimit = (handler) => (body, context, delivery) =>
+    this.run([context], ([limited = context]) => handler(body, limited, delivery))
 
   /** Settles as `handle` does, or rejects with `MQ_HANDLER_TIMEOUT`. `handle` gets contexts whose signals also abort then. */
   async run(
@@ -41,7 +40,7 @@ export class HandlerTimeout {
     handle: (contexts: MessageContext[]) => unknown,
   ): Promise<unknown> {
     const signals = new AttemptSignals()
-    const limited = contexts.map((context) => withSignal(context, signals.following(context.signal)))
+    const limited = contexts.map((context) => ({ ...context, signal: signals.following(context.signal) }))
     let begin!: (result: Promise<unknown>) => void
     const handled = new Promise((resolve) => {
       begin = resolve
@@ -110,24 +109,5 @@ class AttemptSignals {
   /** Stops following the sources, which outlive the attempt. */
   release(): void {
     for (const remove of this.#removers) remove()
-  }
-}
-
-/** A copy, because a delivery that is retried in place changes while the handler of an earlier attempt may still read it. */
-function withSignal(context: MessageContext, signal: AbortSignal): MessageContext {
-  const { redelivered, attempt, messageId, sentAt, application, type, routingKey, exchange, key, headers } =
-    context
-  return {
-    signal,
-    redelivered,
-    attempt,
-    messageId,
-    sentAt,
-    application,
-    type,
-    routingKey,
-    exchange,
-    key,
-    headers,
   }
 }

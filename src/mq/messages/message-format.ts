@@ -13,7 +13,7 @@ import {
 import { warnOfValue } from '../../platform/telemetry/index.ts'
 import { EMPTY_TABLE, type MessageProperties } from '../../protocols/amqp/index.ts'
 import type { ReceivedMessage } from '../connection/content.ts'
-import type { Delivery } from '../consuming/delivery.ts'
+import type { Delivery, MessageContext } from '../consuming/delivery.ts'
 import { type MqClientErrorCode, mqClientError } from '../errors.ts'
 import { slotOf } from '../topology/partitions.ts'
 import { decodeBody, encodeBody, isJsonCodec, jsonCodec } from './codec.ts'
@@ -35,7 +35,8 @@ export interface Stamp {
   wallMs(): number
 }
 
-export type DeliveryHandler<Body> = (body: Body, delivery: Delivery) => unknown
+/** The application's handler gets only the first two arguments. */
+export type DeliveryHandler<Body> = (body: Body, context: MessageContext, delivery: Delivery) => unknown
 
 /** Returns the handler with the consumer's time limit, or the same handler if there is none. */
 export type HandlerLimit = <Body>(handler: DeliveryHandler<Body>) => DeliveryHandler<Body>
@@ -200,7 +201,11 @@ export class MessageFormat {
     const decoding = Promise.resolve(value).catch((cause: unknown) =>
       this.#undecodable(delivery.message, cause),
     )
-    const decoded = limit((_, { signal }) => abortable(decoding, signal))(undefined, delivery)
+    const decoded = limit((_, { signal }) => abortable(decoding, signal))(
+      undefined,
+      delivery.context,
+      delivery,
+    )
     const turn = Promise.allSettled([decoded, previous]).then(([outcome]) => outcome)
     this.#lastDecoded.set(handler, turn)
 
@@ -295,7 +300,7 @@ export function start<Body>(body: Body, delivery: Delivery, handler: DeliveryHan
   if (probe) return probe.then(() => start(body, delivery, handler))
   const { startError } = delivery
   if (startError) throw startError
-  return handler(body, delivery)
+  return handler(body, delivery.context, delivery)
 }
 
 /**

@@ -12,7 +12,7 @@ import { type Observable, tap } from 'rxjs'
 import { abortableWait, describeError, isFenbuError, isHttpAnswer } from '../../platform/base/index.ts'
 import { nestAnswerOf } from '../../platform/frameworks/index.ts'
 import { isObservable, type Observable as Subscribable, warn } from '../../platform/telemetry/index.ts'
-import { type AmbientCall, destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
+import { type AmbientCall, ambientCall, destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
 import { catches, nameOf } from '../metadata.ts'
 import { allValues, lastValue, subscribed } from '../observables.ts'
 import { Interception, type MethodRun } from './interception.ts'
@@ -53,7 +53,7 @@ export class Execution {
     this.#context = executionContext(method.type, method.handler, request, this.#response)
     this.#scope = new RequestScope(method, request)
     this.#signal = signal
-    this.#call = request.call as AmbientCall | undefined
+    this.#call = request.call && ambientCall()
   }
 
   /** Runs only the guards, ahead of `result` or `stream`, and then `next` in the async context that they have left. */

@@ -2,6 +2,7 @@ export { ConnectionLog } from './connection-log.ts'
 export { guardListeners } from './guarded-signal.ts'
 export { inspected } from './inspected.ts'
 export { isLogging, type LogRecord, log, warn, warnAtStart } from './log.ts'
+export { loggable } from './loggable.ts'
 export { type Logger, useLogger } from './logger.ts'
 export {
   type HistogramSample,

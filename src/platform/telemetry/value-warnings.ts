@@ -35,7 +35,7 @@ export function warnOfLostMessage(where: string, value: unknown, json: string): 
 
 /**
  * Visits the parts of a value that do not come back from JSON as they are: instances of classes, objects with
- * `toJSON`, `undefined` and `NaN`. `JSON.stringify` must have accepted the value. A replacer would be several times slower.
+ * `toJSON`, `undefined`, `NaN` and bigints. The value must have no cycle. A replacer would be much slower.
  */
 export function visitConverted(value: unknown, visit: Visitor): void {
   try {

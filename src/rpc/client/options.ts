@@ -41,6 +41,7 @@ import {
 } from '../core/index.ts'
 import type { LocalServer } from '../in-process.ts'
 import { type Interceptor, interceptorsOption } from '../interceptor-chain.ts'
+import { STEP_KEY } from '../step-calls.ts'
 import {
   type CompressionOptions,
   type ResolvedCompressionOptions,
@@ -458,7 +459,7 @@ export function resolveCallOptions(
     readonly tag?: string | false | undefined
   },
 ): ResolvedCallOptions {
-  checkKnownOptions(where, options, CALL_OPTIONS)
+  checkNames(where, options, CALL_OPTIONS)
   if (options.metadata !== undefined) checkRecord(where, 'metadata', options.metadata, 'an object of strings')
   const key = options.idempotencyKey
   const streamMs = streamTimeoutOption(where, options.streamTimeoutMs, defaults.streamTimeoutMs)
@@ -495,14 +496,7 @@ export function splitInvokeOptions(
   method: string,
   options: InvokeOptions,
 ): { readonly service: ServiceOptions; readonly call: CallOptions } {
-  checkKnownOptions(where, options, [
-    ...CALL_OPTIONS,
-    'version',
-    'group',
-    'retries',
-    'loadBalance',
-    'idempotent',
-  ])
+  checkNames(where, options, [...CALL_OPTIONS, 'version', 'group', 'retries', 'loadBalance', 'idempotent'])
   const { version, group, retries, loadBalance, idempotent, ...call } = options
   const service = {
     ...(version !== undefined && { version }),
@@ -533,4 +527,11 @@ export interface Sticky {
 
 function stickyOption(where: string, given: boolean): Sticky | undefined {
   return booleanOption(where, 'sticky', given, false) ? { instanceId: undefined } : undefined
+}
+
+/** The argument of a workflow's step also serves as the options of a call, which ignores its other members. */
+function checkNames(where: string, options: CallOptions, known: readonly string[]): void {
+  const isOfStep =
+    options?.metadata?.[STEP_KEY] !== undefined || Object.hasOwn(Object(options), 'lastProgress')
+  checkKnownOptions(where, options, isOfStep ? [...known, 'progress', 'lastProgress', 'toJSON'] : known)
 }

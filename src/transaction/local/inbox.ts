@@ -19,7 +19,7 @@ import { TaskLog } from '../../platform/telemetry/index.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
-import { type RunningStep, signalOf } from '../saga/step.ts'
+import { type IdempotentContext, type RunningStep, signalOf } from '../saga/step.ts'
 import { NODE_WORLD } from '../world.ts'
 
 /** Options of `openInbox`. */
@@ -41,7 +41,7 @@ export interface Inbox<Client> extends AsyncClosable {
    * message id, so a redelivery is skipped. When `context.signal` aborts, the transaction is rolled back without waiting for
    * the handler.
    */
-  idempotent<Message, Context extends { readonly messageId: string | undefined }>(
+  idempotent<Message, Context extends { readonly messageId: string | undefined } = IdempotentContext>(
     consumer: string,
     handler: (message: Message, tx: TransactionOf<Client>, context: Context) => Promise<unknown>,
   ): (message: Message, context: Context) => Promise<void>

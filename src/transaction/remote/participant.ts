@@ -51,7 +51,7 @@ export function participantOf<Methods extends ParticipantMethods>(
         throw txError('TX_NESTED', text)
       }
       branchesOfCalls.set(call, branches)
-      return branches.prepare(name, call.signal, (tx) => work.call(methods, tx, ...values))
+      return branches.prepare(name, call.signal, (tx) => work.call(methods, tx.view, ...values))
     }
     return [method, handler]
   })

@@ -7,6 +7,7 @@ import { heuristicRollback } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { OpenTransaction } from '../run/open-transaction.ts'
 import type { Transaction } from '../run/transaction.ts'
+import { originalOf } from '../run/transaction-view.ts'
 import type { Step } from '../saga/step.ts'
 import type { Steps } from '../saga/steps.ts'
 import type { TransactionWorld } from '../world.ts'
@@ -73,7 +74,8 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     )
   }
 
-  in(tx: Transaction): ReturnType<ParticipatingService<Service>['in']> {
+  in(given: Transaction): ReturnType<ParticipatingService<Service>['in']> {
+    const tx = originalOf(given)
     if (!(tx instanceof OpenTransaction))
       throw invalidOption(this.#step.name, 'tx', tx, 'the transaction that run() passed to its function')
     const get = (plain: object, name: string | symbol): unknown =>

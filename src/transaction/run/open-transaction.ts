@@ -19,6 +19,7 @@ import { groupOf } from './database-group.ts'
 import { poolWaitOf } from './pool-wait.ts'
 import { checkNotHeld } from './propagation.ts'
 import type { AmbientTransaction, Transaction } from './transaction.ts'
+import { viewOf } from './transaction-view.ts'
 
 interface Limits extends BranchLimits {
   readonly maxEventBytes: number
@@ -27,7 +28,7 @@ interface Limits extends BranchLimits {
 /**
  * The state of a transaction while its function runs: its branches, its events and the nested runs that have joined it.
  *
- * The application receives this object as `tx`. A database gets its branch when the function first uses it, and that branch is
+ * The application receives its `view` as `tx`. A database gets its branch when the function first uses it, and that branch is
  * enlisted with the coordinator once it has a connection. `Runner` reads the remaining members to finish the transaction.
  */
 export class OpenTransaction implements Transaction, AmbientTransaction, Work {
@@ -67,6 +68,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly #topics: ReadonlyMap<string, EventTopic>
   readonly #steps: Steps
   #limits: Limits
+  #view: Transaction | undefined
   #isRevoked = false
   #stepSignal: AbortSignal | undefined
   /** Number of nested runs in flight. */
@@ -94,6 +96,11 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     this.#topics = topics
     this.#steps = steps
     this.#limits = limits
+  }
+
+  get view(): Transaction {
+    this.#view ??= viewOf(this)
+    return this.#view
   }
 
   use<Handle extends DatabaseHandle>(handle: Handle): Promise<SessionOf<Handle>> {
@@ -269,7 +276,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     }
     this.#joined++
     try {
-      return await work(this)
+      return await work(this.view)
     } catch (cause) {
       this.#failure ??= { cause }
       throw cause

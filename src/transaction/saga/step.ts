@@ -77,6 +77,13 @@ export interface Attempt {
   readonly timeoutMs?: number
 }
 
+/** The context of an idempotent handler that declares none. */
+export interface IdempotentContext {
+  readonly messageId: string | undefined
+  /** Rolls back the handler's transaction when it aborts. */
+  readonly signal?: AbortSignal | undefined
+}
+
 /** The context of a message may come from another library, in which `signal` need not be an `AbortSignal`. */
 export function signalOf(attempt: object | undefined): AbortSignal | undefined {
   const signal = (attempt as Attempt | undefined)?.signal

@@ -1,7 +1,7 @@
 import { abortable, isFenbuError } from '../../platform/base/index.ts'
 import { AttemptTimer } from '../../platform/base/internal.ts'
 import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
-import { guardListeners, isObservable, log } from '../../platform/telemetry/index.ts'
+import { guardListeners, isObservable, log, loggable } from '../../platform/telemetry/index.ts'
 import { checkCallsOfStep, STEP_KEY } from '../../rpc/internal.ts'
 import {
   type Attempt,
@@ -15,7 +15,7 @@ import {
   type Write,
   workflowError,
 } from '../core/index.ts'
-import type { FlowCall } from '../flow.ts'
+import type { ActionCall, FlowCall } from '../flow.ts'
 import type { Spans } from '../spans.ts'
 import type { RunStore } from '../store/run-store.ts'
 import { decode, encodeResult, storedErrorOf } from '../values.ts'
@@ -151,8 +151,8 @@ export class Attempts {
     }
   }
 
-  /** Completes the `ActionCall`. The added members are not enumerable, because the object also serves as the options of an RPC call. */
-  #actionCall({ index, progress }: StepCommand, { metadata, signal }: FlowCall): FlowCall {
+  /** Completes the `ActionCall`. The options of an RPC call accept all its members. */
+  #actionCall({ index, progress }: StepCommand, { metadata, signal }: FlowCall): ActionCall {
     const { operation } = this.#function.effectAt(index)
     const attempt = this.#current
 
@@ -162,15 +162,15 @@ export class Attempts {
       const defect = typeof encoded === 'string' ? progress.report(encoded) : encoded
       if (defect) attempt?.abort(new DefectError(defect))
     }
-    return Object.defineProperties(
-      {
-        metadata,
-        signal: operation.isInterruptible
-          ? guardListeners(AbortSignal.any([signal, this.#function.readSignal()]))
-          : signal,
-      },
-      { progress: { value: report }, lastProgress: { value: decode(progress.last) } },
-    )
+    const call = {
+      metadata,
+      signal: operation.isInterruptible
+        ? guardListeners(AbortSignal.any([signal, this.#function.readSignal()]))
+        : signal,
+      progress: report,
+      lastProgress: decode(progress.last),
+    }
+    return loggable(call, call.lastProgress)
   }
 
   /** A barrier would let one of several calls of a method take effect, and perhaps the compensation of another one. */

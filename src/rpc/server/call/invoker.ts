@@ -109,7 +109,7 @@ export class Invoker {
    */
   begin(call: ServerCall, active: boolean = false): void {
     const authorize = this.#authorize
-    if (authorize !== undefined) call.context.resume(() => checkAuthorized(authorize, call))
+    if (authorize !== undefined) call.context.resume(() => checkAuthorized(authorize, call.view))
     this.#governance.start(call, this.#waiter)
     this.#inFlight++
 

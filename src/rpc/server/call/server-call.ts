@@ -17,6 +17,7 @@ import {
 import type { Admission } from '../../policy/admission.ts'
 import type { ProviderSpan } from '../../telemetry/index.ts'
 import type { OwnedStream } from '../../transport/owned-stream.ts'
+import { CallView } from './call-view.ts'
 import { codeOf } from './failure.ts'
 
 /**
@@ -40,7 +41,7 @@ export interface CallOwner {
   stream(call: ServerCall, source: OwnedStream): void
 }
 
-/** The server-side state of one call, on either transport. The handler sees it as `currentCall()`. */
+/** The server-side state of one call, on either transport. The handler gets its `view` from `currentCall()`. */
 export class ServerCall implements AmbientCall, Deadline {
   dueMs = 0
   slot = -1
@@ -91,6 +92,7 @@ export class ServerCall implements AmbientCall, Deadline {
   #counted = false
   /** True while an abort is withheld from the handler. */
   #shielded = false
+  #view: CallView | undefined
   #controller: AbortController | undefined
   #dependents: Set<DependentCall> | undefined
 
@@ -138,6 +140,11 @@ export class ServerCall implements AmbientCall, Deadline {
 
   get idempotencyKey(): string | undefined {
     return this.metadata[IDEMPOTENCY_KEY]
+  }
+
+  get view(): CallView {
+    this.#view ??= new CallView(this)
+    return this.#view
   }
 
   /** Created on first use: most handlers need no signal, and one costs more than the rest of a call. */
