@@ -1,7 +1,7 @@
 import type { Clock, ListNode } from '../../platform/base/index.ts'
 import { crc32 } from '../../platform/bytes/index.ts'
 import { loggable } from '../../platform/telemetry/index.ts'
-import type { FieldValue } from '../../protocols/amqp/index.ts'
+import type { FieldTable, FieldValue } from '../../protocols/amqp/index.ts'
 import type { Channel } from '../connection/channel.ts'
 import type { ReceivedMessage } from '../connection/content.ts'
 import type { Liveness } from '../connection/liveness.ts'
@@ -212,8 +212,7 @@ export class Delivery {
 
     const { signal, messageId, sentAt, application, type, routingKey, exchange, key } = this
     const table = this.message.properties.headers
-    markReceivedRoutes(table)
-    const headers = table ? Object.fromEntries(table) : {}
+    const headers = table ? headersOf(table) : {}
     this.#context = {
       signal,
       redelivered,
@@ -280,4 +279,14 @@ export class Delivery {
     const replays = this.message.properties.headers?.get(HEADER.REPLAYS)
     return typeof replays === 'number' ? replays : 0
   }
+}
+
+function headersOf(table: FieldTable): MessageContext['headers'] {
+  markReceivedRoutes(table)
+  // `fromEntries` is several times slower, but an assignment to this name would replace the prototype.
+  if (table.has('__proto__')) return Object.fromEntries(table)
+
+  const headers: Record<string, FieldValue> = {}
+  for (const [name, value] of table) headers[name] = value
+  return headers
 }

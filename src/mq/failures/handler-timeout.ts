@@ -40,7 +40,7 @@ export class HandlerTimeout {
     handle: (contexts: MessageContext[]) => unknown,
   ): Promise<unknown> {
     const signals = new AttemptSignals()
-    const limited = contexts.map((context) => ({ ...context, signal: signals.following(context.signal) }))
+    const limited = contexts.map((context) => withSignal(context, signals))
     let begin!: (result: Promise<unknown>) => void
     const handled = new Promise((resolve) => {
       begin = resolve
@@ -60,7 +60,7 @@ export class HandlerTimeout {
       const timer = new AttemptTimer({ timers, clock }, this.#timeoutMs, (advice) =>
         resolve(timedOut(advice)),
       )
-      for (const { signal } of limited) timer.attachTo(signal)
+      signals.timer = timer
       handled.then(resolve, reject)
       return () => timer.cancel()
     })
@@ -84,10 +84,17 @@ export class HandlerTimeout {
   }
 }
 
-/** The signals of one attempt. The messages of a batch can come from several channels, each with a signal of its own. */
+/**
+ * The signals of one attempt. The messages of a batch can come from several channels, each with a signal of its own.
+ * They are created on first use, because a signal costs about as much as the rest of a message.
+ */
 class AttemptSignals {
+  /** Set before the handler starts. */
+  timer: AttemptTimer | undefined
   readonly #controllers = new Map<AbortSignal, AbortController>()
   readonly #removers: (() => void)[] = []
+  #timeout: Error | undefined
+  #isReleased = false
 
   /** Returns a signal that aborts with `source`, and on `abort`. */
   following(source: AbortSignal): AbortSignal {
@@ -98,16 +105,37 @@ class AttemptSignals {
     // Every message of a batch may listen.
     setMaxListeners(0, controller.signal)
     this.#controllers.set(source, controller)
-    this.#removers.push(onAbort(source, (reason) => controller.abort(reason)))
+    this.timer?.attachTo(controller.signal)
+
+    if (this.#timeout) controller.abort(this.#timeout)
+    else if (!this.#isReleased) this.#removers.push(onAbort(source, (reason) => controller.abort(reason)))
+    else if (source.aborted) controller.abort(source.reason)
     return guardListeners(controller.signal)
   }
 
-  abort(reason: unknown): void {
+  abort(reason: Error): void {
+    this.#timeout = reason
     for (const controller of this.#controllers.values()) controller.abort(reason)
   }
 
   /** Stops following the sources, which outlive the attempt. */
   release(): void {
+    this.#isReleased = true
     for (const remove of this.#removers) remove()
+  }
+}
+
+function withSignal(context: MessageContext, signals: AttemptSignals): MessageContext {
+  let signal: AbortSignal | undefined
+  return {
+    ...context,
+    get signal() {
+      signal ??= signals.following(context.signal)
+      return signal
+    },
+    // A wrapper of the handler may replace it, as it can without a time limit.
+    set signal(replacement) {
+      signal = replacement
+    },
   }
 }

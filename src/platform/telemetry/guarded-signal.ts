@@ -17,8 +17,9 @@ const ABORT_LISTENER = new UserHook('a listener of a signal', 'FenbuHandlerFailu
  * treat them as uncaught exceptions, so one timeout would end the process with all its other work.
  */
 export function guardListeners(signal: AbortSignal, { occasion, bind }: GuardOptions = {}): AbortSignal {
-  const guards = new WeakMap<object, Guard>()
+  let guards: WeakMap<object, Guard> | undefined
   const guardOf = (listener: Listener): Guard => {
+    guards ??= new WeakMap()
     const known = guards.get(listener)
     if (known !== undefined) return known
 
@@ -31,16 +32,12 @@ export function guardListeners(signal: AbortSignal, { occasion, bind }: GuardOpt
   }
 
   const { addEventListener: add, removeEventListener: remove } = signal
-  // A test may spy on these methods, and Node itself deals with a listener that is no object.
-  const method = (
-    value: (type: string, listener: Listener, options?: object) => void,
-  ): PropertyDescriptor => ({ value, writable: true, configurable: true })
-  return Object.defineProperties(signal, {
-    addEventListener: method((type, listener, options) =>
-      add.call(signal, type, Object(listener) === listener ? guardOf(listener) : listener, options),
-    ),
-    removeEventListener: method((type, listener, options) =>
-      remove.call(signal, type, guards.get(listener) ?? listener, options),
-    ),
-  })
+  signal.addEventListener = (type: string, listener: Listener, options?: object | boolean) => {
+    // Node itself deals with a listener that is no object.
+    add.call(signal, type, Object(listener) === listener ? guardOf(listener) : listener, options)
+  }
+  signal.removeEventListener = (type: string, listener: Listener, options?: object | boolean) => {
+    remove.call(signal, type, guards?.get(listener) ?? listener, options)
+  }
+  return signal
 }

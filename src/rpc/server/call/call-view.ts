@@ -11,16 +11,7 @@ export class CallView implements CurrentCall {
       return this.#call.signal
     },
   }
-  /** It changes when the call opens a stream, or works for a later caller with the same idempotency key. */
-  static readonly #DEADLINE: PropertyDescriptor & ThisType<CallView> = {
-    enumerable: true,
-    configurable: true,
-    get() {
-      return this.#call.deadline
-    },
-  }
 
-  declare readonly deadline: number
   declare readonly signal: AbortSignal
   readonly service: string
   readonly method: string
@@ -32,6 +23,8 @@ export class CallView implements CurrentCall {
   readonly idempotencyKey: string | undefined
   readonly principal: string | undefined
   readonly peer: string
+  /** The call keeps it up to date. Defining a getter would cost more than all other fields. */
+  deadline: number
   readonly remainingMs: () => number
   readonly #call: CurrentCall
 
@@ -46,9 +39,9 @@ export class CallView implements CurrentCall {
     this.idempotencyKey = call.idempotencyKey
     this.principal = call.principal
     this.peer = call.peer
+    this.deadline = call.deadline
     this.remainingMs = () => call.remainingMs()
     this.#call = call
     Object.defineProperty(this, 'signal', CallView.#SIGNAL)
-    Object.defineProperty(this, 'deadline', CallView.#DEADLINE)
   }
 }

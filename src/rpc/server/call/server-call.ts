@@ -52,8 +52,6 @@ export class ServerCall implements AmbientCall, Deadline {
   readonly metadata: Metadata
   readonly principal: string | undefined
   readonly peer: string
-  /** The call's deadline, or the stream's once one is open. */
-  deadline: number
   args: readonly unknown[]
   readonly provided: ProvidedMethod
   readonly owner: CallOwner
@@ -92,6 +90,7 @@ export class ServerCall implements AmbientCall, Deadline {
   #counted = false
   /** True while an abort is withheld from the handler. */
   #shielded = false
+  #deadline: number
   #view: CallView | undefined
   #controller: AbortController | undefined
   #dependents: Set<DependentCall> | undefined
@@ -116,7 +115,7 @@ export class ServerCall implements AmbientCall, Deadline {
     this.attempt = attempt
     this.metadata = metadata
     this.arrivedMs = arrivedMs
-    this.deadline = arrivedMs + Math.min(timeoutMs, TIMEOUT_MS_MAX)
+    this.#deadline = arrivedMs + Math.min(timeoutMs, TIMEOUT_MS_MAX)
     this.peer = peer
     this.principal = principal
     this.owner = owner
@@ -140,6 +139,16 @@ export class ServerCall implements AmbientCall, Deadline {
 
   get idempotencyKey(): string | undefined {
     return this.metadata[IDEMPOTENCY_KEY]
+  }
+
+  /** The call's deadline, or the stream's once one is open. */
+  get deadline(): number {
+    return this.#deadline
+  }
+
+  set deadline(atMs: number) {
+    this.#deadline = atMs
+    if (this.#view) this.#view.deadline = atMs
   }
 
   get view(): CallView {

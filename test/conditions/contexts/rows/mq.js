@@ -1,4 +1,5 @@
-import { forEach } from '../../cell.js'
+import assert from 'node:assert/strict'
+import { forEach, reportOf } from '../../cell.js'
 import { CONSUMERS, openConsumer } from '../../setups/mq.js'
 import { IN_GATE, MESSAGE } from '../members.js'
 
@@ -19,6 +20,20 @@ export const rows = {
       [`${via} with a timeout`]: row({ handlerTimeoutMs: 60_000 }),
     }
   }),
+  'handler that reads its signal only after the timeout': {
+    members: MESSAGE,
+    gate: IN_GATE,
+    async run(take) {
+      let late
+      const hang = (_, context) =>
+        new Promise(() => {
+          late = context
+        })
+      await deliver(hang, { handlerTimeoutMs: 1 })
+      await reportOf('message.dead')
+      assert.equal(take(late).signal.reason.code, 'MQ_HANDLER_TIMEOUT')
+    },
+  },
   onDead: {
     members: MESSAGE,
     run: (take) =>
