@@ -39,7 +39,8 @@ export function describeError(error: unknown, lengthMax: number = LENGTH_MAX): s
 /** Like `describeError`, without the name or the code in front of the first message. */
 export function describeProblem(error: unknown): string {
   const message = textProperty(error, 'message')
-  return describeError(message === '' ? error : { message, errors: membersOf(error), cause: causeOf(error) })
+  const unnamed = message === '' ? error : { message, errors: membersOf(error), cause: causeOf(error) }
+  return joined(reasonsOf(unnamed, isFenbuError(error)), LENGTH_MAX)
 }
 
 /** The part of the description that follows the error's own text. Empty if there is none. */
@@ -60,7 +61,10 @@ export function membersOf(error: unknown): readonly unknown[] {
 }
 
 /** The error and all that have led to it, outermost first, without those that an earlier one quotes. */
-export function reasonsOf(error: unknown): readonly Reason[] {
+export function reasonsOf(
+  error: unknown,
+  isOwn: boolean = propertyOf(error, 'name') === 'FenbuError',
+): readonly Reason[] {
   const reasons: Reason[] = []
   const seen = new Set<unknown>()
 
@@ -74,7 +78,10 @@ export function reasonsOf(error: unknown): readonly Reason[] {
     const members = membersOf(each)
     // Node's error for a host whose addresses have all failed says nothing beyond its members.
     const isOnlyList = message === '' && members.length > 0
-    const isShown = !isOnlyList && !(isCause && outerText.includes(message || text))
+    // An HTTP client repeats the message of its cause, but not the code. fenbu's messages quote what matters.
+    const addsCode = !isOwn && !outerText.includes(textProperty(each, 'code'))
+    const isQuoted = isCause && outerText.includes(message || text) && !addsCode
+    const isShown = !isOnlyList && !isQuoted
     if (isShown) {
       // The application has not chosen to show a cause, so that must pass the filter of the log too.
       reasons.push({ link, text: printable(hideSecrets(isCause ? withoutLoggedSecrets(text) : text)) })

@@ -179,12 +179,12 @@ export class GroupCommit {
   }
 
   /** Fails the log permanently. Also called when another part of the log sees a disk error. */
-  fail(cause: unknown): void {
+  fail(cause: unknown, suspect = 'the disk'): void {
     if (this.#failure) return
     const why = errorMessage(cause)
     this.#failure = storageError(
       'STORAGE_FAILED',
-      `the log failed and accepts no more writes: ${why}; stop this node, check the disk, start it again`,
+      `the log failed and accepts no more writes: ${why}; stop this node, check ${suspect}, start it again`,
       { cause },
     )
     try {
@@ -207,7 +207,7 @@ export class GroupCommit {
       } catch (cause) {
         thrown.push(cause)
       }
-    if (thrown.length > 0) this.fail(thrown[0])
+    if (thrown.length > 0) this.fail(thrown[0], 'the callback of the write')
   }
 
   #start(): void {

@@ -8,6 +8,7 @@
 //
 // `hook` is the name that the warning must have. `isPlain` marks a place that needs a value and awaits no promise,
 // `throwFails` one at which only a throw fails the use, and `isUncaught` one that is documented to rethrow.
+// `says` is a pattern for the message of a use that fails.
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import { defer, reports, until } from '../cell.js'
@@ -59,6 +60,8 @@ export async function check(row, condition) {
     const end = await use(FAULTS[condition])
     if (effect === 'fails') assert.ok('error' in end, `it was allowed: ${inspect(end)}`)
     else if (effect !== 'any') assert.deepEqual(end, control)
+
+    if (row.says && effect === 'fails') assert.match(end.error.message, row.says)
 
     if (uncaught) await until('uncaught exception', () => uncaught.length > 0)
     else if (hook && !(row.throwFails && condition.startsWith('throws')))

@@ -30,6 +30,10 @@ it.each([
   ['Error: one; caused by denied (using password: NO)', () => caused('one', 'denied (using password: NO)')],
   ['Error: one; caused by amqp://broker', () => caused('one', 'amqp://me:a/b@broker')],
   ['Error: amqp://me:***@broker', () => new Error('amqp://me:secret@broker')],
+  [
+    'Error: hang up; caused by Error: hang up (ECONNRESET)',
+    () => caused('hang up', Object.assign(new Error('hang up'), { code: 'ECONNRESET' })),
+  ],
   ['{ status: 502, body }', () => ({ status: 502, body: 'private' })],
   ['{ status: 503 }', () => new Response('', { status: 503 })],
   ['{ error }; caused by Error: one', () => ({ error: new Error('one') })],

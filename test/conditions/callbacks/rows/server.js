@@ -66,9 +66,8 @@ export const rows = {
       const records = [Buffer.from('paid')]
       stream.write({ records }, fn)
       // The first may share the batch of that write.
-      await stream.append(records)
-      await stream.append(records)
+      await stream.append(records).then(() => stream.append(records))
     },
-    { throwFails: true },
+    { throwFails: true, says: /check the callback/ },
   ),
 }
