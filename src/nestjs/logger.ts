@@ -1,11 +1,20 @@
 import { Logger as NestLogger } from '@nestjs/common'
-import { describeError } from '../platform/base/index.ts'
+import { describeError, escapeControls } from '../platform/base/index.ts'
 import type { Logger } from '../platform/telemetry/index.ts'
+
+/** An error as a log record describes it. */
+interface LoggedError {
+  readonly message: string
+  readonly stack?: string
+  readonly cause?: LoggedError
+}
 
 type Fields = Readonly<Record<string, unknown>> & {
   readonly event?: string
-  readonly error?: { readonly stack?: string }
+  readonly error?: LoggedError
 }
+
+const LINE_BREAK = /\s*[\r\n]\s*/g
 
 const nestLogger = new NestLogger('fenbu')
 
@@ -24,9 +33,15 @@ function lineOf(message: string, { error, ...fields }: Fields): string {
   const pairs = Object.entries(isWarning ? others : fields).map(
     ([name, value]) => `${name}=${shownValue(value)}`,
   )
-  const line = `${text}${error === undefined ? '' : `: ${describeError(error)}`} (${pairs.join(' ')})`
+  const line = `${text}${error === undefined ? '' : `: ${describeError(unwrapped(error))}`} (${pairs.join(' ')})`
   // Text from peers must not be able to begin a log entry of its own.
-  return line.replace(/\s*[\r\n]\s*/g, ' ')
+  return escapeControls(line.replace(LINE_BREAK, ' '))
+}
+
+/** Replaces the line breaks of a logged error and of its causes, which a description would escape. */
+function unwrapped(error: LoggedError): LoggedError {
+  const { message, cause } = error
+  return { ...error, message: message.replace(LINE_BREAK, ' '), ...(cause && { cause: unwrapped(cause) }) }
 }
 
 function shownValue(value: unknown): string {

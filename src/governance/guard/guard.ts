@@ -355,12 +355,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
 
   #isFailure(error: unknown): boolean {
     const { isFailure } = this.#options
-    try {
-      return IS_FAILURE.value(isFailure, isFailure(error))
-    } catch (failure) {
-      IS_FAILURE.report(failure)
-      return true
-    }
+    return IS_FAILURE.valueOr(true, isFailure, () => isFailure(error))
   }
 
   #emit(event: GuardEvent): void {

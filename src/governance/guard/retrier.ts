@@ -74,11 +74,6 @@ export class Retrier {
 
   #isRetried(error: unknown): boolean {
     const { when } = this.#options
-    try {
-      return WHEN.value(when, when(error))
-    } catch (failure) {
-      WHEN.report(failure)
-      return false
-    }
+    return WHEN.valueOr(false, when, () => when(error))
   }
 }

@@ -203,30 +203,16 @@ export class Delivery {
   }
 
   /**
-   * The context for the application, which may copy or log it. It is a plain object with the values of one attempt,
+   * The context for the application, which may copy or log it. It has the values of one attempt,
    * because a delivery that is retried in place changes while an earlier handler may still be running.
    */
   get context(): MessageContext {
     const { attempt, redelivered } = this
     if (this.#context?.attempt === attempt && this.#context.redelivered === redelivered) return this.#context
 
-    const { signal, messageId, sentAt, application, type, routingKey, exchange, key } = this
-    const table = this.message.properties.headers
-    const headers = table ? headersOf(table) : {}
-    this.#context = {
-      signal,
-      redelivered,
-      attempt,
-      messageId,
-      sentAt,
-      application,
-      type,
-      routingKey,
-      exchange,
-      key,
-      headers,
-    }
-    return table ? loggable(this.#context, headers) : this.#context
+    const context = new DeliveryContext(this)
+    this.#context = this.message.properties.headers ? loggable(context, context.headers) : context
+    return context
   }
 
   /** See `Liveness.probe`. Start the handler in the same microtask in which this returns undefined, unless there is a `startError`. */
@@ -278,6 +264,43 @@ export class Delivery {
   get #replays(): number {
     const replays = this.message.properties.headers?.get(HEADER.REPLAYS)
     return typeof replays === 'number' ? replays : 0
+  }
+}
+
+/** The documented part of a delivery, in own properties. */
+class DeliveryContext implements MessageContext {
+  readonly signal: AbortSignal
+  readonly redelivered: boolean
+  readonly attempt: number
+  readonly messageId: string | undefined
+  readonly sentAt: Date | undefined
+  readonly application: string | undefined
+  readonly type: string | undefined
+  readonly routingKey: string
+  readonly exchange: string | undefined
+  readonly key: string | undefined
+  readonly headers: MessageContext['headers']
+  readonly #message: ReceivedMessage
+
+  constructor(delivery: Delivery) {
+    const { headers } = delivery.message.properties
+    this.signal = delivery.signal
+    this.redelivered = delivery.redelivered
+    this.attempt = delivery.attempt
+    this.messageId = delivery.messageId
+    this.sentAt = delivery.sentAt
+    this.application = delivery.application
+    this.type = delivery.type
+    this.routingKey = delivery.routingKey
+    this.exchange = delivery.exchange
+    this.key = delivery.key
+    this.headers = headers ? headersOf(headers) : {}
+    this.#message = delivery.message
+  }
+
+  /** Undocumented, but programs in JavaScript can read other AMQP properties only here. A copy leaves it out. */
+  get message(): ReceivedMessage {
+    return this.#message
   }
 }
 

@@ -19,5 +19,5 @@ export function printable(text: string): string {
 
 /** Like `printable`, but keeps line breaks and tabs, as those of a stack. */
 export function printableLines(text: string): string {
-  return text.replace(/[^\n\t]+/g, printable)
+  return text.replaceAll('\r\n', '\n').replace(/[^\n\t]+/g, printable)
 }

@@ -1,7 +1,7 @@
 import { UserHook } from './user-hook.ts'
 
-type Listener = ((event: Event) => unknown) | { handleEvent(event: Event): unknown }
-type Guard = (event: Event) => void
+type Listener = ((event: unknown) => unknown) | { handleEvent(event: unknown): unknown }
+type Guard = (event: unknown) => void
 
 interface GuardOptions {
   /** See `UserHook.call`. */
@@ -23,7 +23,7 @@ export function guardListeners(signal: AbortSignal, { occasion, bind }: GuardOpt
     const known = guards.get(listener)
     if (known !== undefined) return known
 
-    const run = (event: Event): unknown =>
+    const run = (event: unknown): unknown =>
       typeof listener === 'function' ? listener.call(signal, event) : listener.handleEvent(event)
     const guard: Guard = (event) => void ABORT_LISTENER.call(() => run(event), occasion)
     const bound = bind?.(guard) ?? guard

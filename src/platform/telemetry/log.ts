@@ -87,14 +87,14 @@ function publish(event: LogEvent, given: LogFields): void {
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined) continue
     if (name === 'error') fields[name] = recordOf(value, CAUSES_MAX)
-    else fields[name] = typeof value === 'string' ? loggedText(value) : value
+    else fields[name] = typeof value === 'string' ? withoutSecrets(value) : value
   }
   records.publish({ ...LOG_EVENTS[event], fields } satisfies LogRecord)
 }
 
 /** Leaves out all other properties, because drivers and HTTP clients keep parameters and headers in them. */
 function recordOf(error: unknown, causes: number): object {
-  const described = (each: unknown): object => ({ message: loggedText(describeError(each)) })
+  const described = (each: unknown): object => ({ message: errorField(describeError(each)) })
   if (!isNativeError(error) || causes < 0) return described(error)
 
   try {
@@ -103,8 +103,8 @@ function recordOf(error: unknown, causes: number): object {
     return {
       name,
       ...((typeof code === 'string' || typeof code === 'number') && { code }),
-      message: loggedText(message === '' && members.length > 0 ? describeError(error) : String(message)),
-      ...(typeof stack === 'string' && { stack: loggedText(stack) }),
+      message: errorField(message === '' && members.length > 0 ? describeError(error) : String(message)),
+      ...(typeof stack === 'string' && { stack: errorField(stack) }),
       ...(members.length > 0 && { errors: members.map(described) }),
       ...(cause !== undefined && { cause: recordOf(cause, causes - 1) }),
     }
@@ -113,8 +113,12 @@ function recordOf(error: unknown, causes: number): object {
   }
 }
 
-/** A field without credentials and control characters, within the limit of its length. */
-function loggedText(text: string): string {
-  const shown = printableLines(withoutLoggedSecrets(text.slice(0, 2 * TEXT_LENGTH_MAX)))
-  return shown.slice(0, TEXT_LENGTH_MAX).replace(/\p{Cs}$/u, '')
+function withoutSecrets(text: string): string {
+  return withoutLoggedSecrets(text.slice(0, 2 * TEXT_LENGTH_MAX)).slice(0, TEXT_LENGTH_MAX)
+}
+
+/** Loggers print the message and the stack of an error as they are, so these must be printable too. */
+function errorField(text: string): string {
+  // The second pass replaces a surrogate that the cut has left unpaired.
+  return printableLines(printableLines(withoutSecrets(text)).slice(0, TEXT_LENGTH_MAX))
 }

@@ -52,6 +52,16 @@ export class UserHook {
     return this.watch(result)
   }
 
+  /** Like `value` for the result of `action`. If that throws, the error is reported, and `fallback` is the value. */
+  valueOr<Result>(fallback: Result, source: object, action: () => Result): Result {
+    try {
+      return this.value(source, action())
+    } catch (error) {
+      this.report(error)
+      return fallback
+    }
+  }
+
   report(error: unknown, occasion?: () => string): void {
     warnOfHook(this.name, this.type, () => ({
       problem: `${this.name} failed${occasion ? ` ${occasion()}` : ''}: ${describeError(error)}`,

@@ -190,13 +190,8 @@ export class ServiceTarget {
   }
 
   #registryStatus(): RegistryStatus | undefined {
-    try {
-      // An application's own registry may have only `watch`.
-      return STATUS.value(this.#registry, this.#registry.status?.())
-    } catch (error) {
-      STATUS.report(error)
-      return undefined
-    }
+    // An application's own registry may have only `watch`.
+    return STATUS.valueOr(undefined, this.#registry, () => this.#registry.status?.())
   }
 
   #whyNoneIsListed(): string {

@@ -105,12 +105,9 @@ export function certifiedPrincipal(
   principalOf: PrincipalOf,
 ): string | undefined {
   if (certificate === undefined) return undefined
-  try {
-    return asPrincipal(runDetached(() => PRINCIPAL_OF.value(principalOf, principalOf(certificate))))
-  } catch (error) {
-    PRINCIPAL_OF.report(error)
-    return undefined
-  }
+  return asPrincipal(
+    runDetached(() => PRINCIPAL_OF.valueOr(undefined, principalOf, () => principalOf(certificate))),
+  )
 }
 
 /**

@@ -269,7 +269,7 @@ export class ServerCall implements AmbientCall, Deadline {
 }
 
 /** A listener of a call's signal runs in the async context that has added it. */
-function inCurrentContext(listener: (event: Event) => void): (event: Event) => void {
+function inCurrentContext(listener: (event: unknown) => void): (event: unknown) => void {
   const context = AsyncContext.current()
   return (event) => context.run(() => listener(event))
 }
