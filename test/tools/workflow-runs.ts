@@ -36,7 +36,9 @@ export async function openRuns(dialect: string, input: unknown = { sku: 'HHKB' }
     worker.define('fulfil', fulfilOrder)
     // A function cannot be stored, so this run becomes stuck at its step.
     worker.define('label', (flow) => flow.step('print', () => () => {}))
-    await worker.advance(0)
+    // Each handle rounds the database's time by itself, so a run that another has just started can be due a
+    // millisecond or two from now.
+    await worker.advance(5)
     await worker.close()
   }
 
