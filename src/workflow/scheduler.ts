@@ -1,7 +1,7 @@
 import type { BackgroundTask } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
 import { closeTask } from '../platform/sql/internal.ts'
-import { latestTick, type NextTick, type Run, skipped } from './core/index.ts'
+import { latestTick, type NextTick, type Run, skipped, workflowError } from './core/index.ts'
 import type { RunStore } from './store/run-store.ts'
 import { workflowTask } from './tasks.ts'
 import { newTick, type TickSettings } from './trigger.ts'
@@ -17,14 +17,23 @@ const LATE_MS = 60_000
 /** Longest time without a look at the clock, in ms, so that a tick is not much delayed by a step of that clock. */
 const CHECK_MS = 10_000
 
-/** Starts the ticks of this process's schedules. Every process does so, and the primary key admits one run for each tick. */
+/**
+ * Starts the ticks of this process's schedules. Every process does so, and the primary key admits one run for
+ * each tick.
+ *
+ * A process that vanishes before its commit leaves a tick locked. That schedule then moves to a second task,
+ * which retries with backoff while the others go on. Any number of schedules needs at most two connections.
+ */
 export class Scheduler {
   readonly #store: RunStore
   readonly #worker: Worker
   readonly #onSkipped: (run: Run) => void
   /** By schedule: the first tick that this process has neither started nor dropped. */
   readonly #pendingMs = new Map<Schedule, number>()
+  /** The schedules that `#retry` starts instead of `#task`, in the order of their last attempts. */
+  readonly #blocked = new Set<Schedule>()
   readonly #task: BackgroundTask
+  readonly #retry: BackgroundTask
   #isPaused = false
 
   constructor(store: RunStore, worker: Worker, onSkipped: (run: Run) => void) {
@@ -32,6 +41,7 @@ export class Scheduler {
     this.#worker = worker
     this.#onSkipped = onSkipped
     this.#task = workflowTask('start of scheduled jobs', { run: (signal) => this.startDue(signal) })
+    this.#retry = workflowTask('start of blocked ticks', { run: (signal) => this.#startBlocked(signal) })
   }
 
   get names(): readonly string[] {
@@ -39,7 +49,7 @@ export class Scheduler {
   }
 
   get problem(): unknown {
-    return this.#task.problem
+    return this.#task.problem ?? this.#retry.problem
   }
 
   /** Infinity without a schedule. */
@@ -68,33 +78,72 @@ export class Scheduler {
     if (this.#pendingMs.size > 0) this.#task.schedule(0)
   }
 
-  /** Starts the latest due tick of each schedule. Resolves with the delay before the next call. */
+  /** Starts the latest due tick of each schedule that is not blocked. Resolves with the delay before the next call. */
   async startDue(signal: AbortSignal): Promise<number> {
     const { clock, database } = this.#store
-    if (this.nextTickMs <= clock.nowMs()) {
+    if (this.#nextUnblockedMs() <= clock.nowMs()) {
       const nowMs = await database.readTime(signal)
-      for (const [schedule, pendingMs] of this.#pendingMs) {
-        if (pendingMs > nowMs) continue
-        const oldestMs = Math.max(pendingMs, nowMs - Math.max(schedule.catchUpMs, LATE_MS))
-        const tickMs = latestTick(schedule.next, oldestMs - 1, nowMs)
-        if (tickMs !== undefined) await this.#start(schedule, tickMs, signal)
-        this.#pendingMs.set(schedule, schedule.next(nowMs))
+      for (const schedule of this.#pendingMs.keys()) {
+        if (this.#blocked.has(schedule)) continue
+        try {
+          await this.#startLatest(schedule, nowMs, signal)
+        } catch (error) {
+          if (!database.isConflict(error)) throw error
+          this.#blocked.add(schedule)
+          this.#retry.schedule(0)
+        }
       }
     }
-    return Math.min(CHECK_MS, Math.max(1, this.nextTickMs - clock.nowMs()))
+    return Math.min(CHECK_MS, Math.max(1, this.#nextUnblockedMs() - clock.nowMs()))
   }
 
-  close(): Promise<void> {
-    return closeTask(nodeTimers, this.#task)
+  async close(): Promise<void> {
+    await Promise.all([this.#task, this.#retry].map((task) => closeTask(nodeTimers, task)))
+  }
+
+  #nextUnblockedMs(): number {
+    const unblocked = [...this.#pendingMs].filter(([schedule]) => !this.#blocked.has(schedule))
+    return Math.min(...unblocked.map(([, pendingMs]) => pendingMs))
+  }
+
+  /** Fails at the first schedule that is still blocked, so that the connection is free during the backoff. */
+  async #startBlocked(signal: AbortSignal): Promise<void> {
+    const { database } = this.#store
+    const nowMs = await database.readTime(signal)
+    for (const schedule of [...this.#blocked]) {
+      // After a failure, the next run begins with another schedule.
+      this.#blocked.delete(schedule)
+      this.#blocked.add(schedule)
+      try {
+        await this.#startLatest(schedule, nowMs, signal)
+      } catch (cause) {
+        if (!database.isConflict(cause)) throw cause
+        const text = `the schedule "${schedule.name}" waits for another transaction, which has locked its tick in ${database.table}; if that process is gone, end its database session`
+        throw workflowError('WORKFLOW_UNAVAILABLE', text, { cause })
+      }
+
+      this.#blocked.delete(schedule)
+      this.#task.schedule(0)
+    }
+  }
+
+  async #startLatest(schedule: Schedule, nowMs: number, signal: AbortSignal): Promise<void> {
+    const pendingMs = this.#pendingMs.get(schedule)
+    if (pendingMs === undefined || pendingMs > nowMs) return
+
+    const oldestMs = Math.max(pendingMs, nowMs - Math.max(schedule.catchUpMs, LATE_MS))
+    const tickMs = latestTick(schedule.next, oldestMs - 1, nowMs)
+    if (tickMs !== undefined) await this.#start(schedule, tickMs, signal)
+    this.#pendingMs.set(schedule, schedule.next(nowMs))
   }
 
   async #start(schedule: Schedule, tickMs: number, signal: AbortSignal): Promise<void> {
     const nowMs = this.#store.clock.nowMs()
     const run = newTick(schedule, tickMs, nowMs)
-    if ((await this.#worker.start(run, signal)) || schedule.overlap === 'allow') return
+    if ((await this.#worker.start(run, signal, 'insertUnlessLocked')) || schedule.overlap === 'allow') return
 
     // This row takes no mutex, so its insert fails only if another process has stored the tick.
     const record = skipped(run, nowMs)
-    if (await this.#store.insert(record, signal)) this.#onSkipped(record)
+    if (await this.#store.insertUnlessLocked(record, signal)) this.#onSkipped(record)
   }
 }

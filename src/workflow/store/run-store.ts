@@ -18,6 +18,7 @@ import type { DatabaseClock } from './clock.ts'
 import { backOff, type Query, type WorkflowDatabase } from './database.ts'
 import { RUN_SQL, type RunSql } from './dialects.ts'
 import { rowsWithKeys } from './listing.ts'
+import { queryWithLockTimeout } from './lock-timeout.ts'
 import { insertOf, keyOf, Parameters, RUN_COLUMNS, type RunRow, runOf, unindexed } from './table.ts'
 
 /** The runs of a queue that a worker may claim. */
@@ -53,6 +54,11 @@ export class RunStore {
   /** False if the id or the mutex is taken. */
   insert(run: Run, signal: AbortSignal): Promise<boolean> {
     return this.#sql.alone(this.database, (query) => this.#insert(query, run), signal)
+  }
+
+  /** Like `insert`, but fails with a conflict if another transaction keeps the id or the mutex locked. */
+  insertUnlessLocked(run: Run, signal: AbortSignal): Promise<boolean> {
+    return this.#insert(queryWithLockTimeout(this.database, signal), run)
   }
 
   /** Inserts a run in the application's transaction. If its id is taken, it returns the run with that id instead. */

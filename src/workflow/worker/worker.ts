@@ -136,20 +136,24 @@ export class Worker {
   }
 
   /** Inserts a new run. With a free slot, the same statement claims it. False if its id or its mutex is taken. */
-  async start(run: Run, signal: AbortSignal): Promise<boolean> {
+  async start(
+    run: Run,
+    signal: AbortSignal,
+    insert: 'insert' | 'insertUnlessLocked' = 'insert',
+  ): Promise<boolean> {
     const hasSlot = this.#freeSlots > 0 && this.#backlog.size === 0
     const share = this.#shares.get(shareKeyOf(run))
 
     // The backlog leaves out the runs that wait for their definition's limit, which a new run must not overtake.
     if (!hasSlot || !this.#canClaim || share === undefined || isLimited(share)) {
-      const isNew = await this.#store.insert(run, signal)
+      const isNew = await this.#store[insert](run, signal)
       if (isNew) this.noteDue(run)
       return isNew
     }
 
     const claimed = { ...run, owner: randomUUID(), dueMs: run.dueMs + this.#options.leaseMs }
     return this.#withSlots(share, 1, async () => {
-      const isNew = await this.#store.insert(claimed, signal)
+      const isNew = await this.#store[insert](claimed, signal)
       if (isNew) this.#execute(share, claimed)
       return isNew
     })

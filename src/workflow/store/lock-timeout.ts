@@ -1,0 +1,49 @@
+// An insert has no SKIP LOCKED: it waits for any open transaction that has written the same key.
+import { abortable, assert } from '../../platform/base/index.ts'
+import type { SqlDialect } from '../../platform/engines/index.ts'
+import type { Query, WorkflowDatabase } from './database.ts'
+
+/** MySQL allows no shorter time. */
+const LOCK_WAIT_SECONDS = 1
+
+/**
+ * Runs one statement, whose wait for a row lock the server ends early. It then fails with a conflict, and is
+ * not retried. The connection keeps its own timeout.
+ */
+export function queryWithLockTimeout(database: WorkflowDatabase, signal: AbortSignal): Query {
+  const query = QUERIES[database.dialect](database, signal)
+  return (text, values) => abortable(query(text, values), signal)
+}
+
+const QUERIES: Readonly<Record<SqlDialect, (database: WorkflowDatabase, signal: AbortSignal) => Query>> = {
+  postgres:
+    ({ local }, signal) =>
+    async (text, values = []) => {
+      const { queryWithSettings } = await local.open(signal)
+      assert(queryWithSettings !== undefined, 'a session of LocalDatabase takes settings')
+      return queryWithSettings(`set local lock_timeout = '${LOCK_WAIT_SECONDS}s'`, text, values)
+    },
+
+  mysql:
+    ({ local }, signal) =>
+    <Row>(text: string, values?: readonly string[]) =>
+      local.ownTransaction(async (query) => {
+        // Prisma takes its connection back at its own timeout, and the setting would then stay on it.
+        if (local.orm.timeoutMs !== undefined) return query<Row>(text, values)
+
+        await query(
+          `set @fenbu_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`,
+        )
+        try {
+          return await query<Row>(text, values)
+        } finally {
+          await query('set innodb_lock_wait_timeout = @fenbu_lock_wait, @fenbu_lock_wait = null')
+        }
+      }, signal),
+
+  // SQLite has one lock for all rows, so no other write could go first.
+  sqlite:
+    (database, signal) =>
+    (text, values = []) =>
+      database.query(text, values, signal),
+}
