@@ -12,7 +12,7 @@ import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
 import { DATABASE_GROUP } from '../transaction/shared.ts'
 import { rulesOf } from './core/index.ts'
 import { KYSELY_ENGINES } from './engines/kysely-engines.ts'
-import { withMigrationLock, withPolledLock } from './migration-lock.ts'
+import { withMigrationLock, withPolledLock, withWaitWarning } from './migration-lock.ts'
 import { DIALECT_OPTIONS, type DialectOptions, resolveOptions, type SourceOption } from './options.ts'
 import { Cluster } from './runtime/cluster.ts'
 import type { Router } from './runtime/connection.ts'
@@ -142,7 +142,9 @@ class FenbuDialect implements DalDialect {
     const { kyselyMigrationLock } = rulesOf(engine.name)
     if (this.#shards || kyselyMigrationLock === 'none')
       return withMigrationLock(adapter, this.#shards?.journal)
-    return kyselyMigrationLock === 'advisory' ? withPolledLock(adapter) : adapter
+
+    const warning = withWaitWarning(adapter)
+    return kyselyMigrationLock === 'advisory' ? withPolledLock(warning) : warning
   }
 
   createIntrospector(db: Kysely<unknown>): DatabaseIntrospector {

@@ -1,4 +1,6 @@
 import type { DialectAdapter, Kysely, MigrationLockOptions } from 'kysely'
+import { acquireOrWarn } from './engines/lock-wait.ts'
+import type { Session } from './engines/session.ts'
 import { command } from './runtime/connection.ts'
 import type { DdlJournal } from './sharding/ddl-journal.ts'
 import { MigrationRun } from './sharding/migration-run.ts'
@@ -48,4 +50,33 @@ export function withPolledLock(adapter: DialectAdapter): DialectAdapter {
     acquireMigrationLock: { value: step('acquire') },
     releaseMigrationLock: { value: step('release') },
   })
+}
+
+/**
+ * Warns if Kysely's own adapter has to wait for its lock. This takes the same lock first, and keeps it until
+ * the adapter has it too, so that no other migration can come between the two.
+ */
+export function withWaitWarning(adapter: DialectAdapter): DialectAdapter {
+  const acquire = async (db: Kysely<unknown>, options: MigrationLockOptions): Promise<void> => {
+    const inSession = (action: (session: Session) => Promise<unknown>): Promise<unknown> =>
+      db.executeQuery(
+        command('-- try the migration lock', async (connection) => {
+          await connection.use(0, { isSticky: true }, action)
+        }),
+      )
+
+    let isTaken = false
+    await inSession(async (session) => {
+      const lock = session.kyselyLock?.()
+      if (lock) isTaken = await acquireOrWarn(session.label, lock)
+    })
+
+    try {
+      await adapter.acquireMigrationLock(db, options)
+    } finally {
+      if (isTaken) await inSession(async (session) => session.kyselyLock?.().release())
+    }
+  }
+
+  return Object.create(adapter, { acquireMigrationLock: { value: acquire } })
 }

@@ -15,6 +15,8 @@ import {
   type ValueType,
 } from '../core/index.ts'
 import type { BaseEngine, PoolOptions } from './engine.ts'
+import { acquireOrWarn, type ReentrantLock } from './lock-wait.ts'
+import { KYSELY_LOCK, namedLock } from './mysql-locks.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { type SchemaLock, Session } from './session.ts'
 import { decodeBoolean, decodeJson, decodeTime, scalarParameter } from './values.ts'
@@ -151,15 +153,24 @@ class MysqlSession extends Session {
 
   override async setMigrationLock(isHeld: boolean, lock: SchemaLock = 'migration'): Promise<void> {
     const name = `concat('${lock === 'migration' ? 'fenbu' : lock}.', sha2(database(), 224))`
-    if (!isHeld)
+    const named = namedLock(this, name)
+    if (!isHeld) {
       // Closing the connection also releases the lock.
-      await this.scalar(`select release_lock(${name})`).catch(() => (this.isLost = true))
+      await named.release().catch(() => (this.isLost = true))
+      return
+    }
+
+    if (await acquireOrWarn(this.label, named)) return
     // A wait that is killed, or ended by a time limit of the server, gives NULL.
-    else if ((await this.scalar(`select get_lock(${name}, 31536000)`)) !== '1')
+    if ((await this.scalar(`select get_lock(${name}, 31536000)`)) !== '1')
       throw dalError(
         'DAL_TIMEOUT',
         `${this.label}: the wait for the migration lock was interrupted; try again`,
       )
+  }
+
+  override kyselyLock(): ReentrantLock {
+    return namedLock(this, KYSELY_LOCK)
   }
 
   protected returnConnection(): void {

@@ -2,6 +2,7 @@ import { sleep } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError } from '../core/index.ts'
+import { acquireOrWarn, type LockHolder, type ReentrantLock } from './lock-wait.ts'
 import type { SchemaLock, Session } from './session.ts'
 
 /** A waiter polls: one that blocked would occupy a server connection of a pooler, and block `create index concurrently`. */
@@ -57,15 +58,20 @@ export class AdvisoryLocks {
 
   async acquire(lock: SchemaLock, timeoutMs: number = Infinity): Promise<void> {
     const deadline = performance.now() + timeoutMs
+    const tryAcquire = async (): Promise<boolean> => {
+      if (await this.#tryLock(lock)) return true
+      if (performance.now() <= deadline) return false
+      throw dalError(
+        'DAL_TIMEOUT',
+        `${this.#session.label}: another process has held the migration lock for ${timeoutMs} ms; wait for it, or raise lockTimeoutMs`,
+      )
+    }
+
     try {
       if (this.#connect) this.#second ??= await this.#connect()
-      while (!(await this.#tryLock(lock))) {
-        if (performance.now() > deadline)
-          throw dalError(
-            'DAL_TIMEOUT',
-            `${this.#session.label}: another process has held the migration lock for ${timeoutMs} ms; wait for it, or raise lockTimeoutMs`,
-          )
-        await sleep(nodeTimers, POLL_MS)
+      const awaited = { tryAcquire, findHolder: () => findHolder(this.#session, lock) }
+      if (!(await acquireOrWarn(this.#session.label, awaited))) {
+        while (!(await tryAcquire())) await sleep(nodeTimers, POLL_MS)
       }
       this.#held.push(lock)
     } finally {
@@ -107,4 +113,30 @@ export class AdvisoryLocks {
   #undoSql(lock: SchemaLock): string {
     return this.isHeld ? `rollback to ${lock}; release ${lock}` : 'rollback'
   }
+}
+
+/** Kysely's lock, for a session in a transaction, which keeps its server connection behind a pooler too. */
+export function kyselyLockOf(session: Session): ReentrantLock {
+  return {
+    tryAcquire: async () => (await session.scalar(`select pg_try_advisory_lock(${KEYS.kysely})`)) === 't',
+    release: () => session.scalar(`select pg_advisory_unlock(${KEYS.kysely})`),
+    findHolder: () => findHolder(session, 'kysely'),
+  }
+}
+
+async function findHolder(session: Session, lock: SchemaLock): Promise<LockHolder | undefined> {
+  // A refused query would abort the transaction of the migration.
+  const mayRead = `select has_table_privilege('pg_locks', 'select') and has_table_privilege('pg_stat_activity', 'select')`
+  if ((await session.scalar(mayRead)) !== 't') return undefined
+
+  // `pg_locks` shows a key in two halves. The address of another role's session is null.
+  const sql = `select pid, concat(' of ', usename, ' (' || nullif(application_name, '') || ')', ' from ' || host(client_addr))
+from pg_locks join pg_stat_activity using (pid)
+where locktype = 'advisory' and granted and datname = current_database() and objsubid = 1
+  and ((classid::bigint << 32) | objid::bigint) = ${KEYS[lock]}`
+  const [row] = (await session.query(statementOf(sql))).rows
+  if (row === undefined) return undefined
+
+  const [pid, client] = row
+  return { description: `pid ${pid}${client}`, endSql: `select pg_terminate_backend(${pid})` }
 }

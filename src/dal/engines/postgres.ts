@@ -5,8 +5,9 @@ import { mayBeStaleStatement } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { type ColumnKind, dalError, isVolatileDefault, type RawRow, type ValueType } from '../core/index.ts'
 import type { BaseEngine, PoolOptions } from './engine.ts'
+import type { ReentrantLock } from './lock-wait.ts'
 import { LocalLockTimeout } from './postgres-lock-timeout.ts'
-import { AdvisoryLocks, type LockConnection } from './postgres-locks.ts'
+import { AdvisoryLocks, kyselyLockOf, type LockConnection } from './postgres-locks.ts'
 import { postgresReplication } from './postgres-replication.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
@@ -180,6 +181,10 @@ class PostgresSession extends Session {
       this.isBehindPooler ? () => connectForLocks(url, options) : undefined,
     )
     await this.#locks.acquire(lock, lock === 'migration' ? options.lockTimeoutMs : undefined)
+  }
+
+  override kyselyLock(): ReentrantLock {
+    return kyselyLockOf(this)
   }
 
   protected returnConnection(): void {

@@ -3,6 +3,7 @@ import { errorMessage, isFenbuError } from '../../platform/base/index.ts'
 import { classifySqlError, type SqlErrorKind } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { type DalErrorCode, dalError, type Flavor, type RawValue, rulesOf } from '../core/index.ts'
+import type { ReentrantLock } from './lock-wait.ts'
 import type { RawResult } from './raw-result.ts'
 
 /** The part of an engine that writes statements. */
@@ -69,6 +70,8 @@ export abstract class Session {
   protected abstract returnConnection(): void
   /** Takes or releases a lock, by default `migration`. It ends with the process. */
   setMigrationLock?(isHeld: boolean, lock?: SchemaLock): Promise<void>
+  /** The lock that Kysely's own adapter takes for a migration. */
+  kyselyLock?(): ReentrantLock
   /** The statement with which another session cancels the running statement, or ends this session. */
   interruptSql?(scope: 'statement' | 'session'): string
   /** Closes the connection without waiting for the server, so that its statement fails as after a lost connection. */

@@ -12,6 +12,7 @@ import {
   SQLITE_UUID_TYPE,
 } from '../core/index.ts'
 import type { BaseEngine, Pool, PoolOptions } from './engine.ts'
+import { acquireOrWarn } from './lock-wait.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { quoted, type SchemaLock, Session } from './session.ts'
 import { decoderOf, scalarParameter } from './values.ts'
@@ -147,6 +148,7 @@ class OwnSession extends SqliteSession {
     if (!isHeld) return this.#lockFiles?.get(lock)?.close()
     const file = (await sqliteOf(`sqlite:${this.#connection.path}-${lock}-lock`)).connect()
     this.#lockFiles = new Map(this.#lockFiles).set(lock, file)
+    if (await acquireOrWarn(this.label, { tryAcquire: async () => tryBegin(file) })) return
     while (!tryBegin(file)) await sleep(nodeTimers, 10 * POLL_MS)
   }
 
