@@ -11,6 +11,8 @@ import type { SagaLog } from './saga-log.ts'
 export interface DecisionLog extends AsyncClosable {
   /** The saga log, in the same store. */
   readonly sagas: SagaLog
+  /** A number that changes with each answer of the log's server. Undefined for a file. */
+  readonly answers?: number
   /** Acquires a lease for a starting process. Reuses a released or expired coordinator id if there is one. */
   acquire(): Promise<CoordinatorLease>
   /** Acquires the expired leases, and the released ones among `names`, for recovery. Skips the ids in `own`. */

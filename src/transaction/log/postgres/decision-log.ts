@@ -45,6 +45,7 @@ interface CoordinatorRow {
 /** The decision log in two PostgreSQL tables. Row locks fence the writes, and the server's clock times the leases. */
 export class PostgresDecisionLog implements DecisionLog {
   readonly sagas: SagaLog
+  answers = 0
   readonly #engine: LogEngine
   /** For the check at the start, which decides nothing. On a standby, the `acquire` that follows it fails. */
   readonly #view: PostgresLogView
@@ -63,7 +64,16 @@ export class PostgresDecisionLog implements DecisionLog {
   ) {
     this.#agent = agent
     this.sagas = sagasOf(readingOnPrimary(sagaPool), leaseMs)
-    this.#engine = { ...readingOnPrimary(engine), close: () => engine.close() }
+    const primary = readingOnPrimary(engine)
+    const counted = <Rows>(rows: Rows): Rows => {
+      this.answers++
+      return rows
+    }
+    this.#engine = {
+      query: async (...statement) => counted(await primary.query(...statement)),
+      repeat: async (...statement) => counted(await primary.repeat(...statement)),
+      close: () => engine.close(),
+    }
     this.#view = new PostgresLogView(engine)
     this.#sagaPool = sagaPool
     this.#databases = databases
