@@ -31,7 +31,10 @@ function* cellsOf({ name: table, modules, conditionsOf }) {
 }
 
 const REQUESTS = {
-  cells: async () => (await loadTables()).flatMap((table) => [...cellsOf(table)]),
+  cells: async (only) =>
+    (await loadTables())
+      .filter(({ name, hasOwnTests }) => (only ? name === only : !hasOwnTests))
+      .flatMap((table) => [...cellsOf(table)]),
 
   coverage: async (members) =>
     (await loadTables()).map(({ name, modules, isPlace, reasons }) => ({

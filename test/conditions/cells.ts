@@ -52,9 +52,10 @@ export class CellProcess {
     return result
   }
 
-  async run(cell): Promise<void> {
+  /** `own` has the resources that only the cell's table needs. */
+  async run(cell, own = {}): Promise<void> {
     const given = {}
-    for (const name of cell.needs) given[name] = await RESOURCES[name]()
+    for (const name of cell.needs) given[name] = await (own[name] ?? RESOURCES[name])()
     await this.ask('run', { ...cell, given })
   }
 
@@ -70,8 +71,8 @@ export function inNewProcess<Result>(use: (child: CellProcess) => Promise<Result
   return use(child).finally(() => child.stop())
 }
 
-/** The cells that pass `filter`, as arguments for `it.each`. */
-export async function listCells(child: CellProcess, filter) {
-  const cells = (await child.ask('cells')).filter(filter)
+/** The cells that pass `filter`, as arguments for `it.each`: of one table, or of all without `hasOwnTests`. */
+export async function listCells(child: CellProcess, filter, table?: string) {
+  const cells = (await child.ask('cells', table)).filter(filter)
   return cells.map((cell) => [`${cell.table}, ${cell.module}, ${cell.row}: ${cell.condition}`, cell])
 }
