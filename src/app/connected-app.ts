@@ -37,6 +37,7 @@ import {
   type AppStatus,
   coordinationStatus,
   notesOn,
+  notesOnConnection,
   notesOnLimits,
   notesOnMq,
   notesOnRules,
@@ -240,6 +241,8 @@ export class ConnectedApp implements App {
       notes: [
         ...embedded.notes,
         ...notesOn(coordination, registry),
+        ...notesOnConnection('coordination', engine?.client.problem),
+        ...notesOnConnection('lock', this.#parts.locks?.problem),
         ...notesOnRules(options.rules === 'tree' ? (coordination ?? registry) : undefined, this.#rules),
         ...notesOnLimits(this.#parts.limitStore),
         ...notesOnMq(mq),

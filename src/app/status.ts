@@ -78,6 +78,11 @@ export function notesOnRules(
   return [`governance: ${describeProblem(rules.problem)}`]
 }
 
+/** Gives the reason for which a client cannot connect. */
+export function notesOnConnection(name: string, problem: Error | undefined): readonly string[] {
+  return problem === undefined ? [] : [`${name}: ${describeProblem(problem)}`]
+}
+
 export function notesOnLimits(store: LimitStore | undefined): readonly string[] {
   if (store?.problem === undefined) return []
   return [

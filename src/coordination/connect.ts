@@ -1,5 +1,6 @@
-import { checkFunction, checkWaitOptions, invalidOption } from '../platform/base/index.ts'
+import { checkFunction, checkWaitOptions, invalidOption, withoutCredentials } from '../platform/base/index.ts'
 import { ByteReader } from '../platform/bytes/index.ts'
+import { ConnectionLog } from '../platform/engines/shared.ts'
 import { type Address, nodeClock } from '../platform/host/index.ts'
 import {
   type CallOptions,
@@ -24,7 +25,7 @@ import { replyBody } from './request.ts'
 import { askServerVersion } from './server-version.ts'
 import { ClientSession } from './session/client-session.ts'
 import type { ClientState } from './session/session-machine.ts'
-import { parseCoordinationUrl } from './url.ts'
+import { completeCoordinationUrl, parseCoordinationUrl } from './url.ts'
 
 /** Error codes that only mean that the node or watch does not exist. */
 const ABSENT: readonly number[] = [ERROR_CODE.NO_NODE, ERROR_CODE.NO_WATCHER]
@@ -41,10 +42,24 @@ const CALLABLE: readonly string[] = ['read', 'watch', 'write', 'sync']
  * ```
  */
 export function connect(url: string | URL, options: CoordinationClientOptions = {}): CoordinationClient {
+  return connectWithLog(url, options, connectionLogOf(url))
+}
+
+/** Throws like `connect`. */
+export function connectionLogOf(url: string | URL): ConnectionLog {
+  return new ConnectionLog('zookeeper', withoutCredentials(completeCoordinationUrl(url)))
+}
+
+/** For a caller that creates a client for each attempt, and would otherwise log the same refusal each time. */
+export function connectWithLog(
+  url: string | URL,
+  options: CoordinationClientOptions,
+  log: ConnectionLog,
+): CoordinationClient {
   const parsed = parseCoordinationUrl(url)
   const resolved = resolveClientOptions(options)
   const chroot = new Chroot(parsed.chroot, resolved.acl)
-  const session = new ClientSession(parsed, chroot, resolved)
+  const session = new ClientSession(parsed, chroot, resolved, log)
   session.start()
   return Client.open({ hosts: parsed.hosts, chroot, options: resolved, session }, () => undefined)
 }
@@ -80,6 +95,10 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
 
   get state(): ClientState {
     return this.#session.state
+  }
+
+  get problem(): Error | undefined {
+    return this.#session.log.problem
   }
 
   get session(): Session | undefined {

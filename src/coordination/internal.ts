@@ -22,7 +22,7 @@ export {
 } from '../protocols/zookeeper/index.ts'
 export { acl, type Permission } from './acl.ts'
 export type { CallableOperation, CallContext, CoordinationClient, Session } from './client.ts'
-export { connect } from './connect.ts'
+export { connect, connectionLogOf, connectWithLog } from './connect.ts'
 export type { Credential } from './credentials.ts'
 export { OPERATION_METHODS } from './operation-methods.ts'
 export { COORDINATION_CLIENT_DEFAULTS, type CoordinationClientOptions } from './options.ts'

@@ -1,5 +1,7 @@
 // Opens a coordination engine for other modules. The client is loaded only then.
+
 import { notRunning, schemeOf } from '../platform/engines/index.ts'
+import type { ConnectionLog } from '../platform/engines/shared.ts'
 import type { ZooKeeperEngine } from './engine/zookeeper.ts'
 import type { CoordinationClientOptions } from './options.ts'
 
@@ -13,12 +15,13 @@ export type { CoordinationClientOptions, ZooKeeperEngine }
 export async function openCoordinationEngine(
   url: string,
   options: CoordinationClientOptions = {},
+  log?: ConnectionLog,
 ): Promise<ZooKeeperEngine> {
   switch (schemeOf(url, 'coordination')) {
     case 'zookeeper':
     case 'fenbu': {
       const { openZooKeeper } = await import('./engine/zookeeper.ts')
-      return openZooKeeper(url, options)
+      return openZooKeeper(url, options, log)
     }
     case 'embedded':
       throw notRunning(url)

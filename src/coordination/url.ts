@@ -1,10 +1,4 @@
-import {
-  FENBU_PORT_DEFAULT,
-  invalidOption,
-  normalizeUrl,
-  urlOption,
-  withoutCredentials,
-} from '../platform/base/index.ts'
+import { FENBU_PORT_DEFAULT, invalidOption, urlOption, withoutCredentials } from '../platform/base/index.ts'
 import { type Address, formatAddress, parseAddress } from '../platform/host/index.ts'
 import { isValidPath } from '../protocols/zookeeper/index.ts'
 import type { Credential } from './credentials.ts'
@@ -41,9 +35,9 @@ export function parseCoordinationUrl(given: string | URL): CoordinationUrl {
 }
 
 /** Returns the URL with explicit ports: `fenbu://host` becomes `fenbu://host:7430`. Throws like `connect`. */
-export function completeCoordinationUrl(url: string): string {
+export function completeCoordinationUrl(url: string | URL): string {
   const { hosts, chroot } = parseCoordinationUrl(url)
-  const [, scheme, user] = PARTS.exec(normalizeUrl(url))!
+  const [, scheme, user] = PARTS.exec(urlOption('coordination', url))!
   return `${scheme}://${user === undefined ? '' : `${user}@`}${hosts.map(formatAddress).join(',')}${chroot}`
 }
 

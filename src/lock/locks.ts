@@ -18,6 +18,8 @@ export interface JointLease<Each extends Lease = Lease> extends Lease {
  * `Exclusive` is `FencedLease` if the engine issues fencing tokens, and `Lease` otherwise.
  */
 export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
+  /** The error for which the first connection or a login has failed, until there is a connection. */
+  readonly problem?: Error | undefined
   /**
    * Acquires a mutex, which is also the write lock of a read/write lock.
    *
@@ -46,8 +48,9 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
   /**
    * Leader election: runs `work` in one process at a time. Waits to be elected (without a limit unless `timeoutMs` is
    * given), runs `work`, resigns and returns its result. If the term ends first (`term.signal` aborts), this process
-   * campaigns again and reruns `work` when it is elected. It waits out an engine outage, but fails with
-   * `LOCK_UNREACHABLE` if the engine refuses it. Aborting `signal` ends the term and rejects with the signal's reason;
+   * campaigns again and reruns `work` when it is elected. It waits out an engine outage, and a refused login on
+   * PostgreSQL, ZooKeeper and fenbu, which `problem` shows. It fails with
+   * `LOCK_UNREACHABLE` if the engine refuses its requests. Aborting `signal` ends the term and rejects with the signal's reason;
    * the lock stays held until `work` has ended.
    *
    * ```ts

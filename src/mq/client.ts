@@ -24,7 +24,7 @@ export interface MqClientStatus {
    * disk and has blocked publishers.
    */
   readonly state: ConnectionState
-  /** The reason why the publishing connection is down or blocked. */
+  /** The reason why the publishing connection is down or blocked. While it is idle, a refused login of the consumers. */
   readonly problem: string | undefined
   readonly sending: {
     /** Messages that are not confirmed yet. */

@@ -77,7 +77,7 @@ class Client implements MqClient {
       broker: publishing.product ?? consuming.product ?? raw.product,
       replicas: (publishing.link ?? consuming.link)?.replicas,
       state: publishing.state,
-      problem: publishing.problem,
+      problem: publishing.state === 'idle' ? (consuming.refusal ?? raw.refusal) : publishing.problem,
       sending: {
         messages: publisher.waitingMessages,
         bytes: publisher.waitingBytes,

@@ -1,5 +1,5 @@
 import { checkWaitOptions, TIMER_MS_MAX, type Timer } from '../platform/base/index.ts'
-import { nodeTimers, reasonOf, tlsFaultOf } from '../platform/engines/index.ts'
+import { loginRefusalOf, nodeTimers, reasonOf } from '../platform/engines/index.ts'
 import type { CacheFile } from './cache-file.ts'
 import type { Instance, InstanceDescription } from './core/index.ts'
 import { registryError } from './errors.ts'
@@ -50,12 +50,15 @@ export class EngineRegistry implements RegistryPart {
       this.#registrations.delete(registration),
     )
     this.#registrations.add(registration)
-    const timedOut = (): Error =>
-      registryError(
+    const timedOut = (): Error => {
+      const { refusal } = this.#context
+      const reason = refusal ? ` (${reasonOf(refusal)})` : ''
+      return registryError(
         'REGISTRY_UNREACHABLE',
-        `${url} did not confirm the registration of ${instance.service} within ${timeoutMs} ms; it is withdrawn`,
-        { cause: this.#context.problemOf(registration) },
+        `${url} did not confirm the registration of ${instance.service} within ${timeoutMs} ms; it is withdrawn${reason}`,
+        { cause: this.#context.problemOf(registration) ?? refusal },
       )
+    }
     try {
       await registration.confirmed(options.signal, timeoutMs, timedOut)
       return registration
@@ -113,7 +116,7 @@ export class EngineRegistry implements RegistryPart {
     } catch (cause) {
       if (driver.isRefusal(cause))
         throw this.#failure(cause, options, `${url} refuses the connection: ${reasonOf(cause)}`)
-      const what = tlsFaultOf(cause)
+      const what = loginRefusalOf(cause)
         ? `cannot be used: ${reasonOf(cause)}`
         : `did not answer within ${timeoutMs} ms`
       throw this.#failure(cause, options, `${url} ${what}`)

@@ -1,4 +1,5 @@
 import { describeError, describeProblem } from '../platform/base/index.ts'
+import { loginRefusalOf } from '../platform/engines/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 import type { IgnoredReason, IgnoredRecord } from './core/index.ts'
 import type { RegistryDriver } from './driver.ts'
@@ -25,9 +26,15 @@ export class RegistryContext {
     this.options = options
   }
 
-  /** Message of the latest unresolved error. */
+  /** The error of a login that the engine refuses. It explains all other errors, which may be timeouts. */
+  get refusal(): Error | undefined {
+    const { problem } = this.driver
+    return loginRefusalOf(problem) === undefined ? undefined : problem
+  }
+
+  /** Message of the refusal, or else of the latest unresolved error. */
   get problem(): string | undefined {
-    const problem = [...this.#problems.values()].at(-1) ?? this.driver.problem
+    const problem = this.refusal ?? [...this.#problems.values()].at(-1) ?? this.driver.problem
     return problem && describeProblem(problem)
   }
 

@@ -17,7 +17,7 @@ const MODULES_MAX = {
   'fenbu/lock': 180,
   'fenbu/mq': 185,
   'fenbu/nestjs': 530,
-  'fenbu/nestjs/microservices': 190,
+  'fenbu/nestjs/microservices': 205,
   'fenbu/registry': 135,
   'fenbu/rpc': 420,
   'fenbu/server': 120,

@@ -45,6 +45,10 @@ class SharedClient implements Omit<CoordinationClient, keyof OperationMethods> {
     return this.#closing ? 'closed' : this.#client.state
   }
 
+  get problem(): Error | undefined {
+    return this.#client.problem
+  }
+
   get session(): CoordinationClient['session'] {
     return this.#closing ? undefined : this.#client.session
   }

@@ -4,15 +4,16 @@ import {
   type EngineCallOptions,
   type EngineHealth,
   engineError,
+  loginRefusalOf,
 } from '../../platform/engines/index.ts'
-import { healthOf } from '../../platform/engines/shared.ts'
-import { checkClientTls, reasonOf, tlsFaultOf } from '../../platform/host/index.ts'
-import { ConnectionLog } from '../../platform/telemetry/index.ts'
+import { type ConnectionLog, healthOf } from '../../platform/engines/shared.ts'
+import { checkClientTls, reasonOf } from '../../platform/host/index.ts'
 import {
   type CoordinationClient,
   type CoordinationClientOptions,
   completeCoordinationUrl,
-  connect,
+  connectionLogOf,
+  connectWithLog,
 } from '../internal.ts'
 import { sharedClient } from './shared-client.ts'
 
@@ -39,26 +40,25 @@ interface SharedConnection {
 const shared = new Map<string, SharedConnection>()
 
 /** Shares one connection among all callers with the same URL and options. Throws `OPTION_…` and `HOST_TLS_INVALID`. */
-export function openZooKeeper(url: string, options: CoordinationClientOptions = {}): ZooKeeperEngine {
+export function openZooKeeper(
+  url: string,
+  options: CoordinationClientOptions = {},
+  log?: ConnectionLog,
+): ZooKeeperEngine {
   if (options.tls !== undefined) checkClientTls(options.tls)
   const complete = completeCoordinationUrl(url)
   const key = `${complete} ${JSON.stringify(options)}`
   let connection = shared.get(key)
   if (connection === undefined) {
-    connection = { key, client: connect(complete, options), users: 0 }
+    connection = {
+      key,
+      client: connectWithLog(complete, options, log ?? connectionLogOf(complete)),
+      users: 0,
+    }
     shared.set(key, connection)
-    logOutages(connection.client, complete)
   }
   connection.users++
   return new SharedZooKeeper(complete, connection)
-}
-
-function logOutages(client: CoordinationClient, url: string): void {
-  const log = new ConnectionLog('zookeeper', withoutCredentials(url))
-  client.onState((state) => {
-    if (state === 'connected') log.connected()
-    else if (state !== 'closed') log.lost()
-  })
 }
 
 class SharedZooKeeper implements ZooKeeperEngine {
@@ -80,7 +80,7 @@ class SharedZooKeeper implements ZooKeeperEngine {
     } catch (cause) {
       signal?.throwIfAborted()
       if (isFenbuError(cause, 'ENGINE_CLOSED')) throw cause
-      const isRefused = isFenbuError(cause, 'COORDINATION_AUTH_FAILED') || tlsFaultOf(cause) !== undefined
+      const isRefused = loginRefusalOf(cause) !== undefined
       const what = isRefused ? `cannot be used: ${reasonOf(cause)}` : `did not answer within ${timeoutMs} ms`
       throw engineError('ENGINE_UNREACHABLE', `${this.url} ${what}`, { cause })
     }

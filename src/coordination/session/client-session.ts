@@ -1,5 +1,6 @@
 import { boundedWait, type Clock, onAbort, TIMER_MS_MAX, type Timers } from '../../platform/base/index.ts'
 import { type ByteReader, ByteWriter } from '../../platform/bytes/index.ts'
+import type { ConnectionLog } from '../../platform/engines/shared.ts'
 import { Alarm, type Connection, nodeClock, nodeTimers } from '../../platform/host/index.ts'
 import {
   ANY_WATCH,
@@ -44,6 +45,7 @@ const READ_ATTEMPTS_MAX = 5
  */
 export class ClientSession {
   readonly watches: Watches
+  readonly log: ConnectionLog
   readonly #url: CoordinationUrl
   readonly #chroot: Chroot
   readonly #options: ResolvedClientOptions
@@ -72,7 +74,8 @@ export class ClientSession {
   #states: ClientState[] = []
   #lastFailure: unknown
 
-  constructor(url: CoordinationUrl, chroot: Chroot, options: ResolvedClientOptions) {
+  constructor(url: CoordinationUrl, chroot: Chroot, options: ResolvedClientOptions, log: ConnectionLog) {
+    this.log = log
     this.#url = url
     this.#chroot = chroot
     this.#options = options
@@ -252,7 +255,11 @@ export class ClientSession {
     const states = this.#states
     this.#states = []
     this.#arm(nowMs)
-    for (const state of states) this.#listeners.notify(state)
+    for (const state of states) {
+      if (state === 'connected') this.log.connected()
+      else if (state !== 'closed') this.log.lost(this.#lastFailure)
+      this.#listeners.notify(state)
+    }
   }
 
   /** A new session may be requested from several servers. A session that is not selected stays empty, and expires. */
@@ -261,6 +268,7 @@ export class ClientSession {
       opened: (connection, startedMs) => this.#opened(connection, isNew ? startedMs : undefined),
       attemptFailed: (error) => {
         this.#lastFailure = error
+        this.log.failed(error)
       },
       failed: () => this.#step((nowMs, out) => this.#machine.disconnected(nowMs, out)),
     })
@@ -296,7 +304,10 @@ export class ClientSession {
       this.#authenticated()
       return
     }
-    if (isWanted) this.#machine.credentialsRefused()
+    if (isWanted) {
+      this.#machine.credentialsRefused()
+      this.log.failed(refusal)
+    }
     // A suspended session may still be resumed on a member that accepts the credentials.
     if (isWanted && this.state !== 'suspended') {
       for (const call of this.#calls.takeWaiting()) call.fail(refusal)
@@ -397,8 +408,10 @@ export class ClientSession {
   }
 
   #disconnect(reason: string): void {
-    if (this.#connector.cancel())
+    if (this.#connector.cancel()) {
       this.#lastFailure = coordinationError('COORDINATION_CONNECTION_LOSS', reason)
+      if (!this.#closeAsked) this.log.failed(this.#lastFailure)
+    }
     if (this.#link) this.#linkEnded(this.#link.drop(reason))
   }
 
@@ -411,6 +424,7 @@ export class ClientSession {
 
   #linkEnded(reason: unknown): void {
     this.#lastFailure = reason
+    if (!this.#closeAsked) this.log.failed(reason)
     this.#link = undefined
     for (const call of this.#calls.takeSent()) this.#interrupted(call, reason)
   }

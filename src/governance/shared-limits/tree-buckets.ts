@@ -57,6 +57,7 @@ export class TreeBuckets implements BucketStore {
     const timedOut = (): Error =>
       engineError('ENGINE_UNREACHABLE', `${this.#engine.url} did not answer within ${timeoutMs} ms`, {
         outcome: 'unknown',
+        cause: this.#engine.client.problem,
       })
     return runWithTimeout(peerTimers, { timeoutMs, timedOut }, (signal) => work({ signal }))
   }

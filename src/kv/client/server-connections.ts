@@ -1,9 +1,11 @@
 import { type FenbuError, isFenbuError, shownError, withTimeout } from '../../platform/base/index.ts'
+import { ConnectionLog } from '../../platform/engines/shared.ts'
 import {
   type Address,
   type AttemptOptions,
   CONNECT_TIMEOUT_MS_DEFAULT,
   dial,
+  formatAddress,
   nodeClock,
   nodeTimers,
   nodeUnrefTimers,
@@ -28,6 +30,7 @@ export interface ServerSetup<Frame> {
 export class ServerConnections<Frame extends { readonly id: number }> {
   readonly #setup: ServerSetup<Frame>
   readonly #servers: ServerSelector<Address>
+  readonly #log: ConnectionLog
   readonly #closing = new AbortController()
   #connections: RequestConnection<Frame>[] = []
   #connecting: Promise<RequestConnection<Frame>> | undefined
@@ -37,6 +40,7 @@ export class ServerConnections<Frame extends { readonly id: number }> {
 
   constructor(setup: ServerSetup<Frame>) {
     this.#setup = setup
+    this.#log = new ConnectionLog('kv', `fenbu://${setup.hosts.map(formatAddress).join(',')}`)
     this.#servers = new ServerSelector(setup.hosts, nodeUnrefTimers)
   }
 
@@ -81,12 +85,14 @@ export class ServerConnections<Frame extends { readonly id: number }> {
       attempt: (host, options) => this.#attempt(host, options),
       close: (late) => late.close(),
       failed: (error) => {
+        this.#log.failed(error)
         // All members have the same users, so no other one is given a refused password.
         if (!isFenbuError(error) || error.code === 'KV_AUTH_FAILED') throw error
         this.lastFailure = error
       },
     })
     this.lastFailure = undefined
+    this.#log.connected()
     this.#connections = [...this.#connections.filter(({ isClosed }) => !isClosed), connection]
     return connection
   }

@@ -5,16 +5,21 @@ export class LazyEngine implements LockEngine {
   readonly url: string
   readonly #load: () => Promise<LockDriver>
   #driver: Promise<LockDriver> | undefined
+  #loaded: LockDriver | undefined
 
   constructor(url: string, load: () => Promise<LockDriver>) {
     this.url = url
     this.#load = load
   }
 
+  get problem(): Error | undefined {
+    return this.#loaded?.problem
+  }
+
   async open(ttlMs: number): Promise<LockSession> {
     this.#driver ??= this.#load()
-    const driver = await this.#driver
-    return await driver.open(ttlMs)
+    this.#loaded = await this.#driver
+    return await this.#loaded.open(ttlMs)
   }
 
   async close(): Promise<void> {

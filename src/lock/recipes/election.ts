@@ -21,7 +21,7 @@ export class Candidate {
   readonly #lock: LeaderLock
   readonly #world: LockWorld
   /**
-   * 0 until the engine has accepted this candidate once, so that a wrong password or a missing driver fails at once.
+   * 0 until the engine has accepted this candidate once, so that a missing permission or driver fails at once.
    */
   #refusalsLeft = 0
   readonly #resigned = new AbortController()

@@ -71,6 +71,10 @@ export class QueueLocks implements Locks<FencedLease> {
     this.#sessions = new SessionPool(engine, world)
   }
 
+  get problem(): Error | undefined {
+    return this.#engine.problem
+  }
+
   lock(name: string, options?: LockOptions): Promise<FencedLease> {
     return this.#acquire('lock', name, 'exclusive', options)
   }

@@ -8,6 +8,8 @@ export interface LockEngine extends LockDriver {
 
 /** The access to one kind of engine. Each folder in `engines/` implements this and `LockSession`. */
 export interface LockDriver {
+  /** See `Engine.problem`. */
+  readonly problem?: Error | undefined
   /**
    * Opens a session that expires `ttlMs` after its last renewal, or after the nearest time that the engine supports.
    */

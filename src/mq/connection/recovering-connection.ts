@@ -1,4 +1,5 @@
 import { boundedWait, type FenbuError, type Timer } from '../../platform/base/index.ts'
+import { ConnectionLog } from '../../platform/engines/shared.ts'
 import {
   type Address,
   type Connection,
@@ -8,7 +9,6 @@ import {
   ServerSelector,
   type TlsOptions,
 } from '../../platform/host/index.ts'
-import { ConnectionLog } from '../../platform/telemetry/index.ts'
 import { brokerFrameBytes, PROTOCOL_HEADER } from '../../protocols/amqp/index.ts'
 import { mqClientError } from '../errors.ts'
 import type { TopologyHistory } from '../topology/topology.ts'
@@ -106,6 +106,11 @@ export class RecoveringConnection {
   get problem(): string | undefined {
     if (this.#isOpen) return this.#blockedBy && `the broker is blocked: ${this.#blockedBy}`
     return this.#problem?.message
+  }
+
+  /** The reason for which the broker refuses the login, or this client its certificate. */
+  get refusal(): string | undefined {
+    return this.#log.refusal?.message
   }
 
   /** The error of the last failed attempt, or the reason that another host gave for closing the connection. */
@@ -257,7 +262,8 @@ export class RecoveringConnection {
     this.#failures++
     // Without a quorum most hosts are down, and only the reply of the remaining one names the cause.
     this.#problem = this.#brokerClose?.reason ?? error
-    this.#log.lost(error)
+    if (this.#log.isUp) this.#log.lost(error)
+    else this.#log.failed(error)
     if (isRefusal(error)) {
       for (const listener of [...this.#listeners]) listener.refused(error)
       for (const { failed } of [...this.#waiters]) failed(error)

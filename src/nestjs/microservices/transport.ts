@@ -3,6 +3,8 @@ import { distinctUntilChanged, type Observable, ReplaySubject } from 'rxjs'
 import { type ConsumeOptions, connect, type MqClient } from '../../mq/index.ts'
 import type { QueueHandle, RawQueue } from '../../mq/internal.ts'
 import { optionError } from '../../platform/base/index.ts'
+import { useDefaultLogger } from '../../platform/telemetry/index.ts'
+import { NEST_LOGGER } from '../logger.ts'
 import { Dispatcher, type EndHook, type StartHook } from './dispatcher.ts'
 import { separateResults } from './event-handlers.ts'
 import { type FenbuTransportOptions, resolveTransportOptions, WHERE } from './options.ts'
@@ -25,6 +27,7 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
   readonly #dispatcher: Dispatcher
   readonly #status = new ReplaySubject<'connected' | 'disconnected'>(1)
   #started: Promise<void> | undefined
+  #releaseLogger: (() => void) | undefined
   #closed: Promise<void> | undefined
 
   /** Does not connect. Throws `OPTION_…`, also for an option of `Transport.RMQ` that is not supported. */
@@ -56,7 +59,10 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
 
   /** Takes no more messages, waits up to `mq.drainTimeoutMs` for running handlers and open streams, and disconnects. Idempotent. */
   close(): Promise<void> {
-    this.#closed ??= this.#dispatcher.drain().then(() => this.#client.close())
+    this.#closed ??= this.#dispatcher
+      .drain()
+      .then(() => this.#client.close())
+      .finally(() => this.#releaseLogger?.())
     return this.#closed
   }
 
@@ -85,6 +91,8 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
   }
 
   async #start(): Promise<void> {
+    // `Transport.RMQ` logs through Nest too, and a microservice need not import `FenbuModule`.
+    if (!this.#closed) this.#releaseLogger = useDefaultLogger(NEST_LOGGER)
     for (const handler of this.getHandlers().values()) separateResults(handler)
     try {
       await this.#queue.consume(

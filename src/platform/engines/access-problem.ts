@@ -8,7 +8,7 @@ import {
   tlsFaultOf,
 } from '../host/index.ts'
 import { parseHosts } from './hosts.ts'
-import { sqlLoginFaultOf } from './sql-errors.ts'
+import { sqlLoginFaultOf, sqlLoginRefusalOf } from './sql-errors.ts'
 import { probeTls } from './tls-probe.ts'
 
 /** The reason why a server does not let a command in, and the remedy in the terms of the command line. */
@@ -72,6 +72,10 @@ const REFUSALS: readonly (readonly [RegExp, AccessProblem])[] = [
   [/^ENGINE_REFUSED:.*an HTTP request to an HTTPS server/, tlsProblem('tls-required')],
 ]
 
+/** Refused logins for which a command has no advice: a virtual host, and the database or slot map of Redis. */
+const OTHER_REFUSALS =
+  /^MQ_(?:ACCESS_REFUSED|NOT_ALLOWED|INVALID_PATH):|^: (?:WRONGPASS|NOAUTH|ERR DB index) /
+
 /** The codes of a server that has hung up or stayed silent. */
 const NO_ANSWER =
   /_(?:UNREACHABLE|UNAVAILABLE|REQUEST_TIMEOUT|CONNECT_(?:FAILED|TIMEOUT)|CONNECTION_LOS[ST]|MANAGEMENT_FAILED)$|^CLUSTER_UNKNOWN$/
@@ -119,6 +123,24 @@ export function accessProblemOf(error: unknown): AccessProblem | undefined {
 
   const texts = causesOf(error).map(({ code = '', message }) => `${code}: ${message}`)
   return REFUSALS.find(([pattern]) => texts.some((text) => pattern.test(text)))?.[1]
+}
+
+/**
+ * Tells whether an engine has refused a connection for a reason that lasts until an operator acts: a wrong
+ * password, role, database or certificate. The result differs for each kind of refusal.
+ */
+export function loginRefusalOf(error: unknown): string | undefined {
+  const problem = accessProblemOf(error)
+  // Consul gives the same status to a valid token that lacks one permission.
+  if (problem === WRONG_TOKEN && !String(error).includes('ACL not found')) return undefined
+  if (problem !== undefined) return problem.what
+
+  return causesOf(error)
+    .map(
+      (cause) =>
+        sqlLoginRefusalOf(cause) ?? OTHER_REFUSALS.exec(`${cause.code ?? ''}: ${cause.message}`)?.[0],
+    )
+    .find(Boolean)
 }
 
 /** Like `accessProblemOf`. If the server gave no answer, it also probes whether TLS is the reason. */

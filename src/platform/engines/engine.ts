@@ -36,6 +36,8 @@ export interface Engine extends AsyncClosable {
   readonly name: string
   /** Without credentials. */
   readonly url: string
+  /** The error for which the first connection or a login has failed, until there is a connection. */
+  readonly problem?: Error | undefined
   /** Resolves once it has answered; fails with `ENGINE_UNREACHABLE`. */
   ready(options?: EngineCallOptions): Promise<void>
   /** Queries the server's product name and version. */

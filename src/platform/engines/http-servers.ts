@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { onAbort, shownError } from '../base/index.ts'
 import { peerTimers } from '../host/index.ts'
+import { ConnectionLog } from './connection-log.ts'
 import type { EngineCallOptions } from './engine.ts'
 import { closedError, engineError } from './errors.ts'
 import { type HttpClient, type HttpRequest, readText } from './http-client.ts'
@@ -10,6 +11,8 @@ const CALL_TIMEOUT_MS = 5_000
 const MESSAGE_LENGTH_MAX = 300
 
 export interface HttpServersOptions {
+  /** For the log, such as `consul`. */
+  readonly name: string
   /** For messages; without credentials. */
   readonly url: string
   /** Each as `host:port`. */
@@ -31,6 +34,7 @@ export type ReadResponse<Reply> = (
 /** Equivalent servers of an HTTP API. Requests go to one of them, and later ones to the next when it does not answer. */
 export class HttpServers {
   readonly #options: HttpServersOptions
+  readonly #log: ConnectionLog
   /** The requests in flight, all of which lead to the current server. */
   readonly #inFlight = new Set<AbortController>()
   /** Counts the moves to the next server. */
@@ -39,6 +43,7 @@ export class HttpServers {
 
   constructor(options: HttpServersOptions) {
     this.#options = options
+    this.#log = new ConnectionLog(options.name, options.url)
   }
 
   /** Fails with `ENGINE_UNREACHABLE`, also for the statuses 429 and 5xx, or with `ENGINE_REFUSED`. */
@@ -63,7 +68,10 @@ export class HttpServers {
       answer = await client.send({ method, host, path: basePath + path, headers, body, signal: limit.signal })
       const [text, status = 0] = [await readText(answer), answer.statusCode]
       const reply = read(status, text, answer.headers)
-      if (reply !== undefined) return reply
+      if (reply !== undefined) {
+        this.#log.connected()
+        return reply
+      }
       refusal = `${text.trim().slice(0, MESSAGE_LENGTH_MAX)} (HTTP status ${status})`
       if (status >= 500 || status === 429) throw new Error(refusal)
     } catch (error) {
@@ -72,19 +80,28 @@ export class HttpServers {
       this.#inFlight.delete(limit)
       this.#failOverFrom(at)
       const details = { cause, outcome: 'unknown' } as const
-      throw engineError('ENGINE_UNREACHABLE', `${url} did not answer: ${shownError(cause)}`, details)
+      throw this.#logged(
+        engineError('ENGINE_UNREACHABLE', `${url} did not answer: ${shownError(cause)}`, details),
+      )
     } finally {
       timer.cancel()
       removeListener()
       this.#inFlight.delete(limit)
     }
-    throw engineError('ENGINE_REFUSED', `${url} refuses ${path.replace(/\?.*/s, '')}: ${refusal}`)
+    throw this.#logged(
+      engineError('ENGINE_REFUSED', `${url} refuses ${path.replace(/\?.*/s, '')}: ${refusal}`),
+    )
   }
 
   close(): void {
     this.isClosed = true
     for (const request of this.#inFlight) request.abort()
     for (const client of this.#options.clients) client.close()
+  }
+
+  #logged(error: Error): Error {
+    if (!this.isClosed) this.#log.failed(error)
+    return error
   }
 
   /** Moves to the next server only once for requests that fail together; otherwise they could cycle back to it. */

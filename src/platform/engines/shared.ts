@@ -1,2 +1,3 @@
 // For an engine of another module. An entry point loads this only together with a client.
+export { ConnectionLog } from './connection-log.ts'
 export { healthOf } from './engine.ts'

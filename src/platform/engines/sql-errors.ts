@@ -134,6 +134,22 @@ export function sqlLoginFaultOf(error: unknown): LoginFault | undefined {
   return LOGIN_FAULTS.find(([pattern]) => pattern.test(`${code}: ${message}`))?.[1]
 }
 
+/**
+ * The other refusals of a login, by `code: message`: a missing database, one that the user may not use, a user
+ * that is locked or may not connect from this host, and a limit on connections. PgBouncer reports all as 08P01.
+ */
+const POSTGRES_LOGIN_REFUSALS =
+  /^(?:28000|3D000|53300):|^42501: permission denied for database|^55000: database .* accepting connections|^08P01: .*(?:no such (?:database|user)|authentication failed|does not exist|not permitted to log in|no more connections|SSL required)/
+/** The same by error number. MySQL has 3118 for a locked account, and MariaDB 4151. */
+const MYSQL_LOGIN_REFUSALS: readonly unknown[] = [1040, 1044, 1049, 1129, 1130, 1203, 1226, 1862, 3118, 4151]
+
+/** The code of a refused login that `sqlLoginFaultOf` does not know. */
+export function sqlLoginRefusalOf(error: unknown): string | undefined {
+  const { code, errno, message }: DriverError = Object(error)
+  if (MYSQL_LOGIN_REFUSALS.includes(errno)) return String(errno)
+  return POSTGRES_LOGIN_REFUSALS.test(`${code}: ${message}`) ? String(code) : undefined
+}
+
 /** Rebuilds a driver's error from its code and message, which is all that some ORMs keep. */
 export function sqlErrorFromCode(code: string, message: string | undefined, cause: unknown): Error {
   // An SQLSTATE has five characters; error numbers of MySQL have four digits.

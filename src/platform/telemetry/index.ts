@@ -1,9 +1,8 @@
-export { ConnectionLog } from './connection-log.ts'
 export { guardListeners } from './guarded-signal.ts'
 export { inspected } from './inspected.ts'
-export { isLogging, type LogRecord, log, warn, warnAtStart } from './log.ts'
+export { isLogging, type LogRecord, log, logOrWarn, warn, warnAtStart } from './log.ts'
 export { loggable } from './loggable.ts'
-export { type Logger, useLogger } from './logger.ts'
+export { type Logger, useDefaultLogger, useLogger } from './logger.ts'
 export {
   type HistogramSample,
   METRIC_SOURCE,

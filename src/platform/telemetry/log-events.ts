@@ -6,6 +6,7 @@ export type LogLevel = 'info' | 'warn' | 'error'
  * that no logger takes it for a format string.
  */
 export const LOG_EVENTS = {
+  'connection.failed': { level: 'warn', message: 'an attempt to connect to an engine failed' },
   'connection.lost': { level: 'warn', message: 'the connection to an engine was lost; reconnecting' },
   'connection.restored': { level: 'info', message: 'the connection to an engine was restored' },
   'task.failed': { level: 'warn', message: 'a background task keeps failing; it is retried with backoff' },

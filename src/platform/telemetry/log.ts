@@ -29,6 +29,8 @@ const CAUSES_MAX = 3
 const records = channel(LOG_CHANNEL)
 /** Occurrences of each event or hook in its current window. */
 const windows = new Map<string, { count: number }>()
+/** The first of these gets the events while the process has no logger. */
+export const defaultWriters: Set<(record: LogRecord) => void> = new Set()
 
 /** True if this process has a logger. */
 export function isLogging(): boolean {
@@ -37,7 +39,25 @@ export function isLogging(): boolean {
 
 /** Passes an event to the loggers of this process, if there are any. */
 export function log(event: LogEvent, fields: LogFields): void {
-  if (isLogging() && (UNLIMITED.includes(event) || isWithinRate(event))) publish(event, fields)
+  if (hasWriter() && (UNLIMITED.includes(event) || isWithinRate(event))) publish(event, fields)
+}
+
+/**
+ * Logs an event. If nothing would write it, it becomes a process warning. Each problem has a rate limit of its
+ * own, because its caller does not repeat it.
+ */
+export function logOrWarn(
+  event: LogEvent,
+  fields: LogFields,
+  { problem, type }: { readonly problem: string; readonly type: string },
+): void {
+  if (!isWithinRate(event, problem)) return
+  if (hasWriter()) publish(event, fields)
+  else warn(problem, { type })
+}
+
+function hasWriter(): boolean {
+  return isLogging() || defaultWriters.size > 0
 }
 
 /** Logs a problem. Without a logger it becomes a process warning of that type. */
@@ -89,7 +109,10 @@ function publish(event: LogEvent, given: LogFields): void {
     if (name === 'error') fields[name] = recordOf(value, CAUSES_MAX)
     else fields[name] = typeof value === 'string' ? withoutSecrets(value) : value
   }
-  records.publish({ ...LOG_EVENTS[event], fields } satisfies LogRecord)
+
+  const record: LogRecord = { ...LOG_EVENTS[event], fields }
+  if (isLogging()) records.publish(record)
+  else defaultWriters.values().next().value?.(record)
 }
 
 /** Leaves out all other properties, because drivers and HTTP clients keep parameters and headers in them. */

@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { invalidOption } from '../base/index.ts'
-import { LOG_CHANNEL, type LogRecord } from './log.ts'
+import { defaultWriters, LOG_CHANNEL, type LogRecord } from './log.ts'
 import { ObserverHook } from './user-hook.ts'
 
 /**
@@ -37,6 +37,16 @@ export function useLogger(logger: Logger): () => void {
     subscriptions.delete(logger)
     unsubscribe(LOG_CHANNEL, subscription.write)
   }
+}
+
+/**
+ * Like `useLogger`, but only for the times in which the application has no logger. Process warnings stay
+ * process warnings, because the application may listen for them.
+ */
+export function useDefaultLogger(logger: Logger): () => void {
+  const write = writerOf(logger)
+  defaultWriters.add(write)
+  return () => void defaultWriters.delete(write)
 }
 
 function writerOf(logger: Logger): (record: unknown) => void {

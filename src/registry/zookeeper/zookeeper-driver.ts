@@ -42,6 +42,10 @@ export class ZooKeeperDriver implements RegistryDriver {
     return state === 'connected' || state === 'suspended' ? state : 'down'
   }
 
+  get problem(): Error | undefined {
+    return this.#client.problem
+  }
+
   get session(): bigint | undefined {
     return this.#client.state === 'closed' ? undefined : this.#client.session?.id
   }

@@ -1,6 +1,7 @@
 import { Command, CommanderError } from 'commander'
 import { isFenbuError, withoutCredentials } from '../../platform/base/index.ts'
 import { PACKAGE_VERSION } from '../../platform/installation/index.ts'
+import { useDefaultLogger } from '../../platform/telemetry/index.ts'
 import { EXIT, type ExitCode, ExitWith } from './exit.ts'
 import { printMessage } from './output/output.ts'
 import { VERBS } from './verbs.ts'
@@ -38,11 +39,16 @@ export async function run(args: readonly string[]): Promise<ExitCode> {
   program.hook('preAction', (_program, verb) => {
     running = verb
   })
+
+  // A command explains a refused login itself, so it needs no process warning about it.
+  const releaseLogger = useDefaultLogger({ info() {}, warn() {}, error() {} })
   try {
     await program.parseAsync(args, { from: 'user' })
     return EXIT.OK
   } catch (error) {
     return await exitCodeOf(error, running?.opts())
+  } finally {
+    releaseLogger()
   }
 }
 

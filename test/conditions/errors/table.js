@@ -38,9 +38,11 @@ export const isPlace = ({ isInput, isFunction, name }) => !isInput && !isFunctio
 
 export const reasons = {
   'it is the error itself, with its causes': [
+    'coordination CoordinationClient.problem',
     'governance LimitStore.problem',
     'governance RuleSource.problem',
     'id IdsStatus.problem',
+    'lock Locks.problem',
   ],
   "it is fenbu's own finding, and no thrown value": [
     'governance RulesError.problems',

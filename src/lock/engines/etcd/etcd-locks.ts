@@ -13,6 +13,10 @@ export class EtcdLocks implements LockDriver {
     this.#engine = openEtcd(url, tls)
   }
 
+  get problem(): Error | undefined {
+    return this.#engine.problem
+  }
+
   async open(ttlMs: number): Promise<LockSession> {
     const domain = await this.#tokenDomain()
     const lease = await this.#engine.call<GrantedLease>('lease/grant', {

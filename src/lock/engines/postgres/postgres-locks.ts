@@ -15,6 +15,7 @@ export class PostgresLocks implements LockDriver {
   /** Each session looks for the tables again, because they may have been dropped or moved. */
   readonly #bySchema = new Map<string, SchemaAccess>()
   #connections: Promise<LockConnections> | undefined
+  #opened: LockConnections | undefined
 
   /** `schema` is for a database with several deployments. */
   constructor(to: string | PostgresClient, schema: string | undefined, createsTables: boolean) {
@@ -23,9 +24,14 @@ export class PostgresLocks implements LockDriver {
     this.#to = to
   }
 
+  get problem(): Error | undefined {
+    return this.#opened?.commands.problem
+  }
+
   async open(ttlMs: number): Promise<LockSession> {
     this.#connections ??= openLockConnections(this.#to)
     const connections = await this.#connections
+    this.#opened = connections
     const engine = connections.commands
     const schema = await lockSchemaOf(engine, this.#schema, this.#createsTables)
 

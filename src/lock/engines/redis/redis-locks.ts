@@ -8,15 +8,21 @@ export class RedisLocks implements LockDriver {
   readonly #to: string | RedisClient
   readonly #tls: TlsOptions | undefined
   #engine: Promise<RedisEngine> | undefined
+  #opened: RedisEngine | undefined
 
   constructor(to: string | RedisClient, tls?: TlsOptions) {
     this.#to = to
     this.#tls = tls
   }
 
+  get problem(): Error | undefined {
+    return this.#opened?.problem
+  }
+
   async open(ttlMs: number): Promise<LockSession> {
     this.#engine ??= openRedis(this.#to, this.#tls)
     const engine = await this.#engine
+    this.#opened = engine
     await engine.ready()
     return new RedisLockSession(engine, ttlMs)
   }

@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto'
+import { connectionLogOf } from '../../../coordination/internal.ts'
 import { openCoordinationEngine, type ZooKeeperEngine } from '../../../coordination/shared.ts'
 import type { TlsOptions } from '../../../platform/engines/index.ts'
+import type { ConnectionLog } from '../../../platform/engines/shared.ts'
 import { lockError } from '../../core/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { ROOT } from './layout.ts'
@@ -12,10 +14,16 @@ const UUID = /^[0-9a-f-]{36}$/
 export class ZooKeeperLocks implements LockDriver {
   readonly #url: string
   readonly #tls: TlsOptions | undefined
+  readonly #log: ConnectionLog
 
   constructor(url: string, tls: TlsOptions | undefined) {
     this.#url = url
     this.#tls = tls
+    this.#log = connectionLogOf(url)
+  }
+
+  get problem(): Error | undefined {
+    return this.#log.problem
   }
 
   /**
@@ -24,7 +32,7 @@ export class ZooKeeperLocks implements LockDriver {
    */
   async open(ttlMs: number): Promise<LockSession> {
     const tls = this.#tls && { tls: this.#tls }
-    const engine = await openCoordinationEngine(this.#url, { sessionTimeoutMs: ttlMs, ...tls })
+    const engine = await openCoordinationEngine(this.#url, { sessionTimeoutMs: ttlMs, ...tls }, this.#log)
     try {
       await engine.ready()
       const domain = await tokenDomain(engine)

@@ -80,7 +80,7 @@ class Consul implements ConsulEngine {
     this.#queries = new HttpClient(tls)
     const headers = token === '' ? {} : { 'x-consul-token': token }
     const clients = [this.#calls, this.#renewals, this.#queries]
-    this.#agents = new HttpServers({ url, hosts, basePath: '/v1/', headers, clients })
+    this.#agents = new HttpServers({ name: this.name, url, hosts, basePath: '/v1/', headers, clients })
   }
 
   get<Body>(path: string, options?: EngineCallOptions): Promise<ConsulReply<Body>> {

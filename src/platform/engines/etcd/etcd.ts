@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { isFenbuError, shownError, type Timers, withoutCredentials } from '../../base/index.ts'
 import { peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
+import { ConnectionLog } from '../connection-log.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
 import { HttpClient, readJson, readText } from '../http-client.ts'
@@ -65,6 +66,7 @@ interface GatewayError {
 class Etcd implements EtcdEngine {
   readonly name = 'etcd'
   readonly url: string
+  readonly #log: ConnectionLog
   readonly #hosts: readonly string[]
   readonly #user: EtcdUser | undefined
   /** The namespace with a slash behind it; undefined if there is none. */
@@ -90,10 +92,15 @@ class Etcd implements EtcdEngine {
   ) {
     this.#prefix = namespace === '' ? undefined : Buffer.from(`${namespace}/`)
     this.url = url
+    this.#log = new ConnectionLog(this.name, url)
     this.#hosts = hosts
     this.#user = user
     this.#gateway = new HttpClient(tls)
     this.#renewals = new HttpClient(tls)
+  }
+
+  get problem(): Error | undefined {
+    return this.#log.problem
   }
 
   call<Reply>(path: string, request: object, options: EngineCallOptions = {}): Promise<Reply> {
@@ -209,10 +216,13 @@ class Etcd implements EtcdEngine {
     const [limit, at] = [new AbortController(), this.#at]
     const timer = timers.after(timeoutMs, () => limit.abort(new Error(`no answer within ${timeoutMs} ms`)))
     try {
-      return await exchange(signal ? AbortSignal.any([signal, limit.signal]) : limit.signal)
+      const result = await exchange(signal ? AbortSignal.any([signal, limit.signal]) : limit.signal)
+      this.#log.connected()
+      return result
     } catch (error) {
       // A cancellation by the caller is not the server's fault.
       if (isFenbuError(error, 'ENGINE_UNREACHABLE') && !signal?.aborted) this.#failOverFrom(at)
+      if (!signal?.aborted && !this.#isClosed) this.#log.failed(error)
       throw error
     } finally {
       timer.cancel()

@@ -48,7 +48,14 @@ export function openEureka(given: string, tls: TlsOptions | undefined): EurekaEn
   }
   // Renewals have a pool of their own, so that they do not wait behind large lists.
   const clients = [new HttpClient(tls, CONNECTIONS_MAX), new HttpClient(tls, CONNECTIONS_MAX)] as const
-  const servers = new HttpServers({ url, hosts: addresses, basePath: `${root}/`, headers, clients })
+  const servers = new HttpServers({
+    name: 'eureka',
+    url,
+    hosts: addresses,
+    basePath: `${root}/`,
+    headers,
+    clients,
+  })
   return {
     url,
     request({ method, path, body, expected = [] }, options) {

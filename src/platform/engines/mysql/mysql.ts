@@ -14,6 +14,7 @@ export interface MysqlConnection {
 
 interface MysqlPool {
   readonly pool: { readonly config: { readonly connectionLimit?: number } }
+  on(event: 'connection', listener: () => void): unknown
   getConnection(): Promise<MysqlConnection>
   query(
     statement: string | { sql: string; timeout: number },

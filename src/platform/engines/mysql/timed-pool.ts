@@ -1,5 +1,6 @@
-import { withTimeout } from '../../base/index.ts'
+import { withoutCredentials, withTimeout } from '../../base/index.ts'
 import { peerTimers } from '../../host/index.ts'
+import { ConnectionLog } from '../connection-log.ts'
 import { PoolHealth } from '../pool-health.ts'
 import { type MysqlConnection, mysqlQuery, mysqlSetup, openMysqlPool } from './mysql.ts'
 import { mysqlStatement } from './statements.ts'
@@ -27,6 +28,8 @@ export async function openTimedMysqlPool(
     { connectTimeout: timeoutMs },
     setup === 'connection' ? setupSql : undefined,
   )
+  const log = new ConnectionLog('mysql', withoutCredentials(url))
+  pool.on('connection', () => log.connected())
   const health = new PoolHealth('mysql')
   const connect = async (): Promise<MysqlConnection> => {
     for (;;) {
@@ -42,7 +45,10 @@ export async function openTimedMysqlPool(
   return {
     size: pool.pool.config.connectionLimit || Number.POSITIVE_INFINITY,
     async query(text, values = []) {
-      const pooled = await connect()
+      const pooled = await connect().catch((error: unknown) => {
+        log.failed(error)
+        throw error
+      })
       try {
         if (setup === 'statement') await pooled.query(mysqlQuery(setupSql, timeoutMs))
         const [result] = await pooled.query(mysqlQuery(mysqlStatement(text, values), timeoutMs))

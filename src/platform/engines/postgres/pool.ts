@@ -1,3 +1,5 @@
+import { withoutCredentials } from '../../base/index.ts'
+import { ConnectionLog } from '../connection-log.ts'
 import { loadPg } from '../driver.ts'
 import { PoolHealth } from '../pool-health.ts'
 import { withinTime } from '../time-limit.ts'
@@ -69,6 +71,8 @@ export async function openTimedPostgresPool(url: string, timeoutMs: number): Pro
   const pool = await openPostgresPool(url, { connectionTimeoutMillis: timeoutMs, max: TIMED_POOL_SIZE })
   // The pool does not listen while a client is in use. The statement gets the error too.
   pool.on('connect', (client) => (client as PooledClient).on('error', () => {}))
+  const log = new ConnectionLog('postgres', withoutCredentials(url))
+  pool.on('connect', () => log.connected())
   const health = new PoolHealth('postgres')
   const connect = async (): Promise<PooledClient> => {
     for (;;) {
@@ -80,7 +84,10 @@ export async function openTimedPostgresPool(url: string, timeoutMs: number): Pro
   return {
     size: TIMED_POOL_SIZE,
     async query(text, values) {
-      const pooled = await connect()
+      const pooled = await connect().catch((error: unknown) => {
+        log.failed(error)
+        throw error
+      })
       const client = new CancellableClient(pooled, url)
       try {
         const result = await withinTime(client.query(text, values), { timeoutMs, signal: undefined })

@@ -10,6 +10,7 @@ import {
   withoutCredentials,
 } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
+import { ConnectionLog } from '../connection-log.ts'
 import { loadPg } from '../driver.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
@@ -130,6 +131,7 @@ export async function loadPostgresParsers(): Promise<(oid: number) => unknown> {
 class Postgres implements PostgresEngine {
   readonly name = 'postgres'
   readonly url: string
+  readonly #log: ConnectionLog
   readonly #open: () => Promise<PostgresClient & Partial<OwnClient>>
   #client: Promise<PostgresClient & Partial<OwnClient>> | undefined
   /** False for the application's client, which may accept only strings, and behind a pooler. */
@@ -153,6 +155,11 @@ class Postgres implements PostgresEngine {
     this.url = url
     this.#usesNamedStatements = usesNamedStatements
     this.#open = open
+    this.#log = new ConnectionLog(this.name, url)
+  }
+
+  get problem(): Error | undefined {
+    return this.#log.problem
   }
 
   repeat<Row>(
@@ -284,6 +291,7 @@ class Postgres implements PostgresEngine {
     try {
       return await this.#client
     } catch (cause) {
+      if (!this.#isClosed) this.#log.failed(cause)
       throw engineError('ENGINE_UNREACHABLE', `${this.url} cannot be reached: ${shownError(cause)}`, {
         cause,
       })
@@ -298,6 +306,7 @@ class Postgres implements PostgresEngine {
     opening.then((client) => {
       client.on('error', lost)
       client.on('end', lost)
+      this.#log.connected()
     }, lost)
     return opening
   }

@@ -1,5 +1,6 @@
 import { abortableWait, withoutCredentials } from '../../base/index.ts'
 import { type Address, keepAlive, peerTimers, type TlsOptions } from '../../host/index.ts'
+import { ConnectionLog } from '../connection-log.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError } from '../errors.ts'
 import { idleTimers, noAnswerWithin, TimeLimitError } from '../time-limit.ts'
@@ -103,6 +104,7 @@ class Redis implements RedisEngine {
   readonly name = 'redis'
   readonly url: string
   readonly isCluster: boolean
+  readonly #log: ConnectionLog
   readonly #keyPrefix: string
   readonly #borrowed: RedisClient | undefined
   readonly #requiresDatabase: boolean
@@ -140,6 +142,7 @@ class Redis implements RedisEngine {
     { borrowed, requiresDatabase = false }: { borrowed?: RedisClient; requiresDatabase?: boolean },
   ) {
     this.url = url
+    this.#log = new ConnectionLog(this.name, url)
     this.#borrowed = borrowed
     this.#requiresDatabase = requiresDatabase
     this.#factory = factory
@@ -168,6 +171,10 @@ class Redis implements RedisEngine {
     const { isCluster = false, options } = this.#commands.client()
     this.isCluster = isCluster
     this.#keyPrefix = options?.keyPrefix ?? ''
+  }
+
+  get problem(): Error | undefined {
+    return this.#log.problem
   }
 
   shardOf(key: string): string {
@@ -361,6 +368,12 @@ class Redis implements RedisEngine {
       }
       const timers = isLarge ? idleTimers(() => bytesReceivedBy(client)) : peerTimers
       const timer = timers.after(timeoutMs, () => fail(noAnswerWithin(timeoutMs)))
+      // The application's client may be ready already, so a reply is the evidence of a login.
+      if (!this.#log.isUp)
+        reply.then(
+          () => this.#log.connected(),
+          () => {},
+        )
       reply.then(resolve, fail)
 
       return () => {
@@ -395,7 +408,9 @@ class Redis implements RedisEngine {
     if ((cause instanceof TimeLimitError || message === 'Command timed out') && !isBehindLargeReply)
       this.#replaceSilent(connection, client, options.timeoutMs ?? CALL_TIMEOUT_MS)
     if (isNotPrimary(cause)) connection.leaveReplica(client)
-    throw redisFailure(this.url, cause, this.#socketErrors.get(client), describe?.())
+    const failure = redisFailure(this.url, cause, this.#socketErrors.get(client), describe?.())
+    if (!this.#isClosed) this.#log.failed(failure)
+    throw failure
   }
 
   #inDatabase<Reply>(client: RedisClient, command: (client: RedisClient) => Promise<Reply>): Promise<Reply> {

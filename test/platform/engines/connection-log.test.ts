@@ -1,0 +1,65 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { loginRefusalOf } from '../../../src/platform/engines/index.ts'
+import { ConnectionLog } from '../../../src/platform/engines/shared.ts'
+import * as telemetry from '../../../src/platform/telemetry/log.ts'
+
+const failure = (code, message = '', more = {}) => Object.assign(new Error(message), { code }, more)
+const UNREACHABLE = failure('ECONNREFUSED')
+const WRONG_PASSWORD = failure('28P01')
+const NO_DATABASE = failure('3D000')
+
+/** The log's rate limit is shared by all files of a process, so the records are taken in front of it. */
+function recordedLog() {
+  const records = []
+  for (const name of ['log', 'logOrWarn']) {
+    const spy = vi.spyOn(telemetry, name)
+    spy.mockImplementation(
+      (event, { url, error }) => url === 'url' && records.push([name, event, error?.code]),
+    )
+    onTestFinished(() => spy.mockRestore())
+  }
+  return { log: new ConnectionLog('postgres', 'url'), records }
+}
+
+it('logs the first failure and each kind of refusal once, while a database is being created', () => {
+  const { log, records } = recordedLog()
+  for (const error of [UNREACHABLE, WRONG_PASSWORD, NO_DATABASE]) {
+    for (let attempt = 0; attempt < 3; attempt++) log.failed(error)
+    expect(log.problem).toBe(error)
+  }
+  log.connected()
+
+  expect(log.problem).toBeUndefined()
+  expect(records).toEqual([
+    ['log', 'connection.failed', 'ECONNREFUSED'],
+    ['logOrWarn', 'connection.failed', '28P01'],
+    ['logOrWarn', 'connection.failed', '3D000'],
+    ['log', 'connection.restored', undefined],
+  ])
+})
+
+it('logs a refusal during each outage, and warns of it only once', () => {
+  const { log, records } = recordedLog()
+  for (let outage = 0; outage < 2; outage++) {
+    log.connected()
+    log.lost()
+    log.failed(UNREACHABLE)
+    log.failed(WRONG_PASSWORD)
+  }
+  expect(records.filter(([, event]) => event === 'connection.failed')).toEqual([
+    ['logOrWarn', 'connection.failed', '28P01'],
+    ['log', 'connection.failed', '28P01'],
+  ])
+})
+
+it.each([
+  [true, failure('08P01', 'no such database: shop')],
+  [true, failure('42501', 'permission denied for database "shop"')],
+  [true, failure('ER_BAD_DB_ERROR', '', { errno: 1049 })],
+  [true, failure('ENGINE_REFUSED', 'consul://a refuses kv/a: ACL not found (HTTP status 403)')],
+  [false, failure('ENGINE_REFUSED', 'consul://a refuses kv/a: Permission denied (HTTP status 403)')],
+  [false, failure('42501', 'permission denied for table orders')],
+  [false, failure('57P03', 'the database system is starting up')],
+])('is a refused login: %s for %s', (isRefusal, error) => {
+  expect(loginRefusalOf(error) !== undefined).toBe(isRefusal)
+})
