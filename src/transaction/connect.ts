@@ -2,7 +2,7 @@ import { existsSync, realpathSync } from 'node:fs'
 import { invalidOption, isFenbuError, shownError, sleep } from '../platform/base/index.ts'
 import { classifySqlError } from '../platform/engines/index.ts'
 import { sqlitePathOf } from '../platform/engines/sqlite/index.ts'
-import { createSchemaSql } from '../platform/sql/index.ts'
+import { createSchema } from '../platform/sql/index.ts'
 import { checkSchemaOption, txError, warnOfTablesLeftBehind, withSession } from '../platform/sql/internal.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'
@@ -116,7 +116,7 @@ async function openSchema(database: ResourceManager): Promise<void> {
   const { name, schema, createsTables } = database
   try {
     if (schema !== undefined && createsTables)
-      await withSession(database, (session) => session.query(createSchemaSql(schema)))
+      await withSession(database, (session) => createSchema(session, schema))
     await warnOfTablesLeftBehind(database)
   } catch (cause) {
     if (isFenbuError(cause)) throw cause

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { Kysely, PostgresDialect } from 'kysely'
 import Libsql from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
@@ -44,6 +45,12 @@ const ENGINES = {
         return Number(rows[0].count)
       },
     }
+  },
+
+  /** Its writes are statements of their own, without the planner settings. */
+  async kysely() {
+    const engine = await ENGINES.postgres()
+    return { ...engine, client: new Kysely({ dialect: new PostgresDialect({ pool: engine.client }) }) }
   },
 
   async mysql() {
@@ -132,7 +139,8 @@ async function insert(run, { keyOf, isWaiting, isRetried }, count) {
 describe.each(Object.keys(ENGINES))(
   'on %s, the relay reads a few rows for each event of a backlog',
   (engine) => {
-    it.each(CASES)('with %s; statistics: %s', async (name, statistics) => {
+    const cases = engine === 'kysely' ? [...CASES.slice(0, 2), ...repeatsInDeepRun(...CASES.slice(2))] : CASES
+    it.each(cases)('with %s; statistics: %s', async (name, statistics) => {
       const { client, run, keepStatistics, analyze, rowsRead } = await ENGINES[engine]()
       const shape = SHAPES[name]
       const table = shape.keyOf ? 'fenbu_event' : 'fenbu_outbox'

@@ -73,11 +73,13 @@ async function returning(session: Session, node: Write, compile: Compile): Promi
         compile(raw`select ${joined(selections, ', ')} from ${item} where ${where}${tail} for update`),
       ),
   }
-  const result = await session.atomically(() =>
-    is(rest, 'InsertQueryNode')
+  const isOwn = !session.isInTransaction
+  const result = await session.atomically(async () => {
+    if (isOwn) await session.limitIdleTime()
+    return is(rest, 'InsertQueryNode')
       ? insertEach(context, rest)
-      : changeByKeys(context, rest as K.UpdateQueryNode),
-  )
+      : changeByKeys(context, rest as K.UpdateQueryNode)
+  })
   return { ...result, numAffectedRows: BigInt(result.rows.length) }
 }
 

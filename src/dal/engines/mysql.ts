@@ -2,7 +2,12 @@ import type { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { Semaphore } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import {
+  MYSQL_RESTORE_IDLE_LIMIT,
+  mysqlIdleLimit,
+  nodeTimers,
+  OWN_IDLE_MS,
+} from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
   type ColumnKind,
@@ -339,6 +344,8 @@ export const mysql: BaseEngine = {
       pool.end().catch(() => {})
     }
   },
+
+  idleLimitSql: { set: mysqlIdleLimit(OWN_IDLE_MS), restore: MYSQL_RESTORE_IDLE_LIMIT },
 
   beginSql({ isolationLevel, accessMode }) {
     const modes = [isolationLevel && `isolation level ${isolationLevel}`, accessMode].filter(Boolean)

@@ -1,4 +1,4 @@
-import { needsPgAutocommit } from '../../platform/engines/index.ts'
+import { needsPgAutocommit, OWN_IDLE_MS, postgresIdleLimit } from '../../platform/engines/index.ts'
 
 const BEGINS = /^\s*(?:begin|start\s+transaction)\b/i
 const ENDS =
@@ -30,7 +30,7 @@ export class LocalLockTimeout {
       if (RUNS_ALONE.test(sql) && ENDS.test(sql)) this.#isInTransaction = false
       return send(sql, values)
     }
-    await send(`begin; ${this.#setting}`, [])
+    await send(`begin; ${this.#setting}; select ${postgresIdleLimit(OWN_IDLE_MS)}`, [])
     let result: Result
     try {
       result = await send(sql, values)

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { types } from 'node:util'
 import { isFenbuError, shownError } from '../../platform/base/index.ts'
-import { mayBeStaleStatement } from '../../platform/engines/index.ts'
+import { mayBeStaleStatement, OWN_IDLE_MS, postgresIdleLimit } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { type ColumnKind, dalError, isVolatileDefault, type RawRow, type ValueType } from '../core/index.ts'
 import type { BaseEngine, PoolOptions } from './engine.ts'
@@ -276,6 +276,8 @@ export const postgres: BaseEngine = {
     const { pingPostgres } = await import('../../platform/engines/postgres/index.ts')
     await pingPostgres(url, connectTimeoutMs)
   },
+
+  idleLimitSql: { set: `select ${postgresIdleLimit(OWN_IDLE_MS)}` },
 
   beginSql({ isolationLevel, accessMode }) {
     const modes = [isolationLevel && `isolation level ${isolationLevel}`, accessMode].filter(Boolean)

@@ -11,6 +11,8 @@ export interface EngineSyntax {
   readonly name: Flavor | 'mssql'
   /** The statements that begin a transaction. */
   beginSql(settings: TransactionSettings): readonly string[]
+  /** The statements that give an open transaction an idle limit, and that remove it after its end. */
+  readonly idleLimitSql?: { readonly set: string; readonly restore?: string }
 }
 
 /** A driver's error of any other kind reaches the caller as it is. */
@@ -54,6 +56,8 @@ export abstract class Session {
   /** The server has refused a write, as a demoted primary does. The connection does not return to its pool. */
   protected isOnReadOnlyServer = false
   #hasAskedReadOnly = false
+  /** The statement that must follow the end of the open transaction. */
+  #restoreSql: string | undefined
   #abandonedWith: Error | undefined
 
   constructor(engine: EngineSyntax, label: string) {
@@ -123,10 +127,26 @@ export abstract class Session {
     this.isInTransaction = true
   }
 
+  /** Makes the server end the open transaction if this process vanishes. It must wait for nothing but this session. */
+  async limitIdleTime(): Promise<void> {
+    const { idleLimitSql } = this.engine
+    if (!idleLimitSql) return
+    this.#restoreSql = idleLimitSql.restore
+    await this.query(statementOf(idleLimitSql.set))
+  }
+
+  async #restoreIdleLimit(): Promise<void> {
+    const sql = this.#restoreSql
+    this.#restoreSql = undefined
+    if (sql !== undefined && !this.isLost)
+      await this.query(statementOf(sql)).catch(() => (this.isLost = true))
+  }
+
   async commit(): Promise<void> {
     if (this.isAborted) throw abortedError(this)
     await this.query(statementOf('commit'))
     this.isInTransaction = false
+    await this.#restoreIdleLimit()
   }
 
   /** Never fails: closing the connection also rolls back. */
@@ -137,6 +157,7 @@ export abstract class Session {
       })
     this.isInTransaction = false
     this.isAborted = false
+    await this.#restoreIdleLimit()
   }
 
   async savepoint(command: SavepointCommand, name: string): Promise<void> {

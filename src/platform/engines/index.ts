@@ -19,6 +19,17 @@ export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
 export { parseEtcdUrl } from './etcd/url.ts'
 export { type Finding, whyUnfit } from './finding.ts'
 export { parseHosts } from './hosts.ts'
+export {
+  idleLimitMs,
+  MYSQL_RESTORE_IDLE_LIMIT,
+  mysqlIdleLimit,
+  mysqlIdleSeconds,
+  OWN_IDLE_MS,
+  POSTGRES_IDLE_SETTING,
+  postgresIdleLimit,
+  postgresSetIdleLimit,
+  withMysqlIdleLimit,
+} from './idle-limit.ts'
 export { openMssql } from './mssql.ts'
 export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
 export { mysqlRows, mysqlStatement } from './mysql/statements.ts'

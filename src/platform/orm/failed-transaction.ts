@@ -1,7 +1,13 @@
 // An ORM returns its connection to the pool even if its ROLLBACK has failed. With `query_timeout`, pg drops a ROLLBACK that
 // waits behind a running statement, and the next user of the connection would commit the failed transaction.
 import { abortable } from '../base/index.ts'
-import { classifySqlError, isPgQueryTimeout, type SqlDialect } from '../engines/index.ts'
+import {
+  classifySqlError,
+  isPgQueryTimeout,
+  MYSQL_RESTORE_IDLE_LIMIT,
+  mysqlIdleLimit,
+  type SqlDialect,
+} from '../engines/index.ts'
 import { releasePgClient } from './driver-beneath.ts'
 import { driverErrorOf, isReadOnlyError } from './driver-error.ts'
 import type { PooledConnection, TransactionOptions } from './orm.ts'
@@ -22,7 +28,7 @@ const ROLLBACK = { postgres: 'begin; rollback', mysql: 'rollback and no chain no
 export async function releasing<Result>(
   dialect: Exclude<SqlDialect, 'sqlite'>,
   pooled: PooledConnection,
-  { signal, stopper }: TransactionOptions,
+  { signal, stopper, idleMs }: TransactionOptions,
   transact: () => Promise<Result>,
 ): Promise<Result> {
   if (signal?.aborted) pooled.release()
@@ -37,11 +43,23 @@ export async function releasing<Result>(
     }
   }
 
+  const setsLimit = dialect === 'mysql' && idleMs !== undefined
+  const send = (text: string): Promise<void> =>
+    new Promise((resolve, reject) => connection.query(text, (error) => (error ? reject(error) : resolve())))
+  const restoreAndRelease = async (): Promise<void> => {
+    if (!setsLimit) return release(false)
+    await abortable(send(MYSQL_RESTORE_IDLE_LIMIT), signal).then(
+      () => release(false),
+      () => release(true),
+    )
+  }
+
   let stop: (() => void) | undefined
   try {
     if (stopper) stop = await abortable(stopper(connection), signal)
+    if (setsLimit) await abortable(send(mysqlIdleLimit(idleMs)), signal)
     const result = await abortable(transact(), signal)
-    pooled.release()
+    await restoreAndRelease()
     return result
   } catch (error) {
     if (signal?.aborted) {
@@ -49,7 +67,7 @@ export async function releasing<Result>(
       stop?.()
     } else
       connection.query(ROLLBACK[dialect], (failure) =>
-        release(Boolean(failure) || isReadOnlyError(dialect, error)),
+        failure || isReadOnlyError(dialect, error) ? release(true) : void restoreAndRelease(),
       )
     throw error
   }

@@ -4,7 +4,15 @@ export { untilAnswered } from './failed-transaction.ts'
 export { compiledQuery, isKysely, kyselyOrm } from './kysely.ts'
 export { corePoolOf, mysqlQuery } from './mysql2.ts'
 export { insertWhileOpen, isOpen, TransactionEnded } from './open-check.ts'
-export type { BorrowedConnection, Method, Orm, Query, Send, StatementStopper } from './orm.ts'
+export type {
+  BorrowedConnection,
+  Method,
+  Orm,
+  Query,
+  Send,
+  StatementStopper,
+  TransactionOptions,
+} from './orm.ts'
 export { type OwnedClient, ownedClient } from './owned-client.ts'
 export { AS_TEXT, pgQuery } from './pg.ts'
 export { changedRows, plainRows } from './plain-rows.ts'

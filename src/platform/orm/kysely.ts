@@ -1,6 +1,6 @@
-import type { SqlDialect } from '../engines/index.ts'
+import { type SqlDialect, withMysqlIdleLimit } from '../engines/index.ts'
 import { isUnanswered, untilAnswered } from './failed-transaction.ts'
-import type { Orm, TransactionOptions } from './orm.ts'
+import type { Orm, Query, TransactionOptions } from './orm.ts'
 import { checkPrivateMembers, replaceMethod } from './private-members.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
@@ -13,7 +13,7 @@ export interface Kysely {
   withoutPlugins(): Kysely
   executeQuery(query: object): Promise<{ readonly rows: readonly object[] }>
   transaction(): TransactionBuilder
-  connection(): { execute(work: (bound: Kysely) => Promise<void>): Promise<void> }
+  connection(): { execute<Result>(work: (bound: Kysely) => Promise<Result>): Promise<Result> }
 }
 
 interface TransactionBuilder {
@@ -44,6 +44,12 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
   return {
     name: 'Kysely',
     dialect,
+    // Kysely keeps the clients of `pg` in private fields, and their pool listens only to the idle ones.
+    crashesOnDisconnect: dialect === 'postgres',
+    withConnection:
+      dialect === 'sqlite'
+        ? undefined
+        : (work) => kysely.connection().execute((bound) => work(queryOn(bound))),
     async queryIn(transaction) {
       if (!isKysely(transaction) || !transaction.isTransaction) return undefined
       return async (text, values) => {
@@ -53,15 +59,25 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
         return (await db.executeQuery(compiledQuery(text, values))).rows
       }
     },
-    transaction(work, { isolation, guard } = {}) {
+    transaction(work, { isolation, guard, idleMs } = {}) {
       const transact = (db: Kysely): ReturnType<typeof work> => {
         const builder = isolation ? db.transaction().setIsolationLevel(isolation) : db.transaction()
         return builder.execute(guard ? (transaction) => intercepted(transaction, work, guard) : work)
+      }
+      if (dialect === 'mysql' && idleMs !== undefined) {
+        return kysely.connection().execute((bound) => {
+          const send = (text: string): Promise<unknown> => queryOn(bound)(text, [])
+          return withMysqlIdleLimit(send, idleMs, () => transact(bound))
+        })
       }
       return dialect === 'postgres' ? onHeldConnection(kysely, transact) : transact(kysely)
     },
     checkout: [executor, 'provideConnection'],
   }
+}
+
+function queryOn(bound: Kysely): Query {
+  return async (text, values) => (await bound.withoutPlugins().executeQuery(compiledQuery(text, values))).rows
 }
 
 /** After a failure, keeps the connection from the pool until a rollback has been answered. The caller does not wait for that. */

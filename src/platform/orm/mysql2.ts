@@ -1,6 +1,7 @@
 import { abortable } from '../base/index.ts'
+import { MYSQL_RESTORE_IDLE_LIMIT, mysqlIdleLimit } from '../engines/index.ts'
 import { isReadOnlyError } from './driver-error.ts'
-import type { Orm, Query } from './orm.ts'
+import type { Orm, Query, Send, TransactionOptions } from './orm.ts'
 import { mysqlConnectionProxy } from './proxy/mysql-connection.ts'
 import { hasMethods } from './shape.ts'
 
@@ -40,37 +41,59 @@ export function mysqlOrm(client: object): Orm {
     queryIn: async (connection) =>
       hasMethods(connection, 'query', 'beginTransaction') ? mysqlQuery(connection) : undefined,
 
-    async transaction(work, options = {}) {
-      const { isolation, signal, stopper, guard } = options
-      const connection = await pool.getConnection()
-      if (signal?.aborted) connection.release()
-      signal?.throwIfAborted()
-      const send = async (text: string): Promise<unknown> => {
-        signal?.throwIfAborted()
-        return abortable(connection.query(text), signal)
-      }
-
-      let stop: (() => void) | undefined
-      try {
-        if (stopper) stop = await abortable(stopper(connection.connection), signal)
+    transaction: (work, options = {}) =>
+      lend(pool, options, async (connection, send) => {
+        const { isolation, signal, guard } = options
         if (isolation) await send(`set transaction isolation level ${isolation}`)
         await send('begin')
         const lent = guard ? mysqlConnectionProxy(connection, guard(send)) : connection
         const result = await abortable(work(lent), signal)
         await send('commit and no chain no release')
-        connection.release()
         return result
-      } catch (error) {
-        await send('rollback and no chain no release').then(
-          () => (isReadOnlyError('mysql', error) ? connection.destroy() : connection.release()),
-          () => {
-            connection.destroy()
-            if (signal?.aborted) stop?.()
-          },
-        )
-        throw error
-      }
-    },
+      }),
+
+    withConnection: (work, signal) =>
+      lend(pool, { signal }, (connection) => abortable(work(mysqlQuery(connection)), signal)),
+  }
+}
+
+/** Lends a connection to `transact`. After a failure it is rolled back, or else destroyed. */
+async function lend<Result>(
+  pool: Pool,
+  { signal, stopper, idleMs }: TransactionOptions,
+  transact: (connection: Connection, send: Send) => Promise<Result>,
+): Promise<Result> {
+  const connection = await pool.getConnection()
+  if (signal?.aborted) connection.release()
+  signal?.throwIfAborted()
+  const send = async (text: string): Promise<unknown> => {
+    signal?.throwIfAborted()
+    return abortable(connection.query(text), signal)
+  }
+  const release = async (): Promise<void> => {
+    if (idleMs === undefined) return connection.release()
+    await send(MYSQL_RESTORE_IDLE_LIMIT).then(
+      () => connection.release(),
+      () => connection.destroy(),
+    )
+  }
+
+  let stop: (() => void) | undefined
+  try {
+    if (stopper) stop = await abortable(stopper(connection.connection), signal)
+    if (idleMs !== undefined) await send(mysqlIdleLimit(idleMs))
+    const result = await transact(connection, send)
+    await release()
+    return result
+  } catch (error) {
+    await send('rollback and no chain no release').then(
+      () => (isReadOnlyError('mysql', error) ? connection.destroy() : release()),
+      () => {
+        connection.destroy()
+        if (signal?.aborted) stop?.()
+      },
+    )
+    throw error
   }
 }
 

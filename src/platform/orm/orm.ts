@@ -25,6 +25,20 @@ export interface Orm {
   readonly noticesRollback?: boolean
   /** SQLite: true if a transaction is the client's only connection, which accepts statements after a rollback too. */
   readonly sharesConnection?: boolean
+  /**
+   * True if the process may crash when the server closes a connection in use, because neither the ORM nor
+   * fenbu can listen to its `error` event. Such a client gets no idle limit.
+   */
+  readonly crashesOnDisconnect?: boolean
+  /** PostgreSQL: true if the adapter itself sends BEGIN, and so supports `withBegin`. */
+  readonly sendsBegin?: boolean
+  /**
+   * Lends one connection outside of any transaction, so that a statement can commit by itself. `work` ends any
+   * transaction that it begins. `signal` acts as in `transaction`.
+   */
+  readonly withConnection?:
+    | (<Result>(work: (query: Query) => Promise<Result>, signal?: AbortSignal) => Promise<Result>)
+    | undefined
   /** Runs `work` in a new transaction, and commits unless it throws. */
   transaction<Result>(
     work: (transaction: object) => Promise<Result>,
@@ -69,6 +83,10 @@ export interface TransactionOptions {
   /** When it aborts, the connection is destroyed. Kysely, Prisma, Sequelize and `postgres-js` keep theirs, and ignore `stopper`. */
   readonly signal?: AbortSignal | undefined
   readonly stopper?: StatementStopper | undefined
+  /** MySQL: the server's idle limit, in ms. The session has its own again before it returns to the pool. */
+  readonly idleMs?: number | undefined
+  /** A statement that is sent in one message with BEGIN. See `Orm.sendsBegin`. */
+  readonly withBegin?: string
   /**
    * True if `work` awaits a statement of `queryIn` before any other use of the transaction, and fails if that does. A pool of
    * `pg` then sends BEGIN in the same message, which saves a round trip.

@@ -43,16 +43,18 @@ export function pgOrm(pool: PgPool): Orm {
   return {
     name: 'pg',
     dialect: 'postgres',
+    sendsBegin: true,
     checkout: [pool, 'connect'],
     queryIn: async (client) => (hasMethods(client, 'query', 'escapeLiteral') ? queryOf(client) : undefined),
     insertIn: async (client) => pgInsert(client),
     sendWithCommit: (client, text, values, explain) =>
       void lastStatements.set(client, { text: postgresStatement(text, values), explain }),
 
-    transaction: (work, { isolation, signal, stopper, guard, defersBegin } = {}) =>
+    transaction: (work, { isolation, signal, stopper, guard, defersBegin, withBegin } = {}) =>
       withClient(pool, signal, async (client, send) => {
         if (stopper) await abortable(stopper(client), signal)
-        const begin = isolation ? `begin isolation level ${isolation}` : 'begin'
+        const start = isolation ? `begin isolation level ${isolation}` : 'begin'
+        const begin = withBegin ? `${start}; ${withBegin}` : start
         const lent = guard ? pgClientProxy(client, guard(send)) : client
         if (defersBegin) deferred.set(lent, queryAfter(begin, send))
         else await send(begin)

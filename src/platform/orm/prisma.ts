@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { setImmediate as inNextTurn } from 'node:timers/promises'
 import { optionError, shownError, TIMER_MS_MAX } from '../base/index.ts'
-import type { SqlDialect } from '../engines/index.ts'
+import { type SqlDialect, withMysqlIdleLimit } from '../engines/index.ts'
 import { driverErrorOf } from './driver-error.ts'
 import { untilAnswered } from './failed-transaction.ts'
 import type { HeldConnection, Interceptor, Orm, Query } from './orm.ts'
@@ -50,6 +50,7 @@ interface Operation {
 const PROBE = 'select 1 /*! + 1 */ /* /* */ + 2 -- */\n as sum'
 const DIALECTS: Readonly<Record<string, SqlDialect>> = { 1: 'postgres', 3: 'sqlite', 4: 'mysql' }
 const LEVELS = { 'read committed': 'ReadCommitted', 'repeatable read': 'RepeatableRead' }
+const MYSQL_COMMIT = 'commit and no chain no release'
 /** The time limits of fenbu's transaction apply instead of Prisma's. */
 const UNLIMITED = { maxWait: TIMER_MS_MAX, timeout: TIMER_MS_MAX }
 
@@ -94,7 +95,7 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
     // The client of libsql closes a transaction that SQLite has rolled back.
     noticesRollback: dialect === 'sqlite',
     timeoutMs,
-    transaction(work, { isolation, signal, guard: guardOf } = {}) {
+    transaction(work, { isolation, signal, idleMs, guard: guardOf } = {}) {
       // Prisma gives up on a busy pool after `maxWait`, two seconds by default, while its plain queries wait. That suits neither
       // fenbu's own statements, such as the renewal of a lease, nor a handler whose caller has a deadline.
       const waitsForPool = guardOf === undefined || signal !== undefined
@@ -104,7 +105,10 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
       }
 
       // At its timeout Prisma would roll back between the statements of a nested write, or behind a running statement.
-      const isLifted = timeoutMs !== undefined && (guardOf !== undefined || dialect === 'postgres')
+      // On MySQL it would also return the connection to the pool with the idle limit.
+      const setsLimit = dialect === 'mysql' && idleMs !== undefined
+      const isLifted =
+        timeoutMs !== undefined && (guardOf !== undefined || dialect === 'postgres' || setsLimit)
       const config = isLifted ? { ...options, timeout: TIMER_MS_MAX } : options
       const transact = (
         client: PrismaClient,
@@ -112,7 +116,7 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
       ): ReturnType<typeof work> =>
         dialect === 'postgres'
           ? holdingAfterFailure(client, begun, config)
-          : client.$transaction(begun, config)
+          : client.$transaction(setsLimit ? (own) => withinIdleLimit(own, idleMs, begun) : begun, config)
       if (!guardOf) return transact(prisma, work)
 
       let guard: Guard
@@ -122,8 +126,43 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
         return work(own)
       })
     },
+    withConnection: dialect === 'mysql' ? (work) => withMysqlConnection(prisma, work) : undefined,
     hold: (intercept) => hold(prisma, intercept),
   }
+}
+
+/** Prisma lends a connection only with a transaction, which is therefore committed at once. */
+function withMysqlConnection<Result>(
+  prisma: PrismaClient,
+  work: (query: Query) => Promise<Result>,
+): Promise<Result> {
+  return prisma.$transaction(async (own) => {
+    const query = ownQuery(own)
+    await query(MYSQL_COMMIT, [])
+    return work(query)
+  }, UNLIMITED)
+}
+
+/**
+ * MySQL: Prisma releases the connection with its COMMIT or ROLLBACK, and the limit must last until then. So
+ * this ends the transaction itself and restores the setting. Prisma's statement then has no effect.
+ */
+function withinIdleLimit<Result>(
+  transaction: Queryable,
+  idleMs: number,
+  work: (transaction: Queryable) => Promise<Result>,
+): Promise<Result> {
+  const send = (text: string): Promise<unknown> => ownQuery(transaction)(text, [])
+  return withMysqlIdleLimit(send, idleMs, async () => {
+    try {
+      const result = await work(transaction)
+      await send(MYSQL_COMMIT)
+      return result
+    } catch (error) {
+      await send('rollback and no chain no release').catch(() => {})
+      throw error
+    }
+  })
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { SqlDialect } from '../engines/index.ts'
+import { MYSQL_RESTORE_IDLE_LIMIT, mysqlIdleLimit, type SqlDialect } from '../engines/index.ts'
 import type { Orm, PooledConnection, Query } from './orm.ts'
 import { checkPrivateMembers } from './private-members.ts'
 import type { Guard } from './proxy/guard.ts'
@@ -29,8 +29,18 @@ interface Statement {
   run(text: string, values: unknown): Promise<unknown>
 }
 
-/** By instance that has the hook: the guards of its transactions. */
-const guards = new WeakMap<Sequelize, WeakMap<Transaction, Guard>>()
+/** The treatment of the statements of a transaction that fenbu has begun. */
+interface Interception {
+  readonly guard: Guard | undefined
+  /** MySQL: true if the session's idle limit must be restored. */
+  readonly setsLimit: boolean
+}
+
+/** By instance that has the hook. */
+const interceptions = new WeakMap<Sequelize, WeakMap<Transaction, Interception>>()
+
+/** After these statements Sequelize releases the connection, or destroys it if they fail. */
+const ENDING = /^(?:COMMIT|ROLLBACK);$/
 
 const DIALECTS: Readonly<Record<string, SqlDialect>> = {
   postgres: 'postgres',
@@ -77,42 +87,56 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
     queryAlone,
     // With `prependSearchPath`, only the statements of Sequelize find fenbu's tables.
     take: sequelize.options.dialectOptions?.prependSearchPath ? undefined : () => take(sequelize),
-    transaction: (work, { isolation, guard } = {}) =>
-      sequelize.transaction(isolation ? { isolationLevel: isolation.toUpperCase() } : {}, (transaction) => {
-        if (guard) {
+    transaction: (work, { isolation, guard, idleMs } = {}) =>
+      sequelize.transaction(
+        isolation ? { isolationLevel: isolation.toUpperCase() } : {},
+        async (transaction) => {
           // The derived object has the same connection, and no guard.
           const direct = queryOf(sequelize, Object.create(transaction))
-          const own = guard((text) => direct(text, []))
-          guardsOf(sequelize).set(transaction, own)
-        }
-        return work(transaction)
-      }),
+          const setsLimit = dialect === 'mysql' && idleMs !== undefined
+          if (guard || setsLimit) {
+            interceptionsOf(sequelize).set(transaction, {
+              guard: guard?.((text) => direct(text, [])),
+              setsLimit,
+            })
+          }
+          if (setsLimit) await direct(mysqlIdleLimit(idleMs), [])
+          return work(transaction)
+        },
+      ),
   }
 }
 
 /** Adds the hook that passes the statements of a transaction, and of those nested in it, to its guard. */
-function guardsOf(sequelize: Sequelize): WeakMap<Transaction, Guard> {
-  const known = guards.get(sequelize)
+function interceptionsOf(sequelize: Sequelize): WeakMap<Transaction, Interception> {
+  const known = interceptions.get(sequelize)
   if (known) return known
-  const byTransaction = new WeakMap<Transaction, Guard>()
-  guards.set(sequelize, byTransaction)
+  const byTransaction = new WeakMap<Transaction, Interception>()
+  interceptions.set(sequelize, byTransaction)
   sequelize.addHook('beforeQuery', (_, statement) => {
     let outermost = statement.options.transaction
     while (outermost?.parent) outermost = outermost.parent
-    const guard = outermost && byTransaction.get(outermost)
-    if (guard) interceptStatement(statement, guard)
+    const interception = outermost && byTransaction.get(outermost)
+    if (interception) interceptStatement(statement, interception)
   })
   return byTransaction
 }
 
-function interceptStatement(statement: Statement, guard: Guard): void {
+function interceptStatement(statement: Statement, { guard, setsLimit }: Interception): void {
   const { run } = statement
   // After a deadlock `run` would await a ROLLBACK, which the guard queues behind that same `run`.
   statement.options.transaction = null
   statement.run = (text, values) => {
     // With `showWarnings`, `run` calls itself.
     statement.run = run
-    return guard.send(text, () => statement.run(text, values))
+    const send = async (): Promise<unknown> => {
+      const result = await statement.run(text, values)
+      // A failure means that the connection is gone.
+      if (setsLimit && ENDING.test(text))
+        await statement.run(MYSQL_RESTORE_IDLE_LIMIT, undefined).catch(() => {})
+      return result
+    }
+    return guard ? guard.send(text, send) : send()
   }
 }
 

@@ -1,6 +1,7 @@
 // The definitions of fenbu's tables, their creation and the database's clock. This file loads no adapter of an ORM.
 
 export { CLOCK_MS, NOW_MS, STATEMENT_MS, STATEMENT_US } from './clock.ts'
+export { warningOfWait } from './lock-wait.ts'
 export {
   checkSchemaName,
   indexed,
@@ -13,8 +14,10 @@ export {
 } from './tables/definitions.ts'
 export {
   createOnce,
+  createSchema,
   createSchemaSql,
   createTablesSql,
+  creating,
   creationLock,
   findOrCreateTables,
 } from './tables/postgres-creation.ts'

@@ -8,6 +8,8 @@ export interface Session {
   readonly handle: unknown
   /** True if each statement runs in a transaction of its own, at the isolation level that fenbu's tables need. */
   readonly commitsEachStatement?: true
+  /** See `Orm.crashesOnDisconnect`. */
+  readonly crashesOnDisconnect?: boolean | undefined
   /** PostgreSQL, with `commitsEachStatement`: like `query`, after the statement `settings` in the same transaction. */
   queryWithSettings?<Row>(settings: string, text: string, values: readonly unknown[]): Promise<readonly Row[]>
   /** Checks and orders the statements of the application; undefined for saga steps, which have none. */

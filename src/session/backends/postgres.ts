@@ -1,7 +1,7 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
 import { POSTGRES_BY_INDEX, POSTGRES_NOT_ON_STANDBY } from '../../platform/engines/index.ts'
 import { openTimedPostgresPool } from '../../platform/engines/postgres/index.ts'
-import { createTablesSql, NOW_MS } from '../../platform/sql/index.ts'
+import { createTablesSql, creating, NOW_MS } from '../../platform/sql/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { SESSION_TABLES } from './tables.ts'
@@ -31,7 +31,8 @@ where delete_at + 0 <= ${NOW_MS.postgres} and ctid = any(array(select ctid from 
       const { rows, rowCount } = [await pool.query(text, [...values])].flat().at(-1)!
       return { rows, count: rowCount ?? 0 }
     },
-    createTable: async () => void (await pool.query(createTablesSql(SESSION_TABLES.postgres))),
+    createTable: async () =>
+      void (await creating('fenbu_session', pool.query(createTablesSql(SESSION_TABLES.postgres)))),
     close: () => pool.end(),
   })
 }

@@ -141,7 +141,9 @@ class LocalInbox<Client> implements Inbox<Client> {
     isOwn: boolean,
   ): Promise<boolean> {
     const where = 'inbox.once'
-    const session = await this.#database.within(where, tx, isOwn)
+    // The delivery is validated below.
+    const waiter = `the message ${String(delivery?.messageId)} of the inbox consumer ${String(delivery?.consumer)}`
+    const session = await this.#database.within(where, tx, isOwn, waiter)
     checkKnownOptions(where, delivery, ['consumer', 'messageId', 'message'])
     checkFunction(where, 'work', work)
     const { consumer, messageId, message } = delivery
@@ -169,8 +171,10 @@ class LocalInbox<Client> implements Inbox<Client> {
       const step = currentStep()
       const result = await oncePerDatabase(step, this.#database, () =>
         this.#transaction(retryKeyOf(step), limitsOf(step), async (tx) =>
-          this.#barrier.step(await this.#database.within('inbox.guarded', tx, true), step, () =>
-            this.#bypass.watch(() => work(tx, ...values)),
+          this.#barrier.step(
+            await this.#database.within('inbox.guarded', tx, true, labelOf(step)),
+            step,
+            () => this.#bypass.watch(() => work(tx, ...values)),
           ),
         ),
       )
@@ -182,7 +186,7 @@ class LocalInbox<Client> implements Inbox<Client> {
   async guard<Result>(tx: TransactionOf<Client>, work: () => Promise<Result>): Promise<Result | undefined> {
     const step = currentStep()
     checkFunction('inbox.guard', 'work', work)
-    const session = await this.#database.within('inbox.guard', tx)
+    const session = await this.#database.within('inbox.guard', tx, false, labelOf(step))
     return oncePerDatabase(step, this.#database, () =>
       this.#barrier.step(session, step, () => this.#bypass.watch(work)),
     )
@@ -225,6 +229,10 @@ function currentStep(): RunningStep {
   const step = runningStep()
   if (step === undefined) throw txError('TX_NO_STEP', 'a guarded function was called outside of a step')
   return step
+}
+
+function labelOf({ operation, number, gid }: RunningStep): string {
+  return `the guarded ${operation} of step ${number} of ${gid}`
 }
 
 function checkConsumer(where: string, consumer: unknown): void {

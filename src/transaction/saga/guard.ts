@@ -23,7 +23,14 @@ export async function passesBarrier(
 
 /** The limits of the transaction of a guarded function. */
 export function limitsOf({ attempt, operation }: RunningStep): WorkLimits {
-  return { signal: signalOf(attempt), timeoutMs: attempt?.timeoutMs, outlivesCaller: operation !== 'action' }
+  // A later caller with the same idempotency key extends the deadline of an RPC call.
+  const remainingMs = attempt?.idempotencyKey === undefined ? attempt?.remainingMs?.() : undefined
+  return {
+    signal: signalOf(attempt),
+    timeoutMs: attempt?.timeoutMs,
+    remainingMs,
+    outlivesCaller: operation !== 'action',
+  }
 }
 
 /** The same for a call of a guarded function and its retries. */

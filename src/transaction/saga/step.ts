@@ -75,6 +75,9 @@ export interface Attempt {
   readonly signal?: unknown
   /** Its time limit, if this process sets one, in ms. */
   readonly timeoutMs?: number
+  /** These two are present in an RPC call. */
+  readonly remainingMs?: () => number
+  readonly idempotencyKey?: string | undefined
 }
 
 /** The context of an idempotent handler that declares none. */

@@ -1,6 +1,11 @@
 // The ways in which the databases differ when they find and write a run.
-import { classifySqlError, POSTGRES_ON_DISK, type SqlDialect } from '../../platform/engines/index.ts'
-import { UNLOCKED as MYSQL_UNLOCKED, RUN_TIMEOUT_MS, TABLE_SQL } from '../../platform/sql/internal.ts'
+import {
+  classifySqlError,
+  POSTGRES_ON_DISK,
+  postgresIdleLimit,
+  type SqlDialect,
+} from '../../platform/engines/index.ts'
+import { UNLOCKED as MYSQL_UNLOCKED, TABLE_SQL } from '../../platform/sql/internal.ts'
 import type { RunKey, Write } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow } from './table.ts'
@@ -12,8 +17,6 @@ export interface RunSql {
   readonly readLatest: string
   /** Suffix of a query in a transaction that then replaces the row. With a lock, PostgreSQL could miss a row whose `ctid` changes. */
   readonly readToReplace: string
-  /** The select list that reads a run with a lock. PostgreSQL releases that lock if the caller stalls for longer than any request may take. */
-  readonly lockedColumns: string
   /** The expression that joins numbers with spaces. */
   joined(numbers: readonly string[]): string
   /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
@@ -28,7 +31,7 @@ export interface RunSql {
   insert(query: Query, text: string, values: readonly string[]): Promise<boolean>
   /**
    * False if the row no longer has the expected stamp. The row stays locked until the commit, so no worker can take it over.
-   * PostgreSQL therefore rolls back if the commit does not arrive within `commitMs`. The others have no such limit for one transaction.
+   * PostgreSQL therefore rolls back if the commit does not arrive within `commitMs`. MySQL keeps the transaction's idle limit.
    */
   replace(query: Query, table: string, write: Write, commitMs?: number): Promise<boolean>
   /** Updates and returns the earliest due rows that no other transaction has locked. */
@@ -62,7 +65,6 @@ const MYSQL: RunSql = {
   lockOrSkip: MYSQL_UNLOCKED,
   readLatest: 'lock in share mode',
   readToReplace: 'for update',
-  lockedColumns: RUN_COLUMNS,
   joined: (numbers) => `concat_ws(' ', ${numbers})`,
   hasKey: hasPlainKey,
   removeExpired,
@@ -119,7 +121,6 @@ const MYSQL: RunSql = {
 const POSTGRES: RunSql = {
   ...withReturning(hasPostgresKey, postgresWritten),
   lockOrSkip: 'for update skip locked',
-  lockedColumns: `${RUN_COLUMNS}, ${postgresWritten(RUN_TIMEOUT_MS)}`,
 
   /** The planner cannot evaluate the inner limit. It then prefers the order of the index to sorting a queue that it believes short. */
   claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
@@ -170,7 +171,6 @@ function withReturning(
     joined: (numbers) => numbers.join(` || ' ' || `),
     readLatest: '',
     readToReplace: '',
-    lockedColumns: RUN_COLUMNS,
     alone: (database, work, signal) => work((text, values = []) => database.query(text, values, signal)),
 
     insert: async (query, text, values) =>
@@ -217,7 +217,7 @@ async function removeExpired(
 
 function postgresWritten(commitMs?: number): string {
   if (commitMs === undefined) return POSTGRES_ON_DISK
-  return `${POSTGRES_ON_DISK}, set_config('idle_in_transaction_session_timeout', '${commitMs}', true) as commit_limit`
+  return `${POSTGRES_ON_DISK}, ${postgresIdleLimit(commitMs)}`
 }
 
 function updateOf(

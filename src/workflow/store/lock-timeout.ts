@@ -1,5 +1,5 @@
 // An insert has no SKIP LOCKED: it waits for any open transaction that has written the same key.
-import { abortable, assert } from '../../platform/base/index.ts'
+import { abortable } from '../../platform/base/index.ts'
 import type { SqlDialect } from '../../platform/engines/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 
@@ -18,19 +18,16 @@ export function queryWithLockTimeout(database: WorkflowDatabase, signal: AbortSi
 const QUERIES: Readonly<Record<SqlDialect, (database: WorkflowDatabase, signal: AbortSignal) => Query>> = {
   postgres:
     ({ local }, signal) =>
-    async (text, values = []) => {
-      const { queryWithSettings } = await local.open(signal)
-      assert(queryWithSettings !== undefined, 'a session of LocalDatabase takes settings')
-      return queryWithSettings(`set local lock_timeout = '${LOCK_WAIT_SECONDS}s'`, text, values)
+    (text, values = []) => {
+      // The server evaluates the condition once, before the write. One statement commits by itself on Kysely too.
+      const isLimited = `(select set_config('lock_timeout', '${LOCK_WAIT_SECONDS}s', true)) is not null`
+      return local.query(`with written as (${text}) select * from written where ${isLimited}`, values, signal)
     },
 
   mysql:
     ({ local }, signal) =>
     <Row>(text: string, values?: readonly string[]) =>
       local.ownTransaction(async (query) => {
-        // Prisma takes its connection back at its own timeout, and the setting would then stay on it.
-        if (local.orm.timeoutMs !== undefined) return query<Row>(text, values)
-
         await query(
           `set @fenbu_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`,
         )

@@ -21,6 +21,7 @@ const bySignal = new WeakMap<AbortSignal, AttemptTimer>()
  * for admission. Under a backlog, each would otherwise be admitted with too little time left, and be rolled back.
  */
 export class AttemptTimer {
+  readonly timeoutMs: number
   readonly #world: World
   readonly #onTimeout: (poolAdvice: string) => void
   readonly #mayPause: boolean
@@ -33,6 +34,7 @@ export class AttemptTimer {
 
   /** `onTimeout` gets a clause to append to its message, which is empty unless a transaction is waiting for a pool. */
   constructor(world: World, timeoutMs: number, onTimeout: (poolAdvice: string) => void, mayPause = true) {
+    this.timeoutMs = timeoutMs
     this.#world = world
     this.#leftMs = timeoutMs
     this.#onTimeout = onTimeout

@@ -1,4 +1,4 @@
-import { classifySqlError } from '../../engines/index.ts'
+import { classifySqlError, OWN_IDLE_MS, withMysqlIdleLimit } from '../../engines/index.ts'
 import { NOW_MS } from '../clock.ts'
 import type { Session } from '../session.ts'
 import {
@@ -128,7 +128,6 @@ async function exists(session: Session, table: string): Promise<boolean> {
     return true
   } catch (error) {
     if (classifySqlError('mysql', error) !== 'missing-table') throw error
-    await session.query(COMMIT)
     return false
   }
 }
@@ -199,18 +198,31 @@ function joined(table: string, key: readonly string[], wanted: string): string {
  * and SERIALIZABLE would wait for them. Without `autocommit` the transaction would go back to the pool with the connection.
  */
 export async function inOwnTransaction<Row>(
-  session: Session,
+  session: Pick<Session, 'query' | 'commitsEachStatement'>,
   text: string,
   values?: readonly unknown[],
 ): Promise<readonly Row[]> {
   if (session.commitsEachStatement) return session.query<Row>(text, values)
-  await session.query(REPEATABLE_READ).catch(async (error) => {
-    if (classifySqlError('mysql', error) !== 'in-transaction') throw error
-    // The last user of the connection has left one open; START TRANSACTION would commit it too.
-    await session.query(COMMIT)
-    await session.query(REPEATABLE_READ)
-  })
-  const rows = await session.query<Row>(text, values)
-  await session.query(COMMIT)
-  return rows
+
+  const transact = async (): Promise<readonly Row[]> => {
+    await session.query(REPEATABLE_READ).catch(async (error) => {
+      if (classifySqlError('mysql', error) !== 'in-transaction') throw error
+      // The last user of the connection has left one open; START TRANSACTION would commit it too.
+      await session.query(COMMIT)
+      await session.query(REPEATABLE_READ)
+    })
+    try {
+      const rows = await session.query<Row>(text, values)
+      await session.query(COMMIT)
+      return rows
+    } catch (error) {
+      // This also resets the isolation level, which a statement that fails early leaves for the next transaction.
+      await session.query('rollback and no chain no release').catch(() => {})
+      throw error
+    }
+  }
+
+  // With `autocommit` the statement releases its locks before it answers, and needs no idle limit.
+  const commitsByItself = (await session.query('select 1 as found from dual where @@autocommit')).length > 0
+  return commitsByItself ? transact() : withMysqlIdleLimit((sql) => session.query(sql), OWN_IDLE_MS, transact)
 }

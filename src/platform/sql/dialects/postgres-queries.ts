@@ -1,4 +1,4 @@
-import { postgresStatement } from '../../engines/index.ts'
+import { OWN_IDLE_MS, postgresIdleLimit, postgresStatement } from '../../engines/index.ts'
 import type { Session } from '../session.ts'
 import type { Statement } from './table-sql.ts'
 
@@ -6,6 +6,7 @@ import type { Statement } from './table-sql.ts'
 export const ENDED = 'fenbu.ended_within'
 
 const BEGIN = 'begin isolation level read committed'
+const SET_IDLE_LIMIT = `select ${postgresIdleLimit(OWN_IDLE_MS)}`
 
 /** Runs one `select`. Its rows travel as JSON text, so that booleans, numbers and arrays pass no type parser. */
 export async function selectJson<Row>(
@@ -25,10 +26,23 @@ export async function selectJson<Row>(
  * make a transaction of the application fail. After an error, `withSession` rolls back.
  */
 export function readCommitted(
-  session: Pick<Session, 'query' | 'defer' | 'commitsEachStatement'>,
+  session: Pick<Session, 'query' | 'defer' | 'commitsEachStatement' | 'crashesOnDisconnect'>,
 ): Pick<Session, 'query'> {
   if (session.commitsEachStatement) return session
-  return { query: (text, values) => inTransaction(session, [BEGIN], text, values) }
+  return {
+    async query(text, values) {
+      // Without an idle limit, the statement must commit by itself.
+      if (session.crashesOnDisconnect && (await defaultsToReadCommitted(session)))
+        return session.query(text, values)
+      return inTransaction(session, [BEGIN], text, values)
+    },
+  }
+}
+
+/** Whether a statement outside of a transaction runs at READ COMMITTED on this connection. */
+export async function defaultsToReadCommitted(session: Pick<Session, 'query'>): Promise<boolean> {
+  const text = `select 'yes' as found where current_setting('transaction_isolation') = 'read committed'`
+  return (await session.query(text)).length > 0
 }
 
 /** Like a query of `readCommitted`, after the statement `settings` in the same transaction. */
@@ -45,7 +59,7 @@ export function queryWithSettings<Row>(
 }
 
 async function inTransaction<Row>(
-  session: Pick<Session, 'query' | 'defer'>,
+  session: Pick<Session, 'query' | 'defer' | 'crashesOnDisconnect'>,
   opening: readonly string[],
   text: string,
   values?: readonly unknown[],
@@ -56,6 +70,7 @@ async function inTransaction<Row>(
   }
 
   for (const statement of opening) await session.query(statement)
+  if (!session.crashesOnDisconnect) await session.query(SET_IDLE_LIMIT)
   const rows = await session.query<Row>(text, values)
   await session.query('commit')
   return rows

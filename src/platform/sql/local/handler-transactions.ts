@@ -1,4 +1,5 @@
 import { abortable, onAbort, type Timer } from '../../base/index.ts'
+import { AttemptTimer } from '../../base/internal.ts'
 import { nodeUnrefTimers } from '../../engines/index.ts'
 import type { StatementStopper } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
@@ -53,6 +54,7 @@ export class HandlerTransactions {
   #admit<Result>(attempt: HandlerAttempt, handler: (tx: object) => Promise<Result>): Promise<Result> {
     const { signal, outlivesCaller, refusesCommit = false, defersBegin } = attempt
     const stopper = signal && this.#stopper
+    const rollbackMs = rollbackMsOf(attempt)
 
     const begin = (onConnected?: () => void): Promise<Result> => {
       const connected = (tx: object): Promise<Result> => {
@@ -60,11 +62,25 @@ export class HandlerTransactions {
         return handler(tx)
       }
       const transact = (limit: AbortSignal | undefined): Promise<Result> =>
-        this.#database.transaction(connected, { signal: limit, refusesCommit, defersBegin, stopper })
+        this.#database.transaction(connected, {
+          signal: limit,
+          rollbackMs,
+          refusesCommit,
+          defersBegin,
+          stopper,
+        })
       return signal && outlivesCaller ? withGrace(signal, transact) : transact(signal)
     }
     return this.pool ? admitted(this.pool, this.#database.orm.name, begin, attempt) : attempt.inTurn(begin)
   }
+}
+
+/** The time after which the transaction is rolled back. Undefined unless fenbu itself aborts the signal. */
+function rollbackMsOf({ signal, timeoutMs, remainingMs, outlivesCaller }: WorkLimits): number | undefined {
+  const abortMs = signal && (timeoutMs ?? remainingMs ?? AttemptTimer.of(signal)?.timeoutMs)
+  if (abortMs === undefined) return undefined
+  // To the server, a limit of 0 would mean none.
+  return outlivesCaller ? abortMs + GRACE_MS : Math.max(abortMs, 1)
 }
 
 /** Gives `work` a signal that aborts `GRACE_MS` after the caller's, or after the start if that one has already aborted. */

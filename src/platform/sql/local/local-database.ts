@@ -8,7 +8,14 @@ import {
   shownError,
   withTimeout,
 } from '../../base/index.ts'
-import { classifySqlError, mysqlStatement, nodeTimers, type SqlDialect } from '../../engines/index.ts'
+import {
+  classifySqlError,
+  idleLimitMs,
+  mysqlStatement,
+  nodeTimers,
+  OWN_IDLE_MS,
+  type SqlDialect,
+} from '../../engines/index.ts'
 import {
   driverBeneath,
   driverErrorOf,
@@ -23,15 +30,18 @@ import {
 } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
 import { TABLE_SQL } from '../dialects/all.ts'
-import { ENDED } from '../dialects/postgres-queries.ts'
+import { inOwnTransaction } from '../dialects/mysql.ts'
+import { defaultsToReadCommitted, ENDED } from '../dialects/postgres-queries.ts'
 import { txError } from '../errors.ts'
 import { HandlerGuard } from '../guards/handler-guard.ts'
+import { warningOfWait } from '../lock-wait.ts'
 import type { LocalSession, Session } from '../session.ts'
 import type { TableDatabase } from '../table-database.ts'
 import { SCHEMA_NAME } from '../tables/definitions.ts'
-import { createSchemaSql } from '../tables/postgres-creation.ts'
+import { createSchema } from '../tables/postgres-creation.ts'
 import { warnOfTablesLeftBehind } from '../tables/schemas.ts'
 import { locateTables } from '../tables/table-names.ts'
+import { limitedTransaction } from './limited-transaction.ts'
 
 /** Options of `openInbox`, `openOutbox` and `openWorkflows`. */
 export interface LocalOptions {
@@ -45,6 +55,8 @@ export interface LocalOptions {
 export interface HandlerOptions {
   /** When it aborts, the transaction is rolled back, and later statements of the handler fail. */
   readonly signal?: AbortSignal | undefined
+  /** The time after which `signal` aborts at the latest, if that is known, in ms. */
+  readonly rollbackMs?: number | undefined
   readonly stopper?: StatementStopper | undefined
   /** True if a statement of the handler that would commit is refused, because no barrier would detect it. */
   readonly refusesCommit?: boolean
@@ -55,6 +67,7 @@ export interface HandlerOptions {
 export const LOCAL_OPTIONS: readonly string[] = ['createTables', 'schema']
 
 const INSERT = /\binsert into\b/
+const ROW_HOLDER = 'another open transaction with the same message id, step, event key or run id'
 const CLIENTS =
   'a client of Prisma, Drizzle, TypeORM (its DataSource), Kysely, Knex or Sequelize, a pool of pg or mysql2, or a database of better-sqlite3, libsql or node:sqlite'
 /** The levels that `readCommitted` and `inOwnTransaction` use on a driver's connection. */
@@ -115,7 +128,7 @@ export class LocalDatabase implements TableDatabase {
     const own = (await reaching(where, () => driverBeneath(orm))) ?? orm
     const database = new LocalDatabase(client, orm, own, createTables, schema)
     await reaching(where, async () => {
-      if (schema !== undefined && createTables) await (await database.open()).query(createSchemaSql(schema))
+      if (schema !== undefined && createTables) await createSchema(await database.open(), schema)
       await locateTables(database)
       if (orm.dialect === 'postgres' && tables.length > 0) await warnOfTablesLeftBehind(database, tables)
     })
@@ -128,6 +141,7 @@ export class LocalDatabase implements TableDatabase {
     return {
       handle: orm,
       commitsEachStatement: true,
+      crashesOnDisconnect: orm.crashesOnDisconnect,
       query: queryOf(orm.dialect, (text, values) => this.#queryAlone(text, values, signal)),
       queryWithSettings: (settings, text, values) =>
         queryOf(orm.dialect, () => this.#queryWithSettings(settings, text, values, signal))(text, values),
@@ -155,8 +169,14 @@ export class LocalDatabase implements TableDatabase {
   /**
    * Sends statements in a transaction of the application. Fails with `TX_NOT_IN_TRANSACTION` if it is none, and so does an
    * insert that would arrive after its end. `isOwn`: it is one of `transaction`, and the inserts precede the handler.
+   * `waiter` names the work in the warning of a blocked insert.
    */
-  async within(where: string, transaction: unknown, isOwn = false): Promise<LocalSession> {
+  async within(
+    where: string,
+    transaction: unknown,
+    isOwn = false,
+    waiter: string = where,
+  ): Promise<LocalSession> {
     const { orm } = this
     const query = Object(transaction) === transaction ? await orm.queryIn(transaction as object) : undefined
     const refusal = (): Error => {
@@ -173,8 +193,11 @@ export class LocalDatabase implements TableDatabase {
       ).catch((error) =>
         Promise.reject(error instanceof TransactionEnded ? refusal() : withRoleAdvice(error)),
       )
+    // The transaction that holds the row may have no idle limit.
+    const reported: Query = (text, values) =>
+      INSERT.test(text) ? warningOfWait(checked(text, values), waiter, ROW_HOLDER) : checked(text, values)
     return {
-      query: queryOf(orm.dialect, checked, false),
+      query: queryOf(orm.dialect, orm.dialect === 'sqlite' ? checked : reported, false),
       isOwn,
       ...(isOwn && commitOf(orm, transaction as object)),
     }
@@ -183,7 +206,13 @@ export class LocalDatabase implements TableDatabase {
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
   async transaction<Result>(
     handler: (transaction: object) => Promise<Result>,
-    { signal, stopper, refusesCommit, defersBegin }: HandlerOptions = {},
+    {
+      signal,
+      rollbackMs = Number.POSITIVE_INFINITY,
+      stopper,
+      refusesCommit,
+      defersBegin,
+    }: HandlerOptions = {},
   ): Promise<Result> {
     const { orm } = this
     const limited = (running: Promise<Result>): Promise<Result> =>
@@ -210,7 +239,10 @@ export class LocalDatabase implements TableDatabase {
       signal?.throwIfAborted()
       return result
     }
-    await orm.transaction(begun, {
+    const earliestMs = Math.min(rollbackMs, orm.timeoutMs ?? rollbackMs)
+    await limitedTransaction(orm, begun, {
+      idleMs: Number.isFinite(earliestMs) ? idleLimitMs(earliestMs) : undefined,
+      maySetIsolation: !defersBegin,
       signal,
       stopper,
       defersBegin,
@@ -242,7 +274,18 @@ export class LocalDatabase implements TableDatabase {
     this.#checkOpen()
     const orm = this.#own
     if (orm.queryAlone) return orm.queryAlone(text, values, signal)
-    return this.#ownTransaction((query) => query(text, values), signal)
+
+    // A statement that commits by itself holds no lock while the server waits for this process.
+    const rows = await orm.withConnection?.(async (query) => {
+      // An ORM may resume long after the abort. Only this statement is refused then, so that the cleanup still runs.
+      const send = async <Row>(sql: string, given: readonly unknown[] = []): Promise<readonly Row[]> => {
+        if (sql === text) signal?.throwIfAborted()
+        return (await query(sql, given).catch((error) => Promise.reject(driverErrorOf(error)))) as Row[]
+      }
+      if (orm.dialect === 'mysql') return inOwnTransaction<object>({ query: send }, text)
+      return (await defaultsToReadCommitted({ query: send })) ? send<object>(text, values) : undefined
+    }, signal)
+    return rows ?? this.#ownTransaction((query) => query(text, values), signal)
   }
 
   async #queryWithSettings(
@@ -280,7 +323,7 @@ export class LocalDatabase implements TableDatabase {
       signal?.throwIfAborted()
       return result
     }
-    return orm.transaction(work, { isolation: ISOLATION[orm.dialect], signal })
+    return limitedTransaction(orm, work, { isolation: ISOLATION[orm.dialect], signal, idleMs: OWN_IDLE_MS })
   }
 }
 

@@ -52,6 +52,8 @@ export interface WorkLimits {
   readonly signal?: AbortSignal | undefined
   /** The time after which `signal` aborts at the latest, if that is known, in ms. */
   readonly timeoutMs?: number | undefined
+  /** Like `timeoutMs`, for the deadline of a remote caller. Admission does not rely on it. */
+  readonly remainingMs?: number | undefined
   /** True for a confirm or a cancel. It must commit eventually, so it continues when `signal` aborts. */
   readonly outlivesCaller?: boolean
 }

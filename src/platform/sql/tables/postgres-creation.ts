@@ -1,12 +1,19 @@
 // Creates fenbu's tables and schemas in PostgreSQL, where concurrent `create … if not exists` statements collide in the catalog.
 
 import type { PostgresEngine } from '../../engines/postgres/index.ts'
+import { warningOfWait } from '../lock-wait.ts'
 import type { Session } from '../session.ts'
 import { missingTable, type TableDefinition } from './definitions.ts'
 
 /** The call that serialises creators until the end of the transaction. Released versions take the same keys, so a name never changes. */
 export function creationLock(name: string): string {
   return `pg_advisory_xact_lock(hashtext('${name}'))`
+}
+
+/** Reports a statement with a `creationLock` if it has to wait. `what` names the table or the schema. */
+export function creating<Result>(what: string, statement: Promise<Result>): Promise<Result> {
+  const holder = "another transaction that creates or migrates fenbu's tables, and holds their advisory lock"
+  return warningOfWait(statement, `the creation of ${what}`, holder)
 }
 
 /** Creates a module's tables in one implicit transaction, so that an error leaves none open. `setup` runs first, under the lock. */
@@ -21,18 +28,29 @@ export function createTablesSql(tables: readonly TableDefinition[], setup: reado
  * branches, and block all other writers of the table meanwhile.
  */
 export async function createOnce(session: Session, table: string, statements: string): Promise<void> {
-  await session.query(`do $$ begin
+  const text = `do $$ begin
   perform ${creationLock(table.split('.').at(-1)!)};
   ${statements};
 exception when duplicate_table then null;
-end $$`)
+end $$`
+  await creating(table, session.query(text))
+}
+
+/** Takes no lock if the schema exists. */
+export async function createSchema(
+  client: { query(text: string): Promise<unknown> },
+  schema: string,
+): Promise<void> {
+  await creating(`the schema ${schema}`, client.query(createSchemaSql(schema)))
 }
 
 /** Looks first, because `if not exists` needs the privilege to create schemas even if the schema exists. */
 export function createSchemaSql(schema: string): string {
+  const exists = `exists (select from pg_namespace where nspname = '${schema}')`
   return `do $$ begin
+  if ${exists} then return; end if;
   perform ${creationLock('fenbu_schema')};
-  if not exists (select from pg_namespace where nspname = '${schema}') then create schema "${schema}"; end if;
+  if not ${exists} then create schema "${schema}"; end if;
 exception when duplicate_schema or unique_violation then null;
 end $$`
 }
@@ -78,7 +96,9 @@ export async function findOrCreateTables(
   if (!wanted.createsTables) throw missingTable(wanted.tables[0]!.name, wanted.module)
 
   // This also fails if another role has just created them, in a schema that this one may not use.
-  const [creation] = await Promise.allSettled([engine.query(createStatement(wanted))])
+  const [creation] = await Promise.allSettled([
+    creating(`the ${wanted.module} tables`, engine.query(createStatement(wanted))),
+  ])
   const found = await find()
   if (creation.status === 'rejected' && areMissing(found)) throw creation.reason
   return found

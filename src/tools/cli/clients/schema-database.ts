@@ -11,7 +11,7 @@ import { mysqlSetup, openMysqlPool } from '../../../platform/engines/mysql/index
 import { openPostgres } from '../../../platform/engines/postgres/index.ts'
 import { sqliteOf } from '../../../platform/engines/sqlite/index.ts'
 import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { createSchemaSql, creationLock } from '../../../platform/sql/index.ts'
+import { createSchemaSql, creationLock, warningOfWait } from '../../../platform/sql/index.ts'
 
 export interface TableStatus {
   readonly table: string
@@ -51,7 +51,10 @@ export class SchemaDatabase {
   async migrate(table: TableDefinition): Promise<TableStatus> {
     const { state, statements } = await this.#plan(table)
     if (state === 'current') return { table: table.name, state }
-    await this.#explained(this.#connection.apply(statements))
+    const holder = 'another transaction that holds the creation lock, or uses the table'
+    await this.#explained(
+      warningOfWait(this.#connection.apply(statements), `the migration of ${table.name}`, holder),
+    )
     return { table: table.name, state: state === 'missing' ? 'created' : 'upgraded' }
   }
 

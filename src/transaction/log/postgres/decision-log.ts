@@ -1,7 +1,7 @@
 import { isFenbuError } from '../../../platform/base/index.ts'
 import type { PostgresClient } from '../../../platform/engines/index.ts'
 import { openPostgres } from '../../../platform/engines/postgres/index.ts'
-import { createSchemaSql, missingTable } from '../../../platform/sql/index.ts'
+import { createSchema, creating, missingTable } from '../../../platform/sql/index.ts'
 import { checkSchemaOption, selectJson, txError } from '../../../platform/sql/internal.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
 import type { CoordinatorRecord, TransactionId } from '../../../protocols/atomic-commit/index.ts'
@@ -235,8 +235,8 @@ async function createTables(
   if (!createTables)
     throw missingTable(`${schema === undefined ? '' : `"${schema}".`}fenbu_coordinator`, 'log')
   try {
-    if (schema !== undefined) await engine.query(createSchemaSql(schema))
-    await engine.query(statements.SCHEMA)
+    if (schema !== undefined) await createSchema(engine, schema)
+    await creating('the decision log', engine.query(statements.SCHEMA))
   } catch (cause) {
     if (!isFenbuError(cause, 'ENGINE_REFUSED')) throw cause
     const text = `the tables of the log are missing or of an earlier version: connect once with a role that may create and alter them (${cause.message})`

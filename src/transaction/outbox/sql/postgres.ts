@@ -17,6 +17,8 @@ import {
 
 const { nowMs } = postgresTables
 const UNLOCKED = 'for update skip locked'
+/** Number of batches that a search without locks reads, because other relays may lease the first ones meanwhile. */
+const CANDIDATE_BATCHES = 4
 
 /**
  * Condition for the rows of the common table expression `target`. A `ctid` is unique only within a partition, so the id must
@@ -47,21 +49,27 @@ export const postgresEventSql: EventSql = {
   },
 
   leaseDue(session, table, selection, limit, workLeaseMs) {
-    const text = `with target as (${oldestDueSql(fragments, table, 'ctid, message_id', limit, UNLOCKED)})
-update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs} where ${IS_TARGET} returning ${EVENT_COLUMNS}`
-    return query(session, text, selectionValues(fragments, selection))
+    const search = (locking: string): string =>
+      oldestDueSql(fragments, table, 'ctid, message_id', locking ? limit : CANDIDATE_BATCHES * limit, locking)
+    const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs} where ${IS_TARGET} returning ${EVENT_COLUMNS}`
+    return write(
+      session,
+      table,
+      { search, values: selectionValues(fragments, selection), leases: limit },
+      text,
+    )
   },
 
   leaseByIds(session, table, ids, workLeaseMs) {
-    const text = `with target as (select ctid, message_id from ${lookup(table, UNLOCKED)} where ${dueSql(nowMs)})
-update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs} where ${IS_TARGET} returning ${KEYED_EVENT_COLUMNS}`
-    return query(session, text, [fragments.list(ids)])
+    const search = (locking: string): string =>
+      `select ctid, message_id from ${lookup(table, locking)} where ${dueSql(nowMs)}`
+    const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs} where ${IS_TARGET} returning ${KEYED_EVENT_COLUMNS}`
+    return write(session, table, { search, values: [fragments.list(ids)], leases: ids.length }, text)
   },
 
   markLeased(session, table, ids) {
-    const text = `with target as (select ctid, message_id from ${lookup(table)})
-update ${table.name} set options = ${LEASED_PREFIX} || substr(options, 2) where ${IS_TARGET} and ${UNMARKED_SQL} returning message_id`
-    return query(session, text, [fragments.list(ids)])
+    const text = `update ${table.name} set options = ${LEASED_PREFIX} || substr(options, 2) where ${IS_TARGET} and ${UNMARKED_SQL} returning message_id`
+    return write(session, table, withIds(table, ids), text)
   },
 
   find: (session, table, columns, ids) =>
@@ -73,6 +81,53 @@ update ${table.name} set options = ${LEASED_PREFIX} || substr(options, 2) where 
 
 function query<Row>(session: Session, text: string, values: readonly unknown[]): Promise<readonly Row[]> {
   return queryWithSettings(session, POSTGRES_BY_INDEX, text, values)
+}
+
+/** The rows that a statement changes. */
+interface Target {
+  /** The query for their `ctid` and `message_id`, with this locking clause. */
+  search(locking: string): string
+  readonly values: readonly unknown[]
+  /** For a lease: the most rows to take. They must be due, and locked ones are skipped. */
+  readonly leases?: number
+}
+
+function withIds(table: IndexedTable, ids: readonly string[]): Target {
+  return { search: () => `select ctid, message_id from ${lookup(table)}`, values: [fragments.list(ids)] }
+}
+
+/**
+ * Runs `with target as (…)` and the `rest` of the statement.
+ *
+ * Kysely gets no idle limit, and drops the rows of a message with several statements. Its write must therefore
+ * commit by itself, without the planner settings. So a search with the settings and without locks comes first,
+ * and the write goes by `ctid`.
+ */
+async function write<Row>(
+  session: Session,
+  table: IndexedTable,
+  { search, values, leases }: Target,
+  rest: string,
+): Promise<readonly Row[]> {
+  if (!session.crashesOnDisconnect) {
+    return query(session, `with target as (${search(UNLOCKED)})\n${rest}`, values)
+  }
+
+  const found = await query(
+    session,
+    `select ctid::text as address, message_id as id from (${search('')}) as searched`,
+    values,
+  )
+  if (found.length === 0) return []
+
+  const given = 'json_to_recordset($1::text::json) as given (address tid, id text)'
+  const target =
+    leases === undefined
+      ? `select address as ctid, id as message_id from ${given}`
+      : `select locked.* from ${given}, lateral (
+  select ctid, message_id from ${table.name} where ctid = address and (message_id = id and ${dueSql(nowMs)}) is true ${UNLOCKED}
+) as locked limit ${leases}`
+  return postgresTables.queryAlone(session, `with target as (${target})\n${rest}`, [JSON.stringify(found)])
 }
 
 /**
@@ -92,13 +147,13 @@ async function changeAll(
   change: string,
   ids: readonly string[],
 ): Promise<void> {
-  const text = `with target as (select ctid, message_id from ${lookup(table)}),
-changed as (${change} where ${IS_TARGET} returning message_id)
+  const text = `, changed as (${change} where ${IS_TARGET} returning message_id)
 select message_id from target except select message_id from changed`
-  const missed = await query<IdRow>(session, text, [fragments.list(ids)])
+  const missed = await write<IdRow>(session, table, withIds(table, ids), text)
   if (missed.length === 0) return
 
   // A concurrent update has given these rows another `ctid`.
-  const missedIds = fragments.list(missed.map((row) => row.message_id))
-  await query(session, `${change} where ${fragments.isIn('message_id', '$1')}`, [missedIds])
+  const missedIds = JSON.stringify(missed.map((row) => row.message_id))
+  const send = session.crashesOnDisconnect ? postgresTables.queryAlone : query
+  await send(session, `${change} where ${fragments.isIn('message_id', '$1')}`, [missedIds])
 }

@@ -1,8 +1,15 @@
 import { isFenbuError } from '../../../platform/base/index.ts'
-import { classifySqlError, isSqlRefusal, mysqlFindings, whyUnfit } from '../../../platform/engines/index.ts'
+import {
+  classifySqlError,
+  idleLimitMs,
+  isSqlRefusal,
+  mysqlFindings,
+  mysqlIdleSeconds,
+  whyUnfit,
+} from '../../../platform/engines/index.ts'
 import { missingTable, type TableDefinition } from '../../../platform/sql/index.ts'
 import type { Session } from '../../../platform/sql/internal.ts'
-import { COMMIT, mysqlTables, txError } from '../../../platform/sql/internal.ts'
+import { COMMIT, inOwnTransaction, mysqlTables, txError } from '../../../platform/sql/internal.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'
 import type { BranchLimits, Dialect, PreparedBranch } from '../resource-manager.ts'
@@ -56,8 +63,7 @@ export const mysqlDialect: Dialect = {
       if (!createsTable) throw missingTable(IDENTITY_TABLE.name, 'transaction')
       await session.query(create!)
     }
-    await session.query(insert!)
-    await session.query(COMMIT)
+    await inOwnTransaction(session, insert!)
   },
 
   async begin(
@@ -73,9 +79,10 @@ export const mysqlDialect: Dialect = {
     settingsOf.set(session, settings!)
     // Without autocommit even a read leaves a transaction open, in which XA START fails.
     if (Number(settings!.autocommit) === 0) await session.query(COMMIT)
-    // This process enforces the timeout. The server's longer one applies if the process is frozen.
     const lockWait = Math.ceil(lockTimeoutMs / 1_000)
-    await session.query(set({ lockWait, tableWait: lockWait, idle: Math.ceil((2 * timeoutMs) / 1_000) }))
+    await session.query(
+      set({ lockWait, tableWait: lockWait, idle: mysqlIdleSeconds(idleLimitMs(timeoutMs)) }),
+    )
     if (isolation) await session.query(`set transaction isolation level ${isolation}`)
     // A privileged user may write to a replica, where a new barrier row or key would not prove that the primary has none.
     if (Number(settings!.isReadOnly) !== 0) await session.query('set transaction read only')

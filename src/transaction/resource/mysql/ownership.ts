@@ -1,4 +1,4 @@
-import { classifySqlError } from '../../../platform/engines/index.ts'
+import { classifySqlError, OWN_IDLE_MS, withMysqlIdleLimit } from '../../../platform/engines/index.ts'
 import type { Session } from '../../../platform/sql/internal.ts'
 import { COMMIT } from '../../../platform/sql/internal.ts'
 import type { TransactionId } from '../../../protocols/atomic-commit/index.ts'
@@ -69,15 +69,19 @@ async function readAt(
 ): Promise<readonly { readonly marker: string }[]> {
   // Without autocommit, a pooled connection can still be in a transaction, where the level cannot be set.
   await session.query(COMMIT)
-  await session.query(`set transaction isolation level ${isolation}`)
-  await session.query('start transaction read only')
-  try {
-    // The limit overrides `sql_select_limit`.
-    return await session.query(`${text} limit ${keys.length}`, [keys])
-  } catch (error) {
-    if (classifySqlError('mysql', error) !== 'missing-table') throw error
-    return []
-  } finally {
-    await session.query(COMMIT)
+
+  const read = async (): Promise<readonly { readonly marker: string }[]> => {
+    await session.query(`set transaction isolation level ${isolation}`)
+    await session.query('start transaction read only')
+    try {
+      // The limit overrides `sql_select_limit`.
+      return await session.query(`${text} limit ${keys.length}`, [keys])
+    } catch (error) {
+      if (classifySqlError('mysql', error) !== 'missing-table') throw error
+      return []
+    } finally {
+      await session.query(COMMIT)
+    }
   }
+  return withMysqlIdleLimit((sql) => session.query(sql), OWN_IDLE_MS, read)
 }

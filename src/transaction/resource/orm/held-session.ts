@@ -42,15 +42,16 @@ export function kyselySession(dialect: SqlDialect, kysely: KyselyInstance): Prom
       const send: Query = async (text, values) =>
         (await connection.executeQuery(compiledQuery(text, values))).rows as readonly object[]
       await new Promise<void>((release) =>
-        resolve(
-          sessionOn(
+        resolve({
+          ...sessionOn(
             dialect,
             new ConnectionQueue(),
             send,
             (guard) => kyselyProxy(bound, connection, guard),
             release,
           ),
-        ),
+          crashesOnDisconnect: dialect === 'postgres',
+        }),
       )
     }
     kysely.connection().execute(hold).catch(reject)

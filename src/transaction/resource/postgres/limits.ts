@@ -1,8 +1,6 @@
+import { idleLimitMs, postgresSetIdleLimit } from '../../../platform/engines/index.ts'
 import { ENDED } from '../../../platform/sql/internal.ts'
 import type { BranchLimits } from '../resource-manager.ts'
-
-/** Largest timeout that the server accepts. */
-const INT_MAX = 2 ** 31 - 1
 
 /** SQL expression for the role with which `limitsSql` ran. Null once that transaction has ended. */
 export const OWN_ROLE = `nullif(current_setting('fenbu.begun', true), '')`
@@ -22,9 +20,7 @@ export const FAILS_IF_ENDED: string = `current_setting(case when ${IS_BEGUN} the
  */
 export function limitsSql(limits: BranchLimits): string {
   const { lockTimeoutMs, timeoutMs } = limits
-  // This process enforces the timeout. The server's longer one applies if the process is frozen.
-  const idleMs = Math.min(2 * timeoutMs, INT_MAX)
   return `set_config('fenbu.begun', current_user, true) is null or set_config('lock_timeout', '${lockTimeoutMs}', true) is null
-  or set_config('idle_in_transaction_session_timeout', '${idleMs}', true) is null
+  or ${postgresSetIdleLimit(idleLimitMs(timeoutMs))} is null
   or case when current_setting('statement_timeout') = '0' then set_config('statement_timeout', '${timeoutMs}', true) is null end`
 }

@@ -1,0 +1,231 @@
+// The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+import { Kysely, sql } from 'kysely'
+import mysql from 'mysql2/promise'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { dialect as dalDialect, sharded } from '../../../src/dal/index.ts'
+import { nodeUnrefTimers } from '../../../src/platform/engines/index.ts'
+import { creationLock } from '../../../src/platform/sql/index.ts'
+import { LocalDatabase } from '../../../src/platform/sql/internal.ts'
+import { SchemaDatabase } from '../../../src/tools/cli/clients/schema-database.ts'
+import { connect, openInbox, openOutbox } from '../../../src/transaction/index.ts'
+import { runStep } from '../../../src/transaction/saga/running-step.ts'
+import { openWorkflows } from '../../../src/workflow/index.ts'
+import { startRealPgBouncer } from '../../interop/real-pgbouncer.ts'
+import { emittedWarnings } from '../../mq/emitted-warnings.ts'
+import { openDeliveries } from '../../transaction/changed-schemas.ts'
+import { openPgPool } from '../../transaction/pools.ts'
+import { closing, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
+import { openBehindProxy } from '../orm/fault-contract.ts'
+import { DEFAULT_MS, itLimitsIdleTransactions, itSurvivesItsLimit, LIMIT } from './idle-contract.ts'
+
+const limitIn = async (client) => Number((await client.query(LIMIT.postgres)).rows[0].ms)
+
+async function openPool(max = 4) {
+  const { url } = await openDatabase('postgres')
+  return { url, pool: await openPgPool({ connectionString: url, max }) }
+}
+
+describe.each([
+  ['driver', 'postgres'],
+  ['prisma', 'postgres'],
+  ...['driver', 'kysely', 'prisma', 'knex', 'sequelize'].map((name) => [name, 'mysql']),
+])('%s on %s', itLimitsIdleTransactions)
+
+describe.each([
+  ['driver', 'postgres'],
+  ['kysely', 'postgres'],
+])('%s on %s', itSurvivesItsLimit)
+
+describe("the limit of a user's function", () => {
+  it('is twice handlerTimeoutMs, costs pg no round trip, and ends with its transaction behind PgBouncer', async () => {
+    const bouncer = await startRealPgBouncer((await openDatabase('postgres')).url, ['default_pool_size = 1'])
+    onTestFinished(() => bouncer.stop())
+    const pool = await openPgPool({ connectionString: bouncer.url, max: 1 })
+    const inbox = await openInbox(pool)
+    // This stops the sweep, whose statements would be counted.
+    await inbox.close()
+    const limits = []
+    const handle = inbox.idempotent('billing', async (_, tx) => limits.push(await limitIn(tx)))
+    const deliver = await openDeliveries()
+    await deliver(handle, undefined, 'untimed', {})
+
+    const client = await pool.connect()
+    const sent = vi.spyOn(client, 'query')
+    client.release()
+    await deliver(handle, undefined, 'timed', {}, { handlerTimeoutMs: 45_000 })
+    expect(sent).toHaveBeenCalledTimes(3)
+    expect([...limits, await limitIn(pool)]).toEqual([0, 90_000, 0])
+  })
+
+  it('includes the grace of a confirm, and follows the deadline of a call unless that can grow', async () => {
+    const guarded = (await closing(openInbox((await openPool()).pool))).guarded(limitIn)
+    const { signal } = new AbortController()
+    const limitOf = (gid, operation, attempt) =>
+      runStep({ gid, number: 1, operation, attempt: { signal, ...attempt } }, () => guarded())
+
+    expect(await limitOf('a', 'action', { timeoutMs: 20_000 })).toBe(40_000)
+    expect(await limitOf('a', 'confirm', { timeoutMs: 20_000 })).toBe(100_000)
+    expect(await limitOf('b', 'action', { remainingMs: () => 9_000.2 })).toBe(18_001)
+    expect(await limitOf('c', 'action', { remainingMs: () => 9_000, idempotencyKey: 'k' })).toBe(0)
+    expect(await limitOf('c', 'confirm', {})).toBe(0)
+    expect(await limitOf('d', 'action', { timeoutMs: 2 ** 31 - 1 })).toBe(2 ** 31 - 1)
+  })
+
+  it('is twice the timeoutMs of flow.transaction, which can still choose its isolation level', async () => {
+    const workflows = await closing(openWorkflows((await openPool()).pool))
+    const work = (tx) => tx.query('set transaction isolation level serializable').then(() => limitIn(tx))
+    const order = workflows.define('order', (flow) => flow.transaction('book', work, { timeoutMs: 25_000 }))
+    await order.start('a')
+    expect(await order.result('a')).toBe(50_000)
+  })
+})
+
+describe("fenbu's own statements", () => {
+  it.each([
+    ['kysely', 'postgres'],
+    ['driver', 'mysql'],
+    ['prisma', 'mysql'],
+  ])('commit the lease of a relay without another message, with %s on %s', async (name, dialect) => {
+    const { client, proxy, query } = await openBehindProxy(name, dialect)
+    const topic = recordingTopic()
+    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const stalled = proxy.arm('stall-request', 0, 'set due_ms')
+    onTestFinished(() => void proxy.resume())
+    await query(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', '${topic.name}', '1')`)
+    const flushed = outbox.flush()
+
+    await stalled
+    expect(await query('select message_id from fenbu_outbox for update skip locked')).toHaveLength(1)
+    proxy.resume()
+    await flushed
+    expect(topic.events()).toEqual([1])
+  })
+
+  it('have a limit on MySQL without autocommit', async () => {
+    const pool = mysql.createPool({ uri: (await openDatabase('mysql')).url, connectionLimit: 1 })
+    onTestFinished(() => pool.end())
+    await pool.query('set autocommit = 0')
+    const session = await (await LocalDatabase.open('test', pool, {})).open()
+
+    expect(await session.query(LIMIT.mysql)).toEqual([{ ms: '30000' }])
+    await expect(session.query('select missing')).rejects.toThrow('missing')
+    expect((await pool.query(LIMIT.mysql))[0]).toEqual([{ ms: String(DEFAULT_MS.mysql) }])
+  })
+
+  it('stay at read committed on Kysely if the default level is stricter', async () => {
+    const { client, raw } = await openShop('kysely', 'postgres')
+    await raw(client, `set default_transaction_isolation = 'serializable'`)
+    const session = await (await LocalDatabase.open('test', client, {})).open()
+    const rows = await session.query(`select current_setting('transaction_isolation') as level`)
+    expect(rows).toEqual([{ level: 'read committed' }])
+  })
+})
+
+describe.each(['postgres', 'mysql'])('the DAL on %s', (dialect) => {
+  it("limits the transaction of a write to several shards, but not the application's", async () => {
+    const { url, query } = await openDatabase(dialect)
+    const tables = { item: { key: 'id', tablesPerSource: 2 } }
+    const db = new Kysely({ dialect: sharded({ sources: { main: url }, tables, poolSize: 1 }) })
+    onTestFinished(() => db.destroy())
+    await db.schema.createTable('item').addColumn('id', 'integer').addColumn('idle', 'text').execute()
+    for (const table of ['item_0', 'item_1']) {
+      await query(
+        dialect === 'mysql'
+          ? `create trigger ${table} before insert on ${table} for each row set new.idle = @@wait_timeout`
+          : `alter table ${table} alter idle set default current_setting('idle_in_transaction_session_timeout')`,
+      )
+    }
+    const limitsOf = async (client, ids) => {
+      await client
+        .insertInto('item')
+        .values(ids.map((id) => ({ id })))
+        .execute()
+      return client.selectFrom('item').select('idle').distinct().where('id', 'in', ids).execute()
+    }
+
+    const [limited, unlimited] = dialect === 'mysql' ? ['30', '28800'] : ['30s', '0']
+    expect(await limitsOf(db, [1, 2, 3, 4])).toEqual([{ idle: limited }])
+    expect(await db.transaction().execute((tx) => limitsOf(tx, [5, 6, 7, 8]))).toEqual([{ idle: unlimited }])
+  })
+})
+
+it('the DAL limits the transaction that it begins for a lock timeout behind PgBouncer', async () => {
+  const bouncer = await startRealPgBouncer((await openDatabase('postgres')).url)
+  onTestFinished(() => bouncer.stop())
+  const db = new Kysely({ dialect: dalDialect(bouncer.url, { lockTimeoutMs: 5_000 }) })
+  onTestFinished(() => db.destroy())
+  expect((await sql.raw(LIMIT.postgres).execute(db)).rows).toEqual([{ ms: '30000' }])
+})
+
+describe('beside an open transaction of another process', () => {
+  async function begin(pool) {
+    const tx = await pool.connect()
+    onTestFinished(() => tx.release(true))
+    await tx.query('begin')
+    return tx
+  }
+
+  /** Expects the warning, without its delay, and then lets the work finish. */
+  async function expectWait(holder, work, text) {
+    const warnings = emittedWarnings()
+    const { after } = nodeUnrefTimers
+    const timers = vi.spyOn(nodeUnrefTimers, 'after')
+    timers.mockImplementation((ms, callback) => after(ms === 2_000 ? 50 : ms, callback))
+    onTestFinished(() => timers.mockRestore())
+
+    const done = work()
+    await expect
+      .poll(() => warnings)
+      .toContainEqual({ type: 'FenbuLockWait', problem: expect.stringMatching(text) })
+    await holder.query('rollback')
+    await done
+  }
+
+  it("a duplicate says what it waits for, and the application's transaction has no limit", async () => {
+    const { pool } = await openPool()
+    const inbox = await closing(openInbox(pool))
+    const tx = await begin(pool)
+    await inbox.once(tx, { consumer: 'billing', messageId: 'm1' }, async () => {})
+    expect(await limitIn(tx)).toBe(0)
+
+    const duplicate = () => inbox.idempotent('billing', async () => {})(1, { messageId: 'm1' })
+    await expectWait(tx, duplicate, /message m1 of the inbox consumer billing .* another open transaction/)
+  })
+
+  it('a start whose tables exist takes no lock', async () => {
+    const { url, pool } = await openPool()
+    const start = async () => {
+      const schema = 'shop'
+      await (await openOutbox(pool, { schema, topics: [recordingTopic()] })).close()
+      await (await openInbox(pool, { schema })).close()
+      await (await openWorkflows(pool, { schema })).close()
+      await (await connect({ log: url, databases: { pool }, schema })).close()
+    }
+    await start()
+
+    const { rows } = await pool.query(`select tablename from pg_tables where tablename like 'fenbu%'`)
+    const names = ['fenbu_schema', ...rows.map((row) => row.tablename)]
+    await (await begin(pool)).query(`select ${names.map(creationLock)}`)
+    await expect(start()).resolves.toBeUndefined()
+  })
+
+  it.each([
+    [
+      'creation of the schema shop',
+      'fenbu_schema',
+      ({ pool }) => closing(openInbox(pool, { schema: 'shop' })),
+    ],
+    ['creation of public.fenbu_barrier', 'fenbu_barrier', ({ pool }) => closing(openInbox(pool))],
+    ['migration of item', 'fenbu_schema', migrate],
+  ])('the %s says that it waits', async (what, lock, work) => {
+    const database = await openPool()
+    const tx = await begin(database.pool)
+    await tx.query(`select ${creationLock(lock)}`)
+    await expectWait(tx, () => work(database), new RegExp(`${what} has waited .* lock`))
+  })
+
+  async function migrate({ url }) {
+    const database = await closing(SchemaDatabase.open('postgres', url, undefined))
+    await database.migrate({ name: 'item', create: ['create table item ()'] })
+  }
+})
