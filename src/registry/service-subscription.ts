@@ -1,5 +1,6 @@
 import type { BackgroundTask } from '../platform/base/index.ts'
 import { reasonOf } from '../platform/engines/index.ts'
+import { log, logOrWarn } from '../platform/telemetry/index.ts'
 import { type Instance, ListGuard, type ListGuardOutput, type ListSource } from './core/index.ts'
 import type { ListReader } from './driver.ts'
 import { registryError } from './errors.ts'
@@ -23,6 +24,7 @@ export class ServiceSubscription {
   /** Ends the reader's watches on close. */
   readonly #end = new AbortController()
   #readAgainAtMs: number | undefined
+  #isRefusalLogged = false
 
   constructor(
     context: RegistryContext,
@@ -82,6 +84,9 @@ export class ServiceSubscription {
     const begunMs = performance.now()
     const instances = await this.#reader.read(this.#decides(begunMs), signal)
     this.#context.recovered(this)
+    if (this.#isRefusalLogged) log('task.recovered', { task: this.#taskName })
+    this.#isRefusalLogged = false
+
     if (this.#decides(begunMs)) this.#readAgainAtMs = undefined
     this.#guard.step({ type: 'listed', begunMs, nowMs: performance.now(), instances }, this.#guardOutput)
     return this.#nextReadDelayMs()
@@ -108,13 +113,19 @@ export class ServiceSubscription {
     this.#context.report(this, cause)
     // A part of the registry, such as a shard, can fail while the connection lasts.
     this.disturbed()
-    if (this.#context.driver.isRefusal(cause))
-      this.list.fail(
-        registryError(
-          'REGISTRY_REFUSED',
-          `${this.#context.url} refuses to list ${this.#service}: ${reasonOf(cause)}`,
-          { cause },
-        ),
-      )
+    if (!this.#context.driver.isRefusal(cause)) return
+
+    const problem = `${this.#context.url} refuses to list ${this.#service}: ${reasonOf(cause)}`
+    const error = registryError('REGISTRY_REFUSED', problem, { cause })
+    this.list.fail(error)
+
+    // Iterators and listeners get no error. The connection itself reports a refused login.
+    if (this.#isRefusalLogged || this.#context.refusal !== undefined) return
+    this.#isRefusalLogged = true
+    logOrWarn('task.failed', { task: this.#taskName, error }, { problem, type: 'FenbuRegistry' })
+  }
+
+  get #taskName(): string {
+    return `watch of ${this.#service} in ${this.#context.url}`
   }
 }

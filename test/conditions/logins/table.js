@@ -22,7 +22,8 @@ export const reasons = {
   'it has no login': ['kv connect'],
 }
 
-export function conditionsOf({ engine, failsOnly, isLoggedOnly }) {
+export function conditionsOf({ engine, failsOnly, isLoggedOnly, conditions }) {
+  if (conditions) return conditions
   const { database, secure } = ENGINES[engine]
   return [
     'a wrong login',
@@ -34,6 +35,7 @@ export function conditionsOf({ engine, failsOnly, isLoggedOnly }) {
 }
 
 export async function check(row, condition) {
+  if (row.check) return row.check()
   const engine = ENGINES[row.engine]
   if (condition === 'an untrusted certificate')
     return checkFirstConnection(row, /certificate/, ...engine.secure(await startUntrustedServer(row.engine)))

@@ -1,6 +1,7 @@
+import assert from 'node:assert/strict'
 import { openRegistry } from 'fenbu/registry'
-import { closing, uniqueName } from '../../cell.js'
-import { onEngines } from '../accounts.js'
+import { closing, reportOf, uniqueName, withoutLogger } from '../../cell.js'
+import { changed, ENGINES, onEngines } from '../accounts.js'
 
 const watching = (open) => async (url, options) => {
   const registry = closing(await open(url, options))
@@ -11,6 +12,19 @@ const watching = (open) => async (url, options) => {
 }
 
 export const rows = {
+  'a watch whose reads are refused': {
+    conditions: ['no password'],
+    gate: ['no password'],
+    async check() {
+      const { url } = await ENGINES.fenbu.open()
+      withoutLogger()
+      closing(await openRegistry(changed(url, { username: '', password: '' }))).watch('orders')
+      assert.match(
+        (await reportOf('FenbuRegistry')).problem,
+        /refuses to list orders.*requires a user and a password/,
+      )
+    },
+  },
   ...onEngines('a watch', ['postgres', 'redis', 'fenbu'], {
     covers: ['registry openRegistry'],
     gate: { postgres: ['a wrong database'], fenbu: ['an untrusted certificate'] },
