@@ -39,7 +39,10 @@ const IN_PROCESS = [
 const NETWORK_NAMESPACES = 'test/server/cluster/cluster.deep.test.ts'
 
 /** Their tests mostly wait, so more of them run at once. A process fixes its concurrency when it runs its first file. */
-const CONDITIONS = 'test/platform/engines/conditions/conditions.*.test.ts'
+const CONDITIONS = [
+  'test/platform/engines/conditions/conditions.*.test.ts',
+  'test/conditions/closing/*.test.ts',
+]
 
 /** Only a test that hangs takes this long, also on a busy machine. */
 const TIMEOUT_MS = 240_000
@@ -68,7 +71,7 @@ export default defineConfig({
           name: 'shared',
           include: [
             `test/!(${ISOLATED})/**/*.test.ts`,
-            ...[NETWORK_NAMESPACES, CONDITIONS, ASYNC_CONTEXT, ...FAKE_TIMERS].map((path) => `!${path}`),
+            ...[NETWORK_NAMESPACES, ...CONDITIONS, ASYNC_CONTEXT, ...FAKE_TIMERS].map((path) => `!${path}`),
           ],
           isolate: false,
         },
@@ -89,7 +92,7 @@ export default defineConfig({
           provide: { inProcess: true },
         },
       },
-      { extends: true, test: { name: 'conditions', include: [CONDITIONS], maxConcurrency: 9 } },
+      { extends: true, test: { name: 'conditions', include: CONDITIONS, maxConcurrency: 9 } },
       {
         extends: true,
         test: { name: 'namespaces', include: [NETWORK_NAMESPACES], sequence: { groupOrder: 1 } },

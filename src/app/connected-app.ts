@@ -368,37 +368,63 @@ export class ConnectedApp implements App {
 
   /** Closes nothing that the application's work may use before that work has ended or exceeded the drain time. */
   async #close(time: DrainTime): Promise<void> {
-    const { embedded, mq, transactions } = this.#parts
     const drainFailures = await closeAll([() => this.drain(), () => this.resignLeaders()])
 
     const lastSteps = time.extendedBy(LAST_STEPS_MS)
-    const closeFailures = await closeAll([
+    const callFailures = await closeAll([
       // With `ownWork`, calls in flight can still call the application's other services.
       async () => this.#openServer?.drain({ timeoutMs: lastSteps.leftMs, ownWork: Promise.resolve() }),
-      async () => {
-        const { leftMs } = lastSteps
-        if (leftMs !== undefined) mq?.client.setDrainTimeout(leftMs)
-        await mq?.close()
-      },
-      // A transaction that outlasts the drain time keeps its decision log until it ends.
-      () => lastSteps.waitFor(transactions?.client.close()),
-      () => this.#client.close(),
-      async () => {
-        if (this.#parts.options.rules !== this.#rules) await this.#rules?.close()
-      },
-      async () => this.#parts.limitStore?.close(),
-      () => this.#parts.sessions.close(),
-      async () => this.#parts.dataSets?.close(),
-      async () => this.#idSources?.close(),
-      async () => this.#parts.locks?.close(),
-      () => this.registry.close(),
-      async () => this.#coordination?.close(),
-      () => embedded.close(),
     ])
+    const closeFailures = await this.#closeClients(lastSteps)
+    const serverFailures = await closeAll([() => this.#parts.embedded.close()])
+
     this.#parts.releaseLogger?.()
     this.#signals?.cancel()
-    const failures = [...drainFailures, ...closeFailures]
+    const failures = [...drainFailures, ...callFailures, ...closeFailures, ...serverFailures]
     if (failures.length > 0) throw failures[0]
+  }
+
+  /**
+   * Waits for the remaining work of each client in the order of dependence. Their cleanups overlap, so that the
+   * deadlines of silent engines do not add up. Returns the errors.
+   */
+  async #closeClients(time: DrainTime): Promise<readonly unknown[]> {
+    const { mq, transactions, options, limitStore, sessions, dataSets, locks } = this.#parts
+
+    const { leftMs } = time
+    if (leftMs !== undefined) mq?.client.setDrainTimeout(leftMs)
+    const mqClosed = closeAll([async () => mq?.close()])
+    // The outbox stores the confirms of its events, and a lock may protect a message.
+    if (mq && mq.client.status.sending.messages > 0) await mqClosed
+
+    // A transaction that outlasts the drain time keeps its decision log until it ends.
+    const transactionsClosed = closeAll([async () => transactions?.client.close()])
+    let hasWorkFinished = false
+    await time.waitFor(
+      Promise.allSettled([transactions?.client.workFinished]).then(() => {
+        hasWorkFinished = true
+      }),
+    )
+    const callFailures = await closeAll([() => this.#client.close()])
+
+    const idsClosed = closeAll([async () => this.#idSources?.close()])
+    const idsLeftLocks = this.#idSources?.uses(locks) ? idsClosed : Promise.resolve()
+    const ownRules = options.rules === this.#rules ? undefined : this.#rules
+    const failures = await Promise.all([
+      mqClosed,
+      hasWorkFinished ? transactionsClosed : [],
+      callFailures,
+      closeAll([async () => ownRules?.close()]),
+      closeAll([async () => limitStore?.close()]),
+      closeAll([() => sessions.close()]),
+      closeAll([async () => dataSets?.close()]),
+      idsClosed,
+      idsLeftLocks.then(() => closeAll([async () => locks?.close()])),
+      closeAll([() => this.registry.close()]),
+      // The other clients have handles of their own for this session, which ends with the last one.
+      closeAll([async () => this.#coordination?.close()]),
+    ])
+    return failures.flat()
   }
 }
 

@@ -1,8 +1,13 @@
 import type { BrokerEngine } from '../mq/engine/index.ts'
+import { withTimeout } from '../platform/base/index.ts'
+import { nodeTimers } from '../platform/host/index.ts'
 import type { RpcServer } from '../rpc/index.ts'
 import type { DrainTime } from './drain-time.ts'
 import type { ResolvedConnectOptions } from './options.ts'
 import type { AppTransactions } from './transactions.ts'
+
+/** Time for which a drain waits for the broker after the handlers have ended, in ms. */
+const BROKER_MS = 1_000
 
 /** The parts of an application that run its code. */
 interface Workers {
@@ -23,7 +28,7 @@ export async function drainWork(
   const { leftMs } = time
   if (leftMs !== undefined) mq?.client.setDrainTimeout(leftMs)
   const ownWork = Promise.all([
-    mq?.client.stopConsuming(),
+    mq && stopConsumers(mq),
     transactions?.client.stopRecovery({ timeoutMs: leftMs }),
   ])
 
@@ -34,4 +39,10 @@ export async function drainWork(
 
   // The application may close its databases after the drain, and the events of its transactions wait in them.
   await time.waitFor(transactions?.client.flush())
+}
+
+/** `close` waits for the rest, so that the times of a silent broker and of other silent engines overlap. */
+async function stopConsumers({ client }: BrokerEngine): Promise<void> {
+  await client.finishHandlers()
+  await withTimeout(nodeTimers, BROKER_MS, client.stopConsuming(), () => {})
 }

@@ -48,7 +48,9 @@ export class AppSessions {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const opening of this.#clients) await (await opening.catch(() => undefined))?.close()
+    await Promise.all(
+      [...this.#clients].map(async (opening) => (await opening.catch(() => undefined))?.close()),
+    )
   }
 
   async #connect<Data extends object>(options: SessionsOptions<Data>): Promise<Sessions<Data>> {

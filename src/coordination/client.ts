@@ -42,6 +42,8 @@ export interface CoordinationClient extends OperationMethods {
    */
   readonly state: ClientState
   readonly session: Session | undefined
+  /** Monotonic time of the last packet from a server, in ms. @internal */
+  readonly receivedAtMs: number
   /** The error for which the first connection or a login has failed, until there is a connection. */
   readonly problem?: Error | undefined
   /** Calls the listener on every later state change. Returns a function that unsubscribes it. */

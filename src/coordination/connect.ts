@@ -101,6 +101,10 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
     return this.#session.log.problem
   }
 
+  get receivedAtMs(): number {
+    return this.#session.receivedAtMs
+  }
+
   get session(): Session | undefined {
     const session = this.#session.identity
     return session && { id: session.id, timeoutMs: session.timeoutMs, count: this.#session.count }

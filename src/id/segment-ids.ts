@@ -5,14 +5,22 @@ import { type IdFormat, type IdRange, idError, Segment, type SegmentOptions } fr
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
 import { uint64Of } from './numbered.ts'
 import type { Sealing } from './sealing.ts'
-import { BACKGROUND_TIMEOUT_MS, checkTake, type IdWorld, taskWorldOf, within } from './waiting.ts'
+import {
+  awaitCleanup,
+  BACKGROUND_TIMEOUT_MS,
+  type CleanupSetup,
+  checkTake,
+  type IdWorld,
+  taskWorldOf,
+  within,
+} from './waiting.ts'
 import { WatchedCounter } from './watched-counter.ts'
 
 const BACKOFF_MS = 50
 /** Short, because `next` fails for as long as the buffer is empty. */
 const BACKOFF_MS_MAX = 1_000
 
-export interface SegmentSetup<Id> extends SegmentOptions {
+export interface SegmentSetup<Id> extends SegmentOptions, CleanupSetup {
   readonly name: string
   readonly format: IdFormat<Id>
   readonly sealing: Sealing<Id>
@@ -103,7 +111,7 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#prefetch.finish()
+    await awaitCleanup(this.#setup, this.#prefetch.finish())
     this.#notify(undefined)
   }
 

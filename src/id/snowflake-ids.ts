@@ -11,7 +11,15 @@ import {
 } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
 import type { Sealing } from './sealing.ts'
-import { BACKGROUND_TIMEOUT_MS, checkTake, type IdWorld, taskWorldOf, within } from './waiting.ts'
+import {
+  awaitCleanup,
+  BACKGROUND_TIMEOUT_MS,
+  type CleanupSetup,
+  checkTake,
+  type IdWorld,
+  taskWorldOf,
+  within,
+} from './waiting.ts'
 import { rewoundError } from './watched-counter.ts'
 import type { Worker, Workers } from './worker.ts'
 
@@ -26,7 +34,7 @@ const NO_WORKER = 'the engine does not answer, or every worker id is in use or r
 
 const TRANSIENT: readonly IdErrorCode[] = ['ID_CLOCK_BEHIND', 'ID_RESERVATION_OVER']
 
-export interface SnowflakeSetup<Id> {
+export interface SnowflakeSetup<Id> extends CleanupSetup {
   readonly name: string
   readonly layout: SnowflakeLayout
   readonly format: IdFormat<Id>
@@ -153,8 +161,11 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   }
 
   close(): Promise<void> {
-    this.#closing ??= Promise.allSettled([this.#reserving.stop(), this.#changing]).then(() =>
-      releaseWorker(this.#worker, this.#core.usedUntilMs),
+    this.#closing ??= awaitCleanup(
+      this.#setup,
+      Promise.allSettled([this.#reserving.stop(), this.#changing]).then(() =>
+        releaseWorker(this.#worker, this.#core.usedUntilMs),
+      ),
     )
     return this.#closing
   }

@@ -2,6 +2,7 @@ import { connect as connectLocks, type Locks, type LocksOptions, type LocksTarge
 import {
   type AsyncClosable,
   booleanOption,
+  type CloseDeadline,
   checkKnownOptions,
   invalidOption,
   stringOption,
@@ -61,7 +62,13 @@ export class IdSources implements AsyncClosable {
     const { reserveMs, layout } = resolveSnowflakeOptions(whereOf(name), options)
     const wanted = { count: 2 ** layout.workerBits, layout: textOf(layout) }
     const take = (signal: AbortSignal) => this.#numbers.workerNumber(name, { ...wanted, signal })
-    const ids = await openSnowflakes(name, options, { reserveMs, take }, this.#world)
+    const ids = await openSnowflakes(
+      name,
+      options,
+      { reserveMs, take },
+      this.#world,
+      this.#numbers.closeDeadline,
+    )
     this.#open.set(ids, name)
     return ids
   }
@@ -96,6 +103,11 @@ export class IdSources implements AsyncClosable {
     return [...this.#open].map(([{ status }, name]) => ({ name, ...status }))
   }
 
+  /** True if the generators allocate through these locks, which `close` then closes too. @internal */
+  uses(locks: Locks | undefined): boolean {
+    return this.#numbers === locks
+  }
+
   /** Closes all generators and the connection to the engine. */
   async close(): Promise<void> {
     await Promise.all([...this.#open.keys()].map((ids) => ids.close()))
@@ -108,7 +120,8 @@ export class IdSources implements AsyncClosable {
 
   #common<Form extends IdForm>(name: string, { form, secrets }: IdOptions<Form>) {
     const format = formatOf(whereOf(name), form)
-    return { name, format, sealing: new Sealing(name, format, secrets), world: this.#world }
+    const { closeDeadline } = this.#numbers
+    return { name, format, sealing: new Sealing(name, format, secrets), world: this.#world, closeDeadline }
   }
 }
 
@@ -171,6 +184,7 @@ async function openSnowflakes<Form extends IdForm>(
   options: SnowflakeOptions<Form>,
   workers: Workers,
   world: IdWorld,
+  closeDeadline?: CloseDeadline,
 ): Promise<SnowflakeIds<IdForms[Form]>> {
   const where = whereOf(name)
   const { layout, aheadMsMax, changesWorker } = resolveSnowflakeOptions(where, options)
@@ -186,7 +200,10 @@ async function openSnowflakes<Form extends IdForm>(
   checkThatTimeFits(where, layout, world.clock.wallMs())
   const format = formatOf(where, options.form)
   const sealing = new Sealing(name, format, options.secrets)
-  return await SnowflakeIds.open({ name, layout, format, sealing, aheadMsMax, changesWorker, world }, workers)
+  return await SnowflakeIds.open(
+    { name, layout, format, sealing, aheadMsMax, changesWorker, world, closeDeadline },
+    workers,
+  )
 }
 
 /** Runs before the engine records the layout permanently, so that a mistyped epoch does not make the name unusable. */

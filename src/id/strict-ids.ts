@@ -4,10 +4,10 @@ import { type IdFormat, idError } from './core/index.ts'
 import type { Ids, TakeOptions } from './ids.ts'
 import { uint64Of } from './numbered.ts'
 import type { Sealing } from './sealing.ts'
-import { type IdWorld, within } from './waiting.ts'
+import { awaitCleanup, type CleanupSetup, type IdWorld, within } from './waiting.ts'
 import { WatchedCounter } from './watched-counter.ts'
 
-export interface StrictSetup<Id> {
+export interface StrictSetup<Id> extends CleanupSetup {
   readonly name: string
   readonly format: IdFormat<Id>
   readonly sealing: Sealing<Id>
@@ -55,7 +55,7 @@ export class StrictIds<Id> implements Ids<Id> {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#fetching
+    await awaitCleanup(this.#setup, this.#fetching)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto'
 import {
   type Clock,
+  type CloseDeadline,
   checkWaitOptions,
   runWithTimeout,
   type TaskWorld,
@@ -32,6 +33,19 @@ export const NODE_WORLD: IdWorld = {
 
 export function taskWorldOf(world: IdWorld): TaskWorld {
   return { clock: world.clock, timers: world.timers, random: { uint32: () => world.draw(2 ** 32) } }
+}
+
+export interface CleanupSetup {
+  /** Shared by all generators of an engine. Undefined for a generator without one. @internal */
+  readonly closeDeadline?: CloseDeadline | undefined
+}
+
+/** Waits for the cleanup of a generator that closes. */
+export async function awaitCleanup(
+  { closeDeadline }: CleanupSetup,
+  cleanup: Promise<void> | undefined,
+): Promise<void> {
+  await (closeDeadline?.wait(cleanup) ?? cleanup)
 }
 
 /** Deadline of a background request to the engine, in ms. It covers several attempts, each with a timeout of its own. */

@@ -1,4 +1,5 @@
 import type { SharedCounter, WorkerNumber } from '../lock/index.ts'
+import type { CloseDeadline } from '../platform/base/index.ts'
 
 /** The part of a `WorkerNumber` that a generator needs: the reservation, without the lease. */
 export type Worker = Pick<
@@ -24,6 +25,8 @@ export interface WorkerRequest {
 
 /** Allocator of worker ids and counters: `Locks` or `StoredNumbers`. */
 export interface Numbers {
+  /** @internal */
+  readonly closeDeadline: CloseDeadline
   workerNumber(space: string, wanted: WorkerRequest): Promise<Worker>
   counter(name: string): SharedCounter
   close(): Promise<void>

@@ -1,4 +1,4 @@
-import type { AsyncClosable } from '../platform/base/index.ts'
+import type { AsyncClosable, CloseDeadline } from '../platform/base/index.ts'
 import type { SharedCounter } from './core/index.ts'
 import type { Lease } from './lease.ts'
 import type { LockOptions } from './options.ts'
@@ -90,6 +90,8 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
     readonly timeoutMs: number | undefined
     readonly willClose: boolean
   }): Promise<void>
+  /** Also limits the cleanup of the id generators that use these locks. @internal */
+  readonly closeDeadline: CloseDeadline
   /** Cancels all waits and ends every term of `lead`, waits up to `ttlMs` for their `work`, then releases all locks. */
   close(): Promise<void>
 }

@@ -258,6 +258,13 @@ export class ClientCore {
     return this.#stopping
   }
 
+  /** Like `stopConsuming`, but does not wait for the broker once the handlers have ended. */
+  async finishHandlers(): Promise<void> {
+    const stopped = this.stopConsuming()
+    const idle = [...this.applicationConsumers].map((consumer) => consumer.whenIdle())
+    await Promise.race([stopped, Promise.all(idle)])
+  }
+
   /** Stops the consumers, whose handlers may still publish, then waits for confirms and closes the connections. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
@@ -377,11 +384,20 @@ export class ClientCore {
   }
 
   async #close(): Promise<void> {
+    const { clock } = this.world
+    await this.finishHandlers()
+    const idleSinceMs = clock.monotonicMs()
     await this.stopConsuming()
     this.#takesReplies = false
     await this.#endAll(this.#replyConsumers)
-    await this.publisher.close(this.effectiveDrainTimeoutMs)
-    await Promise.all([this.publishing, this.consuming, this.raw].map((connection) => connection.close()))
+
+    // The confirms were already outstanding while the consumers waited for a silent broker.
+    const silentMs = this.consuming.link?.closeDeadline.silentMs ?? 0
+    const waitedMs = Math.min(silentMs, clock.monotonicMs() - idleSinceMs)
+    await this.publisher.close(Math.max(0, this.effectiveDrainTimeoutMs - waitedMs))
+    await Promise.all(
+      [this.publishing, this.consuming, this.raw].map((connection) => connection.close(silentMs)),
+    )
   }
 }
 

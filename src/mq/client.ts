@@ -93,6 +93,8 @@ export interface MqClient extends AsyncClosable {
    * @internal
    */
   setDrainTimeout(timeoutMs: number): void
+  /** Like `stopConsuming`, but does not wait for the broker once the handlers have ended. @internal */
+  finishHandlers(): Promise<void>
   /** Waits for running handlers and then for outstanding confirms, and closes the connections. Idempotent. */
   close(): Promise<void>
 }

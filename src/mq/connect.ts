@@ -123,6 +123,10 @@ class Client implements MqClient {
     this.#core.drainTimeoutMs = timeoutMs
   }
 
+  finishHandlers(): Promise<void> {
+    return this.#core.finishHandlers()
+  }
+
   stopConsuming(): Promise<void> {
     return this.#core.stopConsuming()
   }

@@ -85,6 +85,7 @@ export class Transactions implements AsyncClosable {
   readonly #stopWarnings: (() => void)[] = []
   #running = new Map<number, Promise<unknown>>()
   #runs = 0
+  #finishing: Promise<void> | undefined
   #closing: Promise<void> | undefined
 
   constructor(
@@ -503,15 +504,29 @@ export class Transactions implements AsyncClosable {
     return this.close()
   }
 
-  async #close(): Promise<void> {
+  /** After `close`: settles when no more of the application's code runs, and only the cleanup is left. @internal */
+  get workFinished(): Promise<void> | undefined {
+    return this.#finishing
+  }
+
+  async #finishWork(): Promise<void> {
     await (this.#outboxes.size > 0 ? this.flush() : Promise.allSettled(this.#running.values()))
     for (const stop of this.#stopWarnings) stop()
     await Promise.all(this.#remoteBranches.map((branches) => branches.close()))
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.close()))
     await this.#steps.close()
-    await Promise.all(this.#expiringTables.map((table) => table.close()))
-    await Promise.all([this.#overdue.close(), this.#logging.stop()])
-    await this.#recovery.close()
+  }
+
+  async #close(): Promise<void> {
+    this.#finishing = this.#finishWork()
+    await this.#finishing
+
+    await Promise.all([
+      ...this.#expiringTables.map((table) => table.close()),
+      this.#overdue.close(),
+      this.#logging.stop(),
+      this.#recovery.close(),
+    ])
     await this.#log.close()
   }
 }

@@ -35,6 +35,7 @@ const REPEATING_TIMERS = {
   ],
   'a deadline or batching delay that is set again, and runs no asynchronous work': [
     'dubbo/provider/triple-call.ts',
+    'platform/base/close-deadline.ts',
     'platform/engines/time-limit.ts',
     'governance/guard/loop-delay.ts',
     'lock/session/expiry.ts',

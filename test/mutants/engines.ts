@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const ENGINE_MUTANTS: readonly Mutant[] = [
   {
     id: "engines check a MySQL server's certificate against localhost",
-    file: 'src/platform/engines/mysql/address-verification.ts',
+    file: 'src/platform/engines/mysql/socket-options.ts',
     find: 'isIP(address) === 0',
     replace: 'isIP(address) >= 0',
     why: 'A server at any IP address would be accepted with a certificate for localhost.',

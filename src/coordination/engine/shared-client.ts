@@ -49,6 +49,10 @@ class SharedClient implements Omit<CoordinationClient, keyof OperationMethods> {
     return this.#client.problem
   }
 
+  get receivedAtMs(): number {
+    return this.#client.receivedAtMs
+  }
+
   get session(): CoordinationClient['session'] {
     return this.#closing ? undefined : this.#client.session
   }

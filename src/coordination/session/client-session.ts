@@ -1,4 +1,11 @@
-import { boundedWait, type Clock, onAbort, TIMER_MS_MAX, type Timers } from '../../platform/base/index.ts'
+import {
+  boundedWait,
+  CLOSE_SILENCE_MS,
+  type Clock,
+  onAbort,
+  TIMER_MS_MAX,
+  type Timers,
+} from '../../platform/base/index.ts'
 import { type ByteReader, ByteWriter } from '../../platform/bytes/index.ts'
 import type { ConnectionLog } from '../../platform/engines/shared.ts'
 import { Alarm, type Connection, nodeClock, nodeTimers } from '../../platform/host/index.ts'
@@ -35,7 +42,6 @@ import {
   type SessionOutput,
 } from './session-machine.ts'
 
-const CLOSE_TIMEOUT_MS = 5_000
 /** Limit on the attempts of one read, because a read with an oversized reply breaks every connection. */
 const READ_ATTEMPTS_MAX = 5
 
@@ -65,6 +71,8 @@ export class ClientSession {
   readonly #closed: Promise<void>
   #resolveClosed: () => void = () => {}
   #link: ServerLink | undefined
+  /** Monotonic time of the last packet from a server, in ms. */
+  receivedAtMs = 0
   /** Connections that may still answer a request to resume the session. */
   readonly #abandoned: ServerLink[] = []
   #connections = 0
@@ -86,7 +94,7 @@ export class ClientSession {
     this.#alarm = new Alarm(this.#clock, this.#timers, () => this.#tick())
     this.#machine = new SessionMachine({
       attemptTimeoutMs: Math.min(ATTEMPT_TIMEOUT_MS_MAX, options.sessionTimeoutMs / 2),
-      closeTimeoutMs: CLOSE_TIMEOUT_MS,
+      closeTimeoutMs: CLOSE_SILENCE_MS,
       retryDelayMs: (failures) => this.#connector.delayMs(failures),
       renewSession: options.renewSession,
     })
@@ -126,7 +134,7 @@ export class ClientSession {
 
   close(): Promise<void> {
     this.#closeAsked = true
-    this.#step((nowMs, out) => this.#machine.close(nowMs, out))
+    this.#step((nowMs, out) => this.#machine.close(nowMs, out, this.#silentMs(nowMs)))
     return this.#closed
   }
 
@@ -442,7 +450,10 @@ export class ClientSession {
 
   #makeLinkOutput(): LinkOutput {
     return {
-      received: () => this.#machine.received(this.#clock.monotonicMs()),
+      received: () => {
+        this.receivedAtMs = this.#clock.monotonicMs()
+        this.#machine.received(this.receivedAtMs)
+      },
       accepted: (session) => this.#step((_nowMs, out) => this.#machine.accepted(session, out)),
       refused: () => this.#step((nowMs, out) => this.#machine.refused(nowMs, out)),
       applied: (zxid) => {
@@ -494,6 +505,11 @@ export class ClientSession {
     for (const call of this.#calls.expired(nowMs)) call.fail(this.#timeoutError(call))
     this.#calls.dropSettledWaiting()
     this.#step((now, out) => this.#machine.tick(now, this.#oldestUnansweredMs(), out))
+  }
+
+  /** The time for which a request has waited without any packet from the server. */
+  #silentMs(nowMs: number): number {
+    return nowMs - Math.max(this.#oldestUnansweredMs() ?? nowMs, this.receivedAtMs)
   }
 
   #oldestUnansweredMs(): number | undefined {

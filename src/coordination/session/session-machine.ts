@@ -1,3 +1,5 @@
+import { disconnectTimeMs } from '../../platform/base/index.ts'
+
 /** The state of a client's session. */
 export type ClientState = 'connecting' | 'connected' | 'suspended' | 'lost' | 'closed'
 
@@ -238,11 +240,12 @@ export class SessionMachine {
     else if (this.#phase !== 'closed') this.#suspend(nowMs, out)
   }
 
-  close(nowMs: number, out: SessionOutput): void {
+  /** `silentMs`: the time for which the server has already left a request unanswered. */
+  close(nowMs: number, out: SessionOutput, silentMs = 0): void {
     if (this.#phase === 'closed' || this.#phase === 'closing') return
     if (this.joined) {
       this.#phase = 'closing'
-      this.#phaseEndsMs = nowMs + this.#config.closeTimeoutMs
+      this.#phaseEndsMs = nowMs + disconnectTimeMs(silentMs, this.#config.closeTimeoutMs)
       out.closeSession()
     } else {
       out.disconnect('closed')

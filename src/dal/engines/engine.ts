@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { DatabaseIntrospector, DialectAdapter, Kysely } from 'kysely'
+import type { OwnedSockets } from '../../platform/engines/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import type { Compile, Statement } from '../compile/template.ts'
 import type { ColumnInfo, ColumnKind, Node } from '../core/index.ts'
@@ -14,6 +15,8 @@ export interface PoolOptions {
   readonly lockTimeoutMs: number | undefined
   /** Receives the socket of each connection to a server, perhaps more than once. */
   readonly onSocket?: (socket: Socket) => void
+  /** Unlike `onSocket`, it gets each socket before the handshake. */
+  readonly sockets?: OwnedSockets
 }
 
 export interface Pool {

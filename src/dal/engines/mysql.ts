@@ -296,7 +296,10 @@ async function declaredKind(
   return kind === 'other' ? undefined : kind
 }
 
-async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeoutMs, onSocket }: PoolOptions) {
+async function openDriverPool(
+  url: string,
+  { size, connectTimeoutMs, lockTimeoutMs, onSocket, sockets }: PoolOptions,
+) {
   const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
   const settings = [`time_zone = '+00:00'`]
   if (lockTimeoutMs !== undefined)
@@ -304,7 +307,12 @@ async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeout
       settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)
 
   const { openMysqlPool } = await import('../../platform/engines/mysql/index.ts')
-  const pool = await openMysqlPool(url.replace(/^mariadb:/, 'mysql:'), options, `set ${settings.join(', ')}`)
+  const pool = await openMysqlPool(
+    url.replace(/^mariadb:/, 'mysql:'),
+    options,
+    `set ${settings.join(', ')}`,
+    sockets,
+  )
   const events = pool.pool as unknown as EventEmitter
   // With optional TLS the pool already has a connection, so the event `connection` would miss one.
   if (onSocket) events.on('acquire', ({ stream }: { readonly stream: Socket }) => onSocket(stream))

@@ -246,10 +246,10 @@ function parameterOf(value: unknown): unknown {
   return isNative ? value : jsonParameter(value)
 }
 
-async function openDriverPool(url: string, { size, connectTimeoutMs, onSocket }: PoolOptions) {
+async function openDriverPool(url: string, { size, connectTimeoutMs, onSocket, sockets }: PoolOptions) {
   const { loadPostgresParsers, openPostgresPool } = await import('../../platform/engines/postgres/index.ts')
   parserOf = (await loadPostgresParsers()) as typeof parserOf
-  const pool = await openPostgresPool(url, { max: size, connectionTimeoutMillis: connectTimeoutMs })
+  const pool = await openPostgresPool(url, { max: size, connectionTimeoutMillis: connectTimeoutMs }, sockets)
   // The pool does not listen while a client is in use, and an error without a listener ends the process.
   pool.on('connect', (client) => (client as Client).on('error', () => {}))
   pool.on('connect', (client) => onSocket?.((client as Client).connection.stream))

@@ -48,6 +48,8 @@ export class Cluster<Kind extends BaseEngine = Engine> {
   readonly isBestEffort: boolean
   readonly #sharding: Sharding | undefined
   /** Number of Kysely instances that have begun to use the dialect and are not destroyed. */
+  /** Number of connections that Kysely holds for the application's statements and transactions. */
+  connectionsInUse = 0
   #drivers = 0
   #isDestroyed = false
   /** A transaction manager that has the Kysely instance among its databases. */
@@ -194,11 +196,13 @@ export class Cluster<Kind extends BaseEngine = Engine> {
 
   /** Waits for the statements in flight, except on a server that is silent. */
   async close(): Promise<void> {
+    const isCleanup = this.connectionsInUse === 0
     await Promise.all(
       this.sources.map(async (source, index) => {
+        const replicasClosed = this.replicas[index]?.close(isCleanup)
         // A read that a replica fails meanwhile still needs the primary.
-        await this.replicas[index]?.close()
-        await source.close()
+        if (!isCleanup) await replicasClosed
+        await Promise.all([replicasClosed, source.close(isCleanup)])
       }),
     )
   }

@@ -29,6 +29,7 @@ export class DalDriver implements Driver {
   }
 
   async acquireConnection(): Promise<DatabaseConnection> {
+    this.#cluster.connectionsInUse++
     return new Connection(this.#cluster, this.#router)
   }
 
@@ -71,6 +72,7 @@ export class DalDriver implements Driver {
   }
 
   releaseConnection(connection: Connection): Promise<void> {
+    this.#cluster.connectionsInUse--
     return connection.release()
   }
 

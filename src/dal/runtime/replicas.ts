@@ -187,12 +187,14 @@ export class Replicas {
     return this.read(freshness, action, true)
   }
 
-  async close(): Promise<void> {
+  async close(isCleanup = false): Promise<void> {
     void this.#sampling?.stop()
     this.#sampling = undefined
     for (const { check } of this.#replicas) void check?.stop()
 
-    await Promise.all(this.#replicas.map(({ health, pool, control }) => health.close([pool, control])))
+    await Promise.all(
+      this.#replicas.map(({ health, pool, control }) => health.close([pool, control], isCleanup)),
+    )
   }
 
   get #isPrimaryDown(): boolean {

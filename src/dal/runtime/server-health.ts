@@ -1,6 +1,12 @@
 import type { Socket } from 'node:net'
-import { isFenbuError, runWithTimeout, TIMER_MS_MAX, withTimeout } from '../../platform/base/index.ts'
-import { peerTimers } from '../../platform/engines/index.ts'
+import {
+  CLOSE_SILENCE_MS,
+  isFenbuError,
+  runWithTimeout,
+  TIMER_MS_MAX,
+  withTimeout,
+} from '../../platform/base/index.ts'
+import { OwnedSockets, peerTimers } from '../../platform/engines/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, PoolOptions } from '../engines/engine.ts'
 
@@ -54,7 +60,7 @@ export class ServerHealth {
       this.#sockets.add(socket)
       socket.once('close', () => this.#sockets.delete(socket))
     }
-    this.poolOptions = { ...options, onSocket }
+    this.poolOptions = { ...options, onSocket, sockets: new OwnedSockets() }
   }
 
   /** True if the server lets checks wait. A server that refuses connections is not overdue, because asking it costs no time. */
@@ -137,16 +143,22 @@ export class ServerHealth {
     if (this.#sockets.size > 0) void this.#disconnectIfSilent()
   }
 
-  /** Waits for work that ends with the last statement on this server, as long as the server is not silent. */
-  async drain(work: Promise<unknown>): Promise<void> {
+  /**
+   * Waits for work that ends with the last statement on this server, as long as the server is not silent. With
+   * `isCleanup`, the application has no statement in flight, and the server gets only the time of any cleanup.
+   */
+  async drain(work: Promise<unknown>, isCleanup = false): Promise<void> {
+    const limitMsMax = isCleanup ? CLOSE_SILENCE_MS - CLOSE_PROBE_MS : TIMER_MS_MAX
     const ended = work.then(() => true)
     while (!(await withTimeout(peerTimers, CLOSE_PROBE_MS, ended, () => false)))
-      if (await Promise.race([ended, this.#disconnectIfSilent()])) return
+      if (await Promise.race([ended, this.#disconnectIfSilent(Math.min(this.#handshakeLimitMs, limitMsMax))]))
+        return
   }
 
   /** Closes the pools of this server. */
-  async close(pools: readonly ({ close(): Promise<void> } | undefined)[]): Promise<void> {
-    await this.drain(Promise.all(pools.map((pool) => pool?.close())))
+  async close(pools: readonly ({ close(): Promise<void> } | undefined)[], isCleanup = false): Promise<void> {
+    await this.drain(Promise.all(pools.map((pool) => pool?.close())), isCleanup)
+    if (this.#hasJustProvedSilent) this.poolOptions.sockets?.destroy()
 
     // A driver closes only its half of a connection. Without an answer, the other half would keep the process alive.
     for (const socket of this.#sockets) socket.unref()

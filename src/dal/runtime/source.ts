@@ -117,10 +117,10 @@ export class Source {
     return (await this.#participant).handle
   }
 
-  async close(): Promise<void> {
+  async close(isCleanup = false): Promise<void> {
     const participant = await this.#participant?.catch(() => undefined)
     this.#participant = undefined
-    await this.health.close([this.pool, this.control, participant])
+    await this.health.close([this.pool, this.control, participant], isCleanup)
   }
 
   async #sharePool(): Promise<Participant> {

@@ -119,7 +119,8 @@ export class ShardCoordinator implements Coordinator {
       await Promise.all([this.#own?.close(), this.#retired])
     })()
     // A manager waits for its transactions. Those on a silent source end when its connections are destroyed.
-    const drains = this.#cluster.sources.map(({ health }) => health.drain(closing))
+    const isCleanup = this.#cluster.connectionsInUse === 0
+    const drains = this.#cluster.sources.map(({ health }) => health.drain(closing, isCleanup))
     void Promise.allSettled(drains)
 
     // Without its log, a manager can neither commit across sources nor release its lease, which expires by itself.

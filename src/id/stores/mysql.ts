@@ -49,6 +49,7 @@ export async function openMysqlStore(url: string, createsTable = true): Promise<
         return false
       }
     },
-    close: () => pool.end(),
+    answers: () => pool.bytesRead(),
+    close: (silentMs) => pool.end(silentMs),
   }
 }

@@ -9,7 +9,10 @@ export interface Store {
    * durable.
    */
   swap(key: string, before: string | undefined, text: string): Promise<boolean>
-  close(): Promise<void>
+  /** A number that changes with each answer of the server, since a call takes several round trips. */
+  answers?(): number
+  /** `silentMs`: the time for which the cleanup has already waited for an answer. */
+  close(silentMs?: number): Promise<void>
 }
 
 /** Timeout of a call, in ms. */

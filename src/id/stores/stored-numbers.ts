@@ -9,7 +9,7 @@ import {
   reservedUntilMs,
   type SharedCounter,
 } from '../../lock/core/index.ts'
-import { isFenbuError, shownError, sleep } from '../../platform/base/index.ts'
+import { CloseDeadline, isFenbuError, shownError, sleep } from '../../platform/base/index.ts'
 import { idError } from '../core/index.ts'
 import type { IdWorld } from '../waiting.ts'
 import type { Numbers, Worker, WorkerRequest } from '../worker.ts'
@@ -25,10 +25,13 @@ const RESCAN_DELAY_MS = 200
  * reserved time has passed. A new holder rewrites the record, which fences off the previous one.
  */
 export class StoredNumbers implements Numbers {
+  readonly closeDeadline: CloseDeadline
   readonly #open: () => Promise<Store>
   readonly #world: IdWorld
   readonly #additions: Additions = new Map()
   readonly #calls = new Set<Promise<unknown>>()
+  #openedStore: Store | undefined
+  #answers = 0
   #store: Promise<Store> | undefined
   #closing: Promise<void> | undefined
   /** The value serves as its own version: a counter only grows, and a reservation contains its holder. */
@@ -44,6 +47,10 @@ export class StoredNumbers implements Numbers {
   constructor(open: () => Promise<Store>, world: IdWorld) {
     this.#open = open
     this.#world = world
+    this.closeDeadline = new CloseDeadline(
+      world.timers,
+      () => this.#answers + (this.#openedStore?.answers?.() ?? 0),
+    )
   }
 
   /** Leases a free worker id. The scan starts at a random one, so that concurrent processes rarely collide. */
@@ -64,8 +71,16 @@ export class StoredNumbers implements Numbers {
   }
 
   close(): Promise<void> {
-    this.#closing ??= Promise.allSettled(this.#calls).then(async () => (await this.#store)?.close())
+    this.#closing ??= this.#close()
     return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    const { closeDeadline } = this
+    await closeDeadline.wait(Promise.allSettled(this.#calls))
+    // A failure to open has been reported to the call that needed the store.
+    const store = await this.#store?.catch(() => undefined)
+    await store?.close(closeDeadline.silentMs)
   }
 
   async #tryNumber(space: string, number: number): Promise<Worker | undefined> {
@@ -98,11 +113,16 @@ export class StoredNumbers implements Numbers {
       this.#store = undefined
       throw error
     })
-    const call = this.#store.then(action)
+    const call = this.#store.then((store) => {
+      this.#openedStore = store
+      return action(store)
+    })
     this.#calls.add(call)
     const stopKeepAlive = this.#world.keepAlive()
     try {
-      return await call
+      const result = await call
+      this.#answers++
+      return result
     } catch (cause) {
       throw isFenbuError(cause)
         ? cause

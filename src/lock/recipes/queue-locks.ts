@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import {
+  CloseDeadline,
   checkFunction,
   checkOptions,
   invalidOption,
@@ -50,6 +51,7 @@ const IDS_PER_BATCH = 64
 
 /** Implements `Locks` on any `LockEngine`. */
 export class QueueLocks implements Locks<FencedLease> {
+  readonly closeDeadline: CloseDeadline
   readonly #engine: LockEngine
   readonly #options: ResolvedLocksOptions
   readonly #world: LockWorld
@@ -61,6 +63,7 @@ export class QueueLocks implements Locks<FencedLease> {
   /** Cancelled before `#closed`, when the leaders resign. */
   readonly #campaigns = new CancellationToken()
   readonly #candidates = new Set<Candidate>()
+  #answers = 0
   #willClose = false
   #closing: Promise<void> | undefined
 
@@ -68,7 +71,8 @@ export class QueueLocks implements Locks<FencedLease> {
     this.#engine = engine
     this.#options = options
     this.#world = world
-    this.#sessions = new SessionPool(engine, world)
+    this.#sessions = new SessionPool(engine, world, () => this.#answers++)
+    this.closeDeadline = new CloseDeadline(world.timers, () => this.#answers)
   }
 
   get problem(): Error | undefined {
@@ -208,8 +212,10 @@ export class QueueLocks implements Locks<FencedLease> {
     this.#closed.cancel(closedError)
     // Leaders resign before any lock is released, because their work may hold other locks.
     await this.resignLeaders({ timeoutMs: undefined, willClose: true })
-    await Promise.all(this.#holds.values().map((hold) => hold.close()))
-    await this.#sessions.close()
+
+    // Entries that are not removed expire with their leases.
+    await this.closeDeadline.wait(Promise.all(this.#holds.values().map((hold) => hold.close())))
+    await this.closeDeadline.wait(this.#sessions.close())
     await this.#engine.close()
   }
 
@@ -266,10 +272,14 @@ export class QueueLocks implements Locks<FencedLease> {
         `${what}: ${this.#engine.url} can lose acknowledged writes; use an engine with fencing tokens`,
       )
     }
+    const counted = <Answer>(answer: Answer): Answer => {
+      this.#answers++
+      return answer
+    }
     return {
       resolveStore,
-      load: async (...spec) => await (await resolveStore()).load(...spec),
-      store: async (...spec) => await (await resolveStore()).store(...spec),
+      load: async (...spec) => counted(await (await resolveStore()).load(...spec)),
+      store: async (...spec) => counted(await (await resolveStore()).store(...spec)),
     }
   }
 

@@ -21,6 +21,7 @@ export class KeepAliveSession {
   readonly engine: LockSession
   readonly expiry: Expiry
   readonly #world: LockWorld
+  readonly #onAnswer: () => void
   readonly #renewal: BackgroundTask
   /** Undefined if the entries expire with the session. */
   readonly #entries: EntryRenewals | undefined
@@ -30,8 +31,9 @@ export class KeepAliveSession {
   /** Time of the last connection change. A request that is granted a new TTL cannot have been sent before it. */
   #movedAt: Moment
 
-  /** `sentAt`: send time of the request that confirmed the session. */
-  constructor(engine: LockSession, sentAt: Moment, world: LockWorld) {
+  /** `sentAt`: send time of the request that confirmed the session. `onAnswer` follows each change of an entry. */
+  constructor(engine: LockSession, sentAt: Moment, world: LockWorld, onAnswer: () => void = () => {}) {
+    this.#onAnswer = onAnswer
     this.engine = engine
     this.#world = world
     this.#ttlMs = engine.ttlMs
@@ -84,6 +86,7 @@ export class KeepAliveSession {
     sentAt: Moment,
     enqueued: Enqueued,
   ): Expiry | Promise<Expiry | undefined> {
+    this.#onAnswer()
     return this.#entries?.add({ queue, entry }, sentAt, enqueued) ?? this.expiry
   }
 
@@ -123,7 +126,8 @@ export class KeepAliveSession {
     const giveUpMs = clock.monotonicMs() + (this.#entries ? 1 : RETRY_WINDOW_TTLS) * this.engine.ttlMs
     do {
       try {
-        return await action()
+        await action()
+        return this.#onAnswer()
       } catch {
         await this.#backOff()
       }

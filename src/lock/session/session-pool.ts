@@ -13,12 +13,14 @@ const TTLS_MAX = 16
 export class SessionPool {
   readonly #engine: LockEngine
   readonly #world: LockWorld
+  readonly #onAnswer: (() => void) | undefined
   readonly #byTtl = new Map<number, Promise<KeepAliveSession>>()
   /** The session that was last opened for each TTL. */
   readonly #opened = new Map<number, KeepAliveSession>()
   #closed = false
 
-  constructor(engine: LockEngine, world: LockWorld) {
+  constructor(engine: LockEngine, world: LockWorld, onAnswer?: () => void) {
+    this.#onAnswer = onAnswer
     this.#engine = engine
     this.#world = world
   }
@@ -68,7 +70,12 @@ export class SessionPool {
       // Validity starts at a renewal: opening takes several round trips, which can use up most of a short TTL.
       const sentAt = momentOf(this.#world)
       await session.renew()
-      const opened = new KeepAliveSession(withRequestLimit(session, this.#world), sentAt, this.#world)
+      const opened = new KeepAliveSession(
+        withRequestLimit(session, this.#world),
+        sentAt,
+        this.#world,
+        this.#onAnswer,
+      )
       this.#opened.set(ttlMs, opened)
       return opened
     } catch (cause) {

@@ -1,4 +1,10 @@
-import { type FenbuError, isFenbuError, type Timer } from '../../platform/base/index.ts'
+import {
+  CloseDeadline,
+  disconnectTimeMs,
+  type FenbuError,
+  isFenbuError,
+  type Timer,
+} from '../../platform/base/index.ts'
 import type { ByteWriter } from '../../platform/bytes/index.ts'
 import type { Connection, ConnectionHandler, ConnectionWorld } from '../../platform/host/index.ts'
 import {
@@ -64,6 +70,7 @@ export class BrokerLink implements ConnectionHandler {
   readonly topology: Topology
   readonly markers: MarkerChannel
   readonly liveness: Liveness
+  readonly closeDeadline: CloseDeadline
   readonly #connection: Connection
   readonly #setup: LinkSetup
   readonly #owner: LinkOwner
@@ -73,6 +80,8 @@ export class BrokerLink implements ConnectionHandler {
   #channelsMax = 0
   #idleTimeoutMs = 0
   #failsOverEarly = false
+  /** Number of frames received. Heartbeats do not count, because a broker that reads nothing still sends them. */
+  #answers = 0
   #lastChannel = 0
   #heartbeat: Timer | undefined
   /** The error from the broker's `connection.close`, which is more specific than the end of the socket. */
@@ -87,6 +96,7 @@ export class BrokerLink implements ConnectionHandler {
     this.#connection = connection
     this.#setup = setup
     this.#owner = owner
+    this.closeDeadline = new CloseDeadline(setup.world.unrefTimers, () => this.#answers)
     this.liveness = new Liveness(setup.world.clock, connection.statistics)
     this.topology = new Topology(this, setup.world, setup.history)
     this.markers = new MarkerChannel((closed) => this.channel({ closed }), setup.world.unrefTimers)
@@ -123,12 +133,13 @@ export class BrokerLink implements ConnectionHandler {
     return channel
   }
 
-  /** Sends `connection.close` and resolves when the socket has closed. */
-  async close(): Promise<void> {
+  /** Sends `connection.close` and resolves when the socket has closed. `silentMs`: the broker's silence so far. */
+  async close(silentMs: number): Promise<void> {
     if (!this.#isClosing && !this.#connection.closed) {
       this.#isClosing = true
       this.#send('connection.close', { replyCode: 200, replyText: 'done', classId: 0, methodId: 0 })
-      const timer = this.#setup.world.unrefTimers.after(CLOSE_TIMEOUT_MS, () => this.#connection.destroy())
+      const timeoutMs = Math.min(CLOSE_TIMEOUT_MS, disconnectTimeMs(silentMs))
+      const timer = this.#setup.world.unrefTimers.after(timeoutMs, () => this.#connection.destroy())
       await this.#whenDisconnected
       timer.cancel()
     } else await this.#whenDisconnected
@@ -152,6 +163,7 @@ export class BrokerLink implements ConnectionHandler {
     const type = bytes[start]!
     const number = channelOf(bytes, start)
     if (type === FRAME_TYPE.HEARTBEAT) return
+    this.#answers++
     if (number === 0) this.#control(readMethod(bytes, start, end))
     else {
       const channel = this.#channels.get(number)

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../platform/base/index.ts'
+import type { CloseDeadline, FenbuError } from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
 import {
   errorCodeOf,
@@ -48,6 +48,8 @@ export interface PublishTo {
 export interface ChannelCarrier {
   readonly writer: ByteWriter
   readonly frameBytesMax: number
+  /** @internal */
+  readonly closeDeadline: CloseDeadline
   channelClosed(channel: Channel): void
 }
 
@@ -136,7 +138,7 @@ export class Channel {
     const closed = this.call('channel.close', { replyCode: 200, replyText: 'done' })
     this.#end = mqClientError('MQ_CLOSED', `channel ${this.number} was closed`)
     // If the connection ends before `close-ok`, the channel is closed as well.
-    await closed.catch(() => undefined)
+    await this.#carrier.closeDeadline.wait(closed.catch(() => undefined))
   }
 
   [Symbol.asyncDispose](): Promise<void> {

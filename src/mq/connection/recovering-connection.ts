@@ -150,12 +150,12 @@ export class RecoveringConnection {
   }
 
   /** Closes the link gracefully and stops reconnecting. Idempotent. */
-  async close(): Promise<void> {
+  async close(silentMs = 0): Promise<void> {
     this.#isClosed = true
     this.#attempt?.abort(closedError())
     this.#backoff?.cancel()
     for (const { failed } of [...this.#waiters]) failed(closedError())
-    await this.#link?.close()
+    await this.#link?.close(silentMs)
   }
 
   /** The error for a caller that has waited `timeoutMs` for the connection. */

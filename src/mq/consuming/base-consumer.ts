@@ -81,7 +81,8 @@ export abstract class BaseConsumer implements ConnectionListener {
   #isClosing = false
   /** Number of promises given to `track` that are pending. */
   #pending = 0
-  #idle: (() => void) | undefined
+  /** Called whenever a delivery or a tracked promise has ended. */
+  readonly #idleChecks: (() => void)[] = []
   #started!: (error?: unknown) => void
 
   constructor(setup: BaseConsumerSetup, dependencies: ConsumerDependencies) {
@@ -204,7 +205,7 @@ export abstract class BaseConsumer implements ConnectionListener {
     this.#pending++
     void work.then(() => {
       this.#pending--
-      this.#idle?.()
+      for (const check of this.#idleChecks) check()
     })
   }
 
@@ -216,7 +217,7 @@ export abstract class BaseConsumer implements ConnectionListener {
       const processed = (): void => {
         this.running--
         ended?.()
-        this.#idle?.()
+        for (const check of this.#idleChecks) check()
         this.dispatch()
       }
       runDetached(() => this.processor.process(delivery, processed))
@@ -269,23 +270,33 @@ export abstract class BaseConsumer implements ConnectionListener {
     this.processor.stop()
     this.dependencies.connection.removeListener(this)
     this.#started(closedError())
-    await this.stop()
+    await this.#awaitBroker(this.stop())
     await this.#drain(timeoutMs)
     this.processor.abandonAll()
     if (this.running > 0) runDetached(() => this.abortHandlers(closedError()))
     await this.#drain(SETTLE_TIMEOUT_MS)
-    await this.closeChannels()
+    await this.#awaitBroker(this.closeChannels())
     this.processor.close()
+  }
+
+  /** A broker that has not answered requeues the consumer's messages when the connection ends. */
+  #awaitBroker(cleanup: Promise<void>): Promise<void> {
+    return this.dependencies.connection.link?.closeDeadline.wait(cleanup) ?? cleanup
+  }
+
+  /** Resolves when no delivery is being processed. For a consumer that is closing. */
+  whenIdle(): Promise<void> {
+    return new Promise((resolve) => {
+      const check = (): void => {
+        if (this.running + this.#pending === 0) resolve()
+      }
+      this.#idleChecks.push(check)
+      check()
+    })
   }
 
   /** Resolves when no delivery is being processed, or after `timeoutMs`. */
   #drain(timeoutMs: number): Promise<void> {
-    const idle = new Promise<void>((resolve) => {
-      this.#idle = () => {
-        if (this.running + this.#pending === 0) resolve()
-      }
-      this.#idle()
-    })
-    return withTimeout(this.dependencies.world.timers, timeoutMs, idle, () => undefined)
+    return withTimeout(this.dependencies.world.timers, timeoutMs, this.whenIdle(), () => undefined)
   }
 }

@@ -1,4 +1,5 @@
 // The parts that the engines share, and helpers that need no client. A client is exported by the `index.ts` of its directory.
+
 export {
   checkClientTls,
   keepAlive,
@@ -33,6 +34,7 @@ export {
 export { openMssql } from './mssql.ts'
 export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
 export { mysqlRows, mysqlStatement } from './mysql/statements.ts'
+export { OwnedSockets } from './owned-sockets.ts'
 export { postgresFindings } from './postgres/findings.ts'
 export { POSTGRES_BY_INDEX, POSTGRES_NOT_ON_STANDBY, POSTGRES_ON_DISK } from './postgres/fragments.ts'
 export { postgresLiteral, postgresStatement } from './postgres/literals.ts'

@@ -1,6 +1,7 @@
 export { type Address, formatAddress, isDialable, isLoopback, parseAddress } from './address.ts'
 export { Alarm } from './alarm.ts'
 export { Connection } from './connection/connection.ts'
+export { linger } from './connection/linger.ts'
 export { BudgetShare, MemoryBudget } from './connection/memory-budget.ts'
 export {
   CONNECTION_DEFAULTS,

@@ -1,6 +1,14 @@
-import { abortable, BackgroundTask, runWithTimeout, shownError } from '../../platform/base/index.ts'
+import { setMaxListeners } from 'node:events'
+import {
+  abortable,
+  BackgroundTask,
+  CloseDeadline,
+  onAbort,
+  runWithTimeout,
+  shownError,
+} from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
+import { CLOSE_GRACE_MS, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
 import { heuristicRollback } from '../errors.ts'
 import type { CoordinatorLease, DecisionLog } from '../log/decision-log.ts'
 import { callerOf } from '../remote/protocol.ts'
@@ -45,6 +53,8 @@ export class RecoveryManager {
   #orphans: readonly PreparedBranch[] = []
   /** Until this time, a scan lists the databases only if it has acquired a lease. */
   #quietUntilMs = 0
+  /** Aborts the listings of the scan in flight. */
+  #listings = new AbortController()
   #isClosed = false
   /** True once `close` has begun to release the leases. */
   #isReleased = false
@@ -136,13 +146,19 @@ export class RecoveryManager {
   }
 
   async close(): Promise<void> {
+    const deadline = new CloseDeadline(this.#world.timers, () => this.#log.answers ?? 0)
     this.#isClosed = true
-    // The scan may be acquiring leases, which must then be released too.
-    await this.#scans.finish()
+
+    // The scan may be acquiring leases, which must then be released too. Its lists are no longer needed.
+    const abandon = this.#world.timers.after(CLOSE_GRACE_MS, () => this.#listings.abort())
+    await deadline.wait(this.#scans.finish())
+    abandon.cancel()
+    void this.#scans.stop()
+
     this.#isReleased = true
     const left = [...this.#coordinators.values()].map((coordinator) => coordinator.release())
     // A lease that cannot be released expires soon.
-    await Promise.allSettled(left)
+    await deadline.wait(Promise.allSettled(left))
   }
 
   async #acquire(): Promise<TransactionCoordinator> {
@@ -178,7 +194,16 @@ export class RecoveryManager {
     if (this.#world.clock.monotonicMs() < this.#quietUntilMs) await this.#acquireExpired([], signal)
     if (this.#world.clock.monotonicMs() < this.#quietUntilMs) return
 
-    const answers = await Promise.all(this.#databases.map((database) => this.#listPrepared(database, signal)))
+    if (this.#isClosed) return
+
+    const listings = new AbortController()
+    this.#listings = listings
+    setMaxListeners(0, listings.signal)
+    const removeListener = onAbort(signal, (reason) => listings.abort(reason))
+    const answers = await Promise.all(
+      this.#databases.map((database) => this.#listPrepared(database, listings.signal)),
+    )
+    removeListener()
     signal?.throwIfAborted()
     const allPrepared = answers.flatMap((answer) => answer ?? [])
     const names = new Set(allPrepared.map(({ coordinator }) => coordinator))

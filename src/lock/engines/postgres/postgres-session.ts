@@ -1,5 +1,3 @@
-import { withTimeout } from '../../../platform/base/index.ts'
-import { nodeTimers } from '../../../platform/engines/index.ts'
 import type { QueueEntry, RecordStore } from '../../core/index.ts'
 import type { Enqueued, EnqueueOptions, OwnEntry, PollingSession } from '../../session/lock-session.ts'
 import { renewalLimit, renewByQueue } from '../renewals.ts'
@@ -7,9 +5,6 @@ import type { LockConnections } from './lock-connections.ts'
 import { entriesOf, type PostgresQueues } from './postgres-queues.ts'
 import type { LockStatements } from './statements.ts'
 import { Sweeper } from './sweeper.ts'
-
-/** Time for which `close` waits for its statements, in ms. */
-const CLOSE_TIMEOUT_MS = 5_000
 
 /** The access to the tables of one schema, which the sessions of a client share. */
 export interface SchemaAccess {
@@ -154,8 +149,7 @@ export class PostgresLockSession implements PollingSession {
 
   async close(): Promise<void> {
     const leaving = [...this.#own].map(([id, queue]) => this.dequeue(queue, { id, kind: 'exclusive' }))
-    const closing = Promise.allSettled([...leaving, this.#sweeper.close()])
-    await withTimeout<unknown>(nodeTimers, CLOSE_TIMEOUT_MS, closing, () => {})
+    await Promise.allSettled([...leaving, this.#sweeper.close()])
   }
 
   async #serverMs(): Promise<number> {

@@ -15,6 +15,7 @@ export class ZooKeeperLocks implements LockDriver {
   readonly #url: string
   readonly #tls: TlsOptions | undefined
   readonly #log: ConnectionLog
+  readonly #open = new Set<ZooKeeperEngine>()
 
   constructor(url: string, tls: TlsOptions | undefined) {
     this.#url = url
@@ -33,6 +34,11 @@ export class ZooKeeperLocks implements LockDriver {
   async open(ttlMs: number): Promise<LockSession> {
     const tls = this.#tls && { tls: this.#tls }
     const engine = await openCoordinationEngine(this.#url, { sessionTimeoutMs: ttlMs, ...tls }, this.#log)
+    this.#open.add(engine)
+    engine.client.onState((state) => {
+      if (state === 'closed') this.#open.delete(engine)
+    })
+
     try {
       await engine.ready()
       const domain = await tokenDomain(engine)
@@ -45,8 +51,10 @@ export class ZooKeeperLocks implements LockDriver {
     }
   }
 
-  /** Every session closes its own connection. */
-  async close(): Promise<void> {}
+  /** Every session closes its own connection, unless it still waits for a silent server. */
+  async close(): Promise<void> {
+    await Promise.all([...this.#open].map((engine) => engine.close()))
+  }
 }
 
 /**

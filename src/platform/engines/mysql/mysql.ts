@@ -1,5 +1,6 @@
 import { loadMysql2 } from '../driver.ts'
-import { addressVerification } from './address-verification.ts'
+import type { OwnedSockets } from '../owned-sockets.ts'
+import { socketOptions } from './socket-options.ts'
 import { parseMysqlUrl } from './url.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
@@ -27,6 +28,7 @@ export async function openMysqlPool(
   url: string,
   settings: object = {},
   setupSql?: string,
+  sockets?: OwnedSockets,
 ): Promise<MysqlPool> {
   const { uri, ssl, isTlsOptional } = parseMysqlUrl(url)
   const { createPool } = await loadMysql2()
@@ -37,10 +39,10 @@ export async function openMysqlPool(
       pool.pool.on('connection', (each) => each.query(setupSql, (error) => error && each.destroy()))
     return pool
   }
-  const pool = open({ ...(ssl && { ssl }), ...(ssl?.verifyIdentity && addressVerification(uri)) })
+  const pool = open({ ...(ssl && { ssl }), ...socketOptions(uri, ssl?.verifyIdentity === true, sockets) })
   if (!isTlsOptional || !(await lacksTls(pool))) return pool
   await pool.end()
-  return open({})
+  return open(socketOptions(uri, false, sockets))
 }
 
 /** The first statement reports any other failure to connect. */

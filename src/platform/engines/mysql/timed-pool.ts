@@ -1,7 +1,9 @@
 import { withoutCredentials, withTimeout } from '../../base/index.ts'
 import { peerTimers } from '../../host/index.ts'
 import { ConnectionLog } from '../connection-log.ts'
+import { OwnedSockets } from '../owned-sockets.ts'
 import { PoolHealth } from '../pool-health.ts'
+import { withinTime } from '../time-limit.ts'
 import { type MysqlConnection, mysqlQuery, mysqlSetup, openMysqlPool } from './mysql.ts'
 import { mysqlStatement } from './statements.ts'
 
@@ -10,7 +12,9 @@ interface TimedPool {
   readonly size: number
   /** Runs a statement as a transaction of its own. Rejects with the driver's error, or at the time limit. */
   query(text: string, values?: readonly unknown[]): Promise<unknown>
-  end(): Promise<void>
+  bytesRead(): number
+  /** `silentMs`: the time for which the caller has already waited for an answer. */
+  end(silentMs?: number): Promise<void>
 }
 
 /**
@@ -23,10 +27,12 @@ export async function openTimedMysqlPool(
   setup: 'connection' | 'statement',
 ): Promise<TimedPool> {
   const setupSql = mysqlSetup(timeoutMs)
+  const sockets = new OwnedSockets()
   const pool = await openMysqlPool(
     url,
     { connectTimeout: timeoutMs },
     setup === 'connection' ? setupSql : undefined,
+    sockets,
   )
   const log = new ConnectionLog('mysql', withoutCredentials(url))
   pool.on('connection', () => log.connected())
@@ -49,9 +55,12 @@ export async function openTimedMysqlPool(
         log.failed(error)
         throw error
       })
+      // Not the driver's timeout, whose timer outlasts a destroyed connection and keeps the process alive.
+      const run = (sql: string) =>
+        withinTime(pooled.query(mysqlQuery(sql, 0)), { timeoutMs, signal: undefined })
       try {
-        if (setup === 'statement') await pooled.query(mysqlQuery(setupSql, timeoutMs))
-        const [result] = await pooled.query(mysqlQuery(mysqlStatement(text, values), timeoutMs))
+        if (setup === 'statement') await run(setupSql)
+        const [result] = await run(mysqlStatement(text, values))
         pooled.release()
         return result
       } catch (error) {
@@ -60,6 +69,7 @@ export async function openTimedMysqlPool(
         throw error
       }
     },
-    end: () => pool.end(),
+    bytesRead: () => sockets.bytesRead,
+    end: (silentMs) => sockets.close(pool.end(), silentMs),
   }
 }

@@ -1,6 +1,7 @@
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { withTimeout } from '../../base/index.ts'
 import { peerTimers } from '../../host/index.ts'
+import type { OwnedSockets } from '../owned-sockets.ts'
 import { isPgQueryTimeout } from '../sql-errors.ts'
 import { hasNoSynchronousStandby } from './standby-check.ts'
 
@@ -41,10 +42,13 @@ interface DriverClient {
 export class CancellableClient {
   readonly #client: DriverClient
   readonly #url: string
+  readonly #sockets: OwnedSockets | undefined
   /** Resolves when the driver has settled the latest statement. Undefined once the server has answered it. */
   #running: Promise<true> | undefined
 
-  constructor(client: object, url: string) {
+  /** `sockets` gets the connections of a cancellation. */
+  constructor(client: object, url: string, sockets?: OwnedSockets) {
+    this.#sockets = sockets
     this.#url = url
     this.#client = client as DriverClient
   }
@@ -72,7 +76,7 @@ export class CancellableClient {
   async cancel(): Promise<void> {
     if (!this.#running) return
     const address = this.#address()
-    if (!(await hasNoSynchronousStandby(this.#url, address))) return
+    if (!(await hasNoSynchronousStandby(this.#url, address, this.#sockets))) return
     for (let sent = 0; sent < REQUESTS_MAX && this.#running; sent++) {
       if (!(await this.#sendRequest(address)) || (await this.isDone())) return
     }
@@ -93,6 +97,7 @@ export class CancellableClient {
     for (const [at, field] of [request.length, CANCEL_REQUEST_CODE, processID, secretKey].entries())
       request.writeInt32BE(field | 0, 4 * at)
     const socket = connect(address)
+    this.#sockets?.add(socket)
     const closed = new Promise<boolean>((resolve) => socket.on('close', (hadError) => resolve(!hadError)))
     // Not `end`: PgBouncer drops the request of a client that has closed its side.
     socket.on('error', () => {}).resume()

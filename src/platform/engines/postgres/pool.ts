@@ -1,11 +1,13 @@
+import { Socket } from 'node:net'
 import { withoutCredentials } from '../../base/index.ts'
 import { ConnectionLog } from '../connection-log.ts'
 import { loadPg } from '../driver.ts'
+import { OwnedSockets } from '../owned-sockets.ts'
 import { PoolHealth } from '../pool-health.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type PostgresResult } from './cancellable-client.ts'
 import { privilegeAdvice } from './privileges.ts'
-import { checkingClient } from './tls-files.ts'
+import { type ClientClass, checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
 const TIMED_POOL_SIZE = 10
@@ -32,10 +34,15 @@ interface TimedPool {
 }
 
 /** A pool of connections to a PostgreSQL database. `settings` are options of the pool. */
-export async function openPostgresPool(url: string, settings: object = {}): Promise<PostgresPool> {
+export async function openPostgresPool(
+  url: string,
+  settings: object = {},
+  sockets?: OwnedSockets,
+): Promise<PostgresPool> {
   const pg = await loadPg()
   const config = await postgresConfig(parsePostgresUrl(url), pg.Client)
-  const pool = new pg.Pool({ ...config, Client: checkingClient(pg.Client), ...settings })
+  const Client = sockets ? withOwnedSocket(checkingClient(pg.Client), sockets) : checkingClient(pg.Client)
+  const pool = new pg.Pool({ ...config, Client, ...settings })
   // The next query gets a new connection, or the error.
   pool.on('error', () => {})
   return pool
@@ -68,7 +75,12 @@ export async function openInterruptiblePostgresPool(
  * until `CancellableClient` has dealt with it.
  */
 export async function openTimedPostgresPool(url: string, timeoutMs: number): Promise<TimedPool> {
-  const pool = await openPostgresPool(url, { connectionTimeoutMillis: timeoutMs, max: TIMED_POOL_SIZE })
+  const sockets = new OwnedSockets()
+  const pool = await openPostgresPool(
+    url,
+    { connectionTimeoutMillis: timeoutMs, max: TIMED_POOL_SIZE },
+    sockets,
+  )
   // The pool does not listen while a client is in use. The statement gets the error too.
   pool.on('connect', (client) => (client as PooledClient).on('error', () => {}))
   const log = new ConnectionLog('postgres', withoutCredentials(url))
@@ -88,7 +100,7 @@ export async function openTimedPostgresPool(url: string, timeoutMs: number): Pro
         log.failed(error)
         throw error
       })
-      const client = new CancellableClient(pooled, url)
+      const client = new CancellableClient(pooled, url, sockets)
       try {
         const result = await withinTime(client.query(text, values), { timeoutMs, signal: undefined })
         pooled.release()
@@ -101,6 +113,18 @@ export async function openTimedPostgresPool(url: string, timeoutMs: number): Pro
         throw error
       }
     },
-    end: () => pool.end(),
+    end: () => sockets.close(pool.end()),
+  }
+}
+
+/** A client class whose sockets belong to `sockets`. */
+function withOwnedSocket(Client: ClientClass, sockets: OwnedSockets): ClientClass {
+  return class extends Client {
+    constructor(config: unknown = {}) {
+      // Every version of pg 8 takes a socket, and only later ones a factory. A spread would lose the password,
+      // which the pool makes non-enumerable.
+      const copy = Object.defineProperties({}, Object.getOwnPropertyDescriptors(config))
+      super(Object.assign(copy, { stream: sockets.add(new Socket()) as unknown as () => Socket }))
+    }
   }
 }

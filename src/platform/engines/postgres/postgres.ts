@@ -14,6 +14,7 @@ import { ConnectionLog } from '../connection-log.ts'
 import { loadPg } from '../driver.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
+import { OwnedSockets } from '../owned-sockets.ts'
 import { ReplicaBackoff } from '../replica-backoff.ts'
 import { classifySqlError, isSqlRefusal, retryConflicts, type SqlErrorKind } from '../sql-errors.ts'
 import { withinTime } from '../time-limit.ts'
@@ -73,19 +74,20 @@ export interface PostgresEngine extends Engine {
 export async function openPostgres(to: string | PostgresClient): Promise<PostgresEngine> {
   if (typeof to !== 'string') {
     const client = borrow(to)
-    return new Postgres('postgres: a client that was handed in', async () => client, false)
+    return new Postgres('postgres: a client that was handed in', async () => client, undefined)
   }
   const url = parsePostgresUrl(to)
+  const sockets = new OwnedSockets()
   const Client = checkingClient((await loadPg()).Client)
   return new Postgres(
     withoutCredentials(to),
     async () => {
-      const socket = new Socket()
+      const socket = sockets.add(new Socket())
       // Every version of pg 8 takes a socket; its types name only the factory of later ones.
       const stream = socket as unknown as () => Socket
       const client = new Client({ ...(await postgresConfig(url, Client)), stream })
       await client.connect()
-      const statements = new CancellableClient(client, to)
+      const statements = new CancellableClient(client, to, sockets)
       return {
         query: (text, values) => statements.query(text, values),
         on: client.on.bind(client),
@@ -98,7 +100,7 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
         },
       }
     },
-    true,
+    sockets,
   )
 }
 
@@ -144,16 +146,21 @@ class Postgres implements PostgresEngine {
   #free: Promise<unknown> = Promise.resolve()
   /** Settles when the connections that were replaced have ended. */
   #ended: Promise<unknown> = Promise.resolve()
+  /** Undefined for the application's client. */
+  readonly #sockets: OwnedSockets | undefined
+  /** Monotonic time of the first statement since the server's last answer, in ms. */
+  #unansweredSinceMs: number | undefined
   #isClosed = false
   readonly #replicaBackoff = new ReplicaBackoff()
 
   constructor(
     url: string,
     open: () => Promise<PostgresClient & Partial<OwnClient>>,
-    usesNamedStatements: boolean,
+    sockets: OwnedSockets | undefined,
   ) {
     this.url = url
-    this.#usesNamedStatements = usesNamedStatements
+    this.#usesNamedStatements = sockets !== undefined
+    this.#sockets = sockets
     this.#open = open
     this.#log = new ConnectionLog(this.name, url)
   }
@@ -231,6 +238,7 @@ class Postgres implements PostgresEngine {
     const { timeoutMs = CALL_TIMEOUT_MS, signal } = options
     // The caller may give up while the statement is queued, or while the connection is opened.
     signal?.throwIfAborted()
+    this.#unansweredSinceMs ??= performance.now()
     const client = await this.#connected()
     signal?.throwIfAborted()
     try {
@@ -238,6 +246,7 @@ class Postgres implements PostgresEngine {
       const asked = values.length > 0 ? client.query(text, [...values]) : client.query(text)
       // An abort releases only the caller. The statement keeps the connection until it ends or times out.
       const results = await withinTime(asked, { timeoutMs, signal: undefined })
+      this.#unansweredSinceMs = undefined
       return (Array.isArray(results) ? results.at(-1) : results).rows as readonly Row[]
     } catch (cause) {
       const code = propertyOf(cause, 'code')
@@ -253,6 +262,7 @@ class Postgres implements PostgresEngine {
         this.#ended = Promise.all([this.#ended, client.end(true)]).then(() => {})
       }
       if (isRefusal) {
+        this.#unansweredSinceMs = undefined
         const advice = privilegeAdvice(cause, typeof text === 'string' ? text : text.text)
         throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message} (${code})${advice}`, { cause })
       }
@@ -276,6 +286,11 @@ class Postgres implements PostgresEngine {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    const nowMs = performance.now()
+    await this.#sockets?.close(this.#end(), nowMs - (this.#unansweredSinceMs ?? nowMs))
+  }
+
+  async #end(): Promise<void> {
     const client = await this.#client?.catch(() => undefined)
     this.#client = undefined
     await Promise.all([this.#ended, client?.end?.()])

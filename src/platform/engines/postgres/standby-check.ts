@@ -1,5 +1,6 @@
 import { Socket, type SocketConnectOpts } from 'node:net'
 import { loadPg } from '../driver.ts'
+import type { OwnedSockets } from '../owned-sockets.ts'
 import { withinTime } from '../time-limit.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
@@ -13,10 +14,15 @@ const checks = new Map<string, Promise<boolean>>()
  * True if the server at `address` says that it has no synchronous standby, and false if it has one or does not answer. The
  * setting is read each time, because a cluster manager changes it without a restart.
  */
-export function hasNoSynchronousStandby(url: string, address: SocketConnectOpts): Promise<boolean> {
+export function hasNoSynchronousStandby(
+  url: string,
+  address: SocketConnectOpts,
+  sockets: OwnedSockets | undefined,
+): Promise<boolean> {
   const key = JSON.stringify([url, address])
   if (!checks.has(key)) {
     const socket = new PinnedSocket(address)
+    sockets?.add(socket)
     const check = withinTime(standbyNames(url, socket), { timeoutMs: CHECK_TIMEOUT_MS, signal: undefined })
       .then(
         (names) => names === '',

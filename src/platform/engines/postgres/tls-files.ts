@@ -2,7 +2,7 @@ import { checkKeyMaterial, type MaterialNames, readKeyFile } from '../../host/in
 import type { loadPg } from '../driver.ts'
 import { invalidEngineUrl } from '../engine-url.ts'
 
-type ClientClass = Awaited<ReturnType<typeof loadPg>>['Client']
+export type ClientClass = Awaited<ReturnType<typeof loadPg>>['Client']
 
 const PARAMETERS: MaterialNames = { ca: 'sslrootcert', cert: 'sslcert', key: 'sslkey' }
 

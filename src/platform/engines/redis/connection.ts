@@ -16,6 +16,8 @@ export type RedisClientFactory = (seed?: Address) => RedisClient
 
 /** The driver neither resends nor resubscribes: the caller decides what is repeated. */
 const OWN_OPTIONS = {
+  // After `disconnect`, the socket of a silent server keeps the process alive for this many ms.
+  disconnectTimeout: 250,
   lazyConnect: true,
   enableOfflineQueue: true,
   maxRetriesPerRequest: 0,

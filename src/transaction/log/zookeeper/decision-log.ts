@@ -143,6 +143,10 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     return transactions.filter((_, at) => found[at] !== undefined)
   }
 
+  get answers(): number {
+    return this.#tree.client.receivedAtMs
+  }
+
   close(): Promise<void> {
     return this.#tree.close()
   }

@@ -1,0 +1,32 @@
+import { govern, openLimitStore, openRuleStore, rulesFromUrl } from 'fenbu/governance'
+import { ignore, NAME, onEach } from '../setups.js'
+
+const RULE_ENGINES = ['redis', 'etcd', 'consul', 'fenbu']
+
+export const rows = {
+  ...onEach(['redis', 'fenbu'], 'a limit store', {
+    open(url) {
+      const limitStore = openLimitStore(url, { timeoutMs: 3_000 })
+      const guard = govern({
+        limitStore,
+        limit: { type: 'token-bucket', perSecond: 5, shared: { name: NAME, whenStoreDown: 'reject' } },
+      })
+      return { handle: limitStore, use: () => guard.run(ignore) }
+    },
+  }),
+  ...onEach(RULE_ENGINES, 'a rule source', {
+    covers: ['governance RuleSource.close'],
+    conditions: ['idle'],
+    async open(url) {
+      const rules = await rulesFromUrl(url)
+      return { handle: rules, use: () => rules.ready() }
+    },
+  }),
+  ...onEach(RULE_ENGINES, 'a rule store', {
+    conditions: ['busy'],
+    async open(url) {
+      const store = await openRuleStore(url)
+      return { handle: store, use: () => store.get() }
+    },
+  }),
+}

@@ -1,0 +1,10 @@
+import { connect } from 'fenbu/session'
+import { onEach } from '../setups.js'
+
+export const rows = onEach(['postgres', 'mysql', 'redis', 'fenbu'], 'sessions', {
+  covers: ['session Sessions.close'],
+  async open(url) {
+    const sessions = await connect(url)
+    return { handle: sessions, use: () => sessions.create({}) }
+  },
+})

@@ -1,0 +1,102 @@
+import assert from 'node:assert/strict'
+import { connect as connectMq } from 'fenbu/mq'
+import { connect, kafkaTopic, openInbox, openOutbox } from 'fenbu/transaction'
+import { given, uniqueName } from '../../cell.js'
+import { openPool, SQL_SERVERS, sqliteUrl } from '../../setups/sql.js'
+import { applicationPool, ignore, NAME, onEach } from '../setups.js'
+
+const TIMEOUT_MS = 5_000
+
+async function relaying(topic, beneath) {
+  const pool = await applicationPool(given.postgres)
+  const outbox = await openOutbox(pool, { topics: [topic] })
+  async function use() {
+    const client = await pool.connect()
+    await client.query('begin')
+    await outbox.publish(client, topic, 1)
+    await client.query('commit')
+    client.release()
+    await outbox.flush()
+  }
+  return { handle: outbox, use, beneath }
+}
+
+async function logging(log) {
+  const databases = { [NAME]: await applicationPool(given.postgres) }
+  const transactions = await connect({ log, databases, timeoutMs: TIMEOUT_MS })
+  const step = transactions.step(NAME, { action: ignore, cancel: ignore })
+  async function verify() {
+    const { rows } = await (await openPool('postgres')).query(
+      'select 1 from fenbu_coordinator where lease_ends > now()',
+    )
+    assert.deepEqual(rows, [])
+  }
+  return { handle: transactions, use: () => transactions.run((tx) => tx.call(step, 1)), verify }
+}
+
+async function branching(url) {
+  const pool = await applicationPool(url)
+  const transactions = await connect({ log: sqliteUrl(), databases: { [NAME]: pool }, timeoutMs: TIMEOUT_MS })
+  return {
+    handle: transactions,
+    use: () => transactions.run(async (tx) => (await tx.use(pool)).query('select 1')),
+  }
+}
+
+export const rows = {
+  ...onEach(['postgres'], 'the log', {
+    covers: ['transaction Transactions.close'],
+    conditions: ['idle', 'slow'],
+    open: logging,
+  }),
+  ...onEach(['fenbu'], 'the log', { needs: ['postgres'], conditions: ['idle'], open: logging }),
+  ...onEach(['postgres', 'fenbu'], 'the log of a running saga', {
+    needs: ['postgres'],
+    conditions: ['busy'],
+    awaitsCall: true,
+    // For the steps that are being settled.
+    waitsMs: 2_000,
+    open: logging,
+  }),
+  ...onEach(SQL_SERVERS, 'a running XA transaction', {
+    conditions: ['busy'],
+    awaitsCall: true,
+    open: branching,
+  }),
+  ...onEach(SQL_SERVERS, 'an outbox', {
+    covers: ['transaction Outbox.close'],
+    async open(url) {
+      const outbox = await openOutbox(await applicationPool(url), {
+        topics: [kafkaTopic({ send: ignore }, NAME)],
+      })
+      return { handle: outbox, use: () => outbox.flush() }
+    },
+  }),
+  ...onEach(['amqp'], 'the topic of an outbox', {
+    needs: ['postgres'],
+    conditions: ['busy'],
+    async open(url) {
+      const mq = connectMq(url, { drainTimeoutMs: 2_000 })
+      const topic = mq.topic(NAME)
+      await (await topic.subscribe('audit', ignore)).close()
+      return relaying(topic, [mq])
+    },
+  }),
+  // The application owns the producer, of which fenbu sees only `send`. This one falls silent with the network.
+  ...onEach(['postgres'], 'an outbox with a substitute for a Kafka producer', {
+    conditions: ['busy'],
+    async open(url) {
+      const remote = await applicationPool(url)
+      return relaying(kafkaTopic({ send: () => remote.query('select 1') }, NAME))
+    },
+  }),
+  ...onEach(SQL_SERVERS, 'an inbox', {
+    covers: ['transaction Inbox.close'],
+    conditions: ['busy'],
+    async open(url) {
+      const inbox = await openInbox(await applicationPool(url))
+      const handler = inbox.idempotent(NAME, ignore)
+      return { handle: inbox, use: () => handler(1, { messageId: uniqueName() }) }
+    },
+  }),
+}
