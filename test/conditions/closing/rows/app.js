@@ -3,8 +3,8 @@ import { connect } from 'fenbu'
 import { given, uniqueName } from '../../cell.js'
 import { applicationPool, assertFree, ignore, NAME, onEach, prepareIds, untilAborted } from '../setups.js'
 
-/** One second each to mark the services as draining and to withdraw them. */
-const ANNOUNCING_MS = 2_000
+/** One second each to mark the services as draining and to withdraw them, and two for a poll of the sagas. */
+const STEPS_MS = 4_000
 
 /** `reach` returns the URL for the engines of the other modules. */
 async function openEveryModule(url, reach, topics = []) {
@@ -31,7 +31,7 @@ async function openEveryModule(url, reach, topics = []) {
   return { handle: app, use, verify: (direct) => assertFree(direct, NAME) }
 }
 
-const EVERY_MODULE = { needs: ['fenbu', 'postgres', 'amqp'], waitsMs: ANNOUNCING_MS }
+const EVERY_MODULE = { needs: ['fenbu', 'postgres', 'amqp'], waitsMs: STEPS_MS }
 
 export const rows = {
   ...onEach(['postgres', 'redis', 'fenbu'], 'every module, with locks, registry and sessions', {
@@ -45,7 +45,7 @@ export const rows = {
     ...EVERY_MODULE,
     conditions: ['idle'],
     // The last batch of the outbox.
-    waitsMs: ANNOUNCING_MS + 5_000,
+    waitsMs: STEPS_MS + 11_000,
     open: (url, network) => openEveryModule(url, (other) => network.to(other), [NAME]),
   }),
   ...onEach(['postgres'], 'healthy engines beside the silent one', {

@@ -6,6 +6,8 @@ import { openPool, SQL_SERVERS, sqliteUrl } from '../../setups/sql.js'
 import { applicationPool, ignore, NAME, onEach } from '../setups.js'
 
 const TIMEOUT_MS = 5_000
+/** The wait for a poll of the sagas, and for the steps that are being settled. */
+const SAGAS_MS = 2_000
 
 async function relaying(topic, beneath) {
   const pool = await applicationPool(given.postgres)
@@ -47,15 +49,20 @@ export const rows = {
   ...onEach(['postgres'], 'the log', {
     covers: ['transaction Transactions.close'],
     conditions: ['idle', 'slow'],
+    waitsMs: SAGAS_MS,
     open: logging,
   }),
-  ...onEach(['fenbu'], 'the log', { needs: ['postgres'], conditions: ['idle'], open: logging }),
+  ...onEach(['fenbu'], 'the log', {
+    needs: ['postgres'],
+    conditions: ['idle'],
+    waitsMs: SAGAS_MS,
+    open: logging,
+  }),
   ...onEach(['postgres', 'fenbu'], 'the log of a running saga', {
     needs: ['postgres'],
     conditions: ['busy'],
     awaitsCall: true,
-    // For the steps that are being settled.
-    waitsMs: 2_000,
+    waitsMs: SAGAS_MS,
     open: logging,
   }),
   ...onEach(SQL_SERVERS, 'a running XA transaction', {
