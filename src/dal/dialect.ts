@@ -138,7 +138,8 @@ class FenbuDialect implements DalDialect {
 
   createAdapter(): DialectAdapter {
     const { engine } = this.#cluster
-    const adapter = engine.createAdapter()
+    // The DAL listens to the errors of its connections, so an inbox or a workflow may give them an idle limit.
+    const adapter = Object.assign(engine.createAdapter(), { fenbuHandlesDisconnects: true })
     const { kyselyMigrationLock } = rulesOf(engine.name)
     if (this.#shards || kyselyMigrationLock === 'none')
       return withMigrationLock(adapter, this.#shards?.journal)

@@ -233,7 +233,7 @@ describe('an aborted session', () => {
     ['pg', 'begin'],
     ['pg', 'delete'],
     ['pg', 'commit'],
-    ['mysql2', 'begin'],
+    ['mysql2', 'set transaction'],
     ['mysql2', 'delete'],
     ['mysql2', 'commit'],
   ])('destroys a connection of %s that goes silent at its %s', async (driver, verb) => {

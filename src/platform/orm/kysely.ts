@@ -7,7 +7,12 @@ import { hasMethods, unsupported } from './shape.ts'
 export interface Kysely {
   readonly isTransaction: boolean
   getExecutor(): {
-    readonly adapter: { readonly supportsReturning: boolean; readonly supportsTransactionalDdl: boolean }
+    readonly adapter: {
+      readonly supportsReturning: boolean
+      readonly supportsTransactionalDdl: boolean
+      /** Set by the dialects of `fenbu/dal`. */
+      readonly fenbuHandlesDisconnects?: true
+    }
     provideConnection(consumer: (connection: Connection) => Promise<Connection>): Promise<Connection>
   }
   withoutPlugins(): Kysely
@@ -45,7 +50,7 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
     name: 'Kysely',
     dialect,
     // Kysely keeps the clients of `pg` in private fields, and their pool listens only to the idle ones.
-    crashesOnDisconnect: dialect === 'postgres',
+    crashesOnDisconnect: dialect === 'postgres' && !executor.adapter.fenbuHandlesDisconnects,
     withConnection:
       dialect === 'sqlite'
         ? undefined

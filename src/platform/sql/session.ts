@@ -8,6 +8,8 @@ export interface Session {
   readonly handle: unknown
   /** True if each statement runs in a transaction of its own, at the isolation level that fenbu's tables need. */
   readonly commitsEachStatement?: true
+  /** The client or the driver's connection. Sessions of one origin are taken to have the same defaults. */
+  readonly origin?: object
   /** See `Orm.crashesOnDisconnect`. */
   readonly crashesOnDisconnect?: boolean | undefined
   /** PostgreSQL, with `commitsEachStatement`: like `query`, after the statement `settings` in the same transaction. */

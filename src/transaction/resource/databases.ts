@@ -111,7 +111,7 @@ export function databaseOf(name: string, handle: DatabaseHandle): ResourceManage
         connection?.release?.()
         throw noDatabase(name, handle)
       }
-      return mysqlSession({ getConnection: async () => connection })
+      return mysqlSession({ getConnection: async () => connection }, pool)
     }
     return { ...serverOf(name, 'mysql'), open, checkout: [corePoolOf(pool), 'getConnection'] }
   }

@@ -53,7 +53,7 @@ export class RunStore {
 
   /** False if the id or the mutex is taken. */
   insert(run: Run, signal: AbortSignal): Promise<boolean> {
-    return this.#sql.alone(this.database, (query) => this.#insert(query, run), signal)
+    return this.#insert((text, values = []) => this.database.query(text, values, signal), run)
   }
 
   /** Like `insert`, but fails with a conflict if another transaction keeps the id or the mutex locked. */

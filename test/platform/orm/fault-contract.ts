@@ -170,12 +170,12 @@ export function itHandlesMessagesAtomicallyUnderFaults(name: string, dialect: st
     it("destroys a silent connection when one of the relay's statements is abandoned", async () => {
       const { client, proxy, ids } = await openBehindProxy(name, dialect)
       const database = await LocalDatabase.open('test', client, {})
-      // On MySQL the insert commits by itself once it is sent, so the stall begins one statement earlier.
-      const mark = dialect === 'mysql' ? '@@autocommit' : 'isolation level'
       // More than a pool has connections.
       for (let id = 0; id < 12; id++) {
         const deadline = new AbortController()
-        const struck = proxy.arm('stall-request', 0, mark)
+        // On MySQL the insert commits by itself once it is sent, so the stall begins one statement earlier.
+        const struck = proxy.arm('stall-request', 0, dialect === 'mysql' ? 'commit and' : 'isolation level')
+        if (dialect === 'mysql') await (await database.open()).query('do 0')
         const inserting = (await database.open(deadline.signal)).query(`insert into item values (${id})`)
         const { closed } = await struck
         deadline.abort(new Error('too late'))

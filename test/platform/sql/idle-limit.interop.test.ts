@@ -14,7 +14,7 @@ import { startRealPgBouncer } from '../../interop/real-pgbouncer.ts'
 import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { openDeliveries } from '../../transaction/changed-schemas.ts'
 import { openPgPool } from '../../transaction/pools.ts'
-import { closing, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
+import { closing, expectFailure, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
 import { openBehindProxy } from '../orm/fault-contract.ts'
 import { DEFAULT_MS, itLimitsIdleTransactions, itSurvivesItsLimit, LIMIT } from './idle-contract.ts'
 
@@ -147,6 +147,18 @@ describe.each(['postgres', 'mysql'])('the DAL on %s', (dialect) => {
     expect(await limitsOf(db, [1, 2, 3, 4])).toEqual([{ idle: limited }])
     expect(await db.transaction().execute((tx) => limitsOf(tx, [5, 6, 7, 8]))).toEqual([{ idle: unlimited }])
   })
+})
+
+it("Kysely gets a limit with the DAL's dialect, and survives it", async () => {
+  const { url, query } = await openDatabase('postgres')
+  const db = new Kysely({ dialect: dalDialect(url) })
+  onTestFinished(() => db.destroy())
+  const database = await LocalDatabase.open('test', db, {})
+  const open = `select from pg_stat_activity where datname = current_database() and state = 'idle in transaction'`
+  const untilEnded = () => expect.poll(() => query(open)).toEqual([])
+
+  await expectFailure(database.transaction(untilEnded, { rollbackMs: 50 }), /DAL_CONNECTION_LOST/)
+  expect((await sql.raw(LIMIT.postgres).execute(db)).rows).toEqual([{ ms: '0' }])
 })
 
 it('the DAL limits the transaction that it begins for a lock timeout behind PgBouncer', async () => {

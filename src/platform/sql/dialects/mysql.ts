@@ -1,6 +1,7 @@
 import { classifySqlError, OWN_IDLE_MS, withMysqlIdleLimit } from '../../engines/index.ts'
 import { NOW_MS } from '../clock.ts'
 import type { Session } from '../session.ts'
+import { connectionDefault } from './connection-default.ts'
 import {
   type EventTable,
   isExpiredSql,
@@ -30,6 +31,8 @@ export const BY_KEY = 'force index (primary)'
 const WITHOUT_SAFE_UPDATES = '/*M! set statement sql_safe_updates = 0 for */'
 /** MariaDB 10.5 cannot skip locked rows, and waits for them. */
 export const UNLOCKED = 'for update /*M!100600 skip locked */ /*!80001 skip locked */'
+
+const hasAutocommit = connectionDefault('select 1 as found from dual where @@autocommit')
 
 const events: EventTable = {
   columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
@@ -198,7 +201,7 @@ function joined(table: string, key: readonly string[], wanted: string): string {
  * and SERIALIZABLE would wait for them. Without `autocommit` the transaction would go back to the pool with the connection.
  */
 export async function inOwnTransaction<Row>(
-  session: Pick<Session, 'query' | 'commitsEachStatement'>,
+  session: Pick<Session, 'query' | 'origin' | 'commitsEachStatement'>,
   text: string,
   values?: readonly unknown[],
 ): Promise<readonly Row[]> {
@@ -223,6 +226,6 @@ export async function inOwnTransaction<Row>(
   }
 
   // With `autocommit` the statement releases its locks before it answers, and needs no idle limit.
-  const commitsByItself = (await session.query('select 1 as found from dual where @@autocommit')).length > 0
+  const commitsByItself = await hasAutocommit(session)
   return commitsByItself ? transact() : withMysqlIdleLimit((sql) => session.query(sql), OWN_IDLE_MS, transact)
 }

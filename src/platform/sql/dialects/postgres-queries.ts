@@ -1,5 +1,6 @@
 import { OWN_IDLE_MS, postgresIdleLimit, postgresStatement } from '../../engines/index.ts'
 import type { Session } from '../session.ts'
+import { connectionDefault, type DefaultsSession } from './connection-default.ts'
 import type { Statement } from './table-sql.ts'
 
 /** An unknown setting. A statement reads it to fail recognisably if the application has ended the transaction. */
@@ -26,7 +27,7 @@ export async function selectJson<Row>(
  * make a transaction of the application fail. After an error, `withSession` rolls back.
  */
 export function readCommitted(
-  session: Pick<Session, 'query' | 'defer' | 'commitsEachStatement' | 'crashesOnDisconnect'>,
+  session: Pick<Session, 'query' | 'defer' | 'commitsEachStatement' | 'origin' | 'crashesOnDisconnect'>,
 ): Pick<Session, 'query'> {
   if (session.commitsEachStatement) return session
   return {
@@ -39,11 +40,10 @@ export function readCommitted(
   }
 }
 
-/** Whether a statement outside of a transaction runs at READ COMMITTED on this connection. */
-export async function defaultsToReadCommitted(session: Pick<Session, 'query'>): Promise<boolean> {
-  const text = `select 'yes' as found where current_setting('transaction_isolation') = 'read committed'`
-  return (await session.query(text)).length > 0
-}
+/** Whether a statement outside of a transaction runs at READ COMMITTED. */
+export const defaultsToReadCommitted: (session: DefaultsSession) => Promise<boolean> = connectionDefault(
+  `select 'yes' as found where current_setting('transaction_isolation') = 'read committed'`,
+)
 
 /** Like a query of `readCommitted`, after the statement `settings` in the same transaction. */
 export function queryWithSettings<Row>(

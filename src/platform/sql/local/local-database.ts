@@ -282,8 +282,9 @@ export class LocalDatabase implements TableDatabase {
         if (sql === text) signal?.throwIfAborted()
         return (await query(sql, given).catch((error) => Promise.reject(driverErrorOf(error)))) as Row[]
       }
-      if (orm.dialect === 'mysql') return inOwnTransaction<object>({ query: send }, text)
-      return (await defaultsToReadCommitted({ query: send })) ? send<object>(text, values) : undefined
+      const session = { query: send, origin: this }
+      if (orm.dialect === 'mysql') return inOwnTransaction<object>(session, text)
+      return (await defaultsToReadCommitted(session)) ? send<object>(text, values) : undefined
     }, signal)
     return rows ?? this.#ownTransaction((query) => query(text, values), signal)
   }

@@ -26,7 +26,7 @@ const IN_TRANSACTION = 1
 /** MariaDB runs only the first comment, MySQL only the second. */
 const ISOLATION = 'select /*M! @@tx_isolation */ /*!80000 @@transaction_isolation */ as value'
 
-export async function mysqlSession(pool: MysqlPool): Promise<Session> {
+export async function mysqlSession(pool: MysqlPool, origin: object): Promise<Session> {
   const connection = (await pool.getConnection()) as PoolConnection
   // The driver may never answer statements on a connection that it has destroyed.
   const unanswered = new Set<() => void>()
@@ -55,6 +55,7 @@ export async function mysqlSession(pool: MysqlPool): Promise<Session> {
   )
   return {
     handle: connection,
+    origin,
     guard,
     lend(revocation) {
       guard.revocation = revocation

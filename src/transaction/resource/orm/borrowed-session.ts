@@ -40,5 +40,5 @@ async function onMysql(borrowed: BorrowedConnection): Promise<Session> {
       'configure it with mysql2',
     )
   }
-  return mysqlSession({ getConnection: async () => mysqlConnectionOf(borrowed) })
+  return mysqlSession({ getConnection: async () => mysqlConnectionOf(borrowed) }, borrowed.connection)
 }

@@ -50,6 +50,7 @@ export function kyselySession(dialect: SqlDialect, kysely: KyselyInstance): Prom
             (guard) => kyselyProxy(bound, connection, guard),
             release,
           ),
+          origin: kysely,
           crashesOnDisconnect: dialect === 'postgres',
         }),
       )
@@ -84,7 +85,7 @@ export async function prismaSession(orm: Orm): Promise<Session> {
     dialect === 'postgres'
       ? () => void untilAnswered(() => send('begin', [])).then(held.release)
       : held.release
-  const session: Session = sessionOn(dialect, queue, send, () => held.client, release)
+  const session: Session = { ...sessionOn(dialect, queue, send, () => held.client, release), origin: orm }
   try {
     await session.query(dialect === 'postgres' ? 'commit' : COMMIT)
     return session
