@@ -2,9 +2,10 @@
 import { randomUUID } from 'node:crypto'
 import { isDate } from 'node:util/types'
 import { invalidOption, shown } from '../platform/base/index.ts'
+import { retryConflicts } from '../platform/engines/index.ts'
 import { type Run, runLabel, started, workflowError } from './core/index.ts'
 import { RETENTION_MS } from './options.ts'
-import type { WorkflowDatabase } from './store/database.ts'
+import { backOff, type WorkflowDatabase } from './store/database.ts'
 import { workflowNames } from './store/listing.ts'
 import type { RunStore } from './store/run-store.ts'
 import { latestTickOf } from './store/schedules.ts'
@@ -78,7 +79,7 @@ export async function triggerTick(
 
   for (let tickMs = at?.getTime() ?? nowMs; ; tickMs++) {
     const run = newTick(settings, tickMs, nowMs)
-    if (await store.insert(run, signal)) return run
+    if (await insertTick(store, run, signal)) return run
 
     const existing = await store.read(run, signal)
     if (existing === undefined) {
@@ -93,4 +94,15 @@ export async function triggerTick(
     const text = `${runLabel(run)} exists with the outcome "${outcome.type}": restart it if it has failed, or trigger a time 1 ms later`
     throw workflowError('WORKFLOW_ID_REUSED', text)
   }
+}
+
+/**
+ * Waits for a locked tick in short attempts. In InnoDB, an insert that waits for a unique key also blocks the
+ * gap before that key, into which the runs of all workflows may be inserted.
+ */
+function insertTick(store: RunStore, run: Run, signal: AbortSignal): Promise<boolean> {
+  return retryConflicts(
+    () => store.insertUnlessLocked(run, signal),
+    (error, retries) => (store.database.isConflict(error) ? backOff(retries, signal) : undefined),
+  )
 }
