@@ -43,6 +43,7 @@ const CONDITIONS = [
   'test/platform/engines/conditions/conditions.*.test.ts',
   'test/conditions/closing/*.test.ts',
 ]
+const VANISHED = 'test/conditions/vanished/table.deep.test.ts'
 
 /** Only a test that hangs takes this long, also on a busy machine. */
 const TIMEOUT_MS = 240_000
@@ -71,7 +72,9 @@ export default defineConfig({
           name: 'shared',
           include: [
             `test/!(${ISOLATED})/**/*.test.ts`,
-            ...[NETWORK_NAMESPACES, ...CONDITIONS, ASYNC_CONTEXT, ...FAKE_TIMERS].map((path) => `!${path}`),
+            ...[NETWORK_NAMESPACES, ...CONDITIONS, VANISHED, ASYNC_CONTEXT, ...FAKE_TIMERS].map(
+              (path) => `!${path}`,
+            ),
           ],
           isolate: false,
         },
@@ -93,6 +96,7 @@ export default defineConfig({
         },
       },
       { extends: true, test: { name: 'conditions', include: CONDITIONS, maxConcurrency: 9 } },
+      { extends: true, test: { name: 'vanished', include: [VANISHED], maxConcurrency: 40 } },
       {
         extends: true,
         test: { name: 'namespaces', include: [NETWORK_NAMESPACES], sequence: { groupOrder: 1 } },

@@ -1,0 +1,45 @@
+const of = (module, names) => names.split(/\s+/).map((name) => `${module} ${name}`)
+
+export const reasons = {
+  'It sends no statement.': [
+    ...of('dal', 'route Shards.close'),
+    ...of('id', 'fixedSnowflakes idError Ids.open Ids.seal IdSources.on inspectId objectId split* uuid*'),
+    ...of('lock', 'callFence fenceMetadata isTokenCurrent Lease.isHeld Lease.remainingMs lockError'),
+    ...of('registry', 'defaultCacheFolder Registry.onInstanceFailure Registry.status registryError'),
+    ...of('session', 'Sessions.handleOf'),
+    ...of('transaction', 'currentStep heldBy kafka* Outbox.metrics Transactions.metrics'),
+    ...of('workflow', 'Workflows.handle Workflows.metrics'),
+  ],
+  'It only reads, and locks no row.': [
+    ...of('dal', 'DalDialect.position preview'),
+    ...of('registry', 'OpenedRegistry.watch Registry.services ServiceWatch.* WatchHandle.*'),
+    ...of('session', 'Sessions.listOf'),
+    ...of('transaction', 'databasesLeftOut listInDoubt'),
+  ],
+  'The application provides the function, or sends the statements.': [
+    ...of('dal', 'Shards.each Shards.of'),
+    ...of('lock', 'fenced Locks.lead(work) SqlFence.check'),
+    ...of('session', 'ResolvedSessionsOptions.* TakeOverOptions.*'),
+    ...of('transaction', 'EventTopic.* KafkaProducer.* KyselyInstance.* MysqlPool.* PostgresPool.*'),
+    ...of('transaction', 'StepFunctions.* stepHandler'),
+  ],
+  'SQLite has no server, and its locks end with the process.': of(
+    'transaction',
+    'File* openSqlite PreparedStore.* Sqlite* Wal.*',
+  ),
+  'It sends its statements in the same way as a place that has a row.': [
+    ...of('id', 'IdSources.[* IdSources.close IdSources.snowflakes ReadyIds.next SnowflakeIds.*'),
+    ...of('lock', 'Locks.close Locks.lead WorkerNumber.giveBack'),
+    ...of('registry', 'Registry.close'),
+    ...of('session', 'Session.destroy Sessions.[* Sessions.close Sessions.destroyByHandle Sessions.hono'),
+    ...of('session', 'Sessions.load Sessions.open Sessions.store SessionStore.*'),
+    ...of('transaction', 'Inbox.close Outbox.close Outbox.flush Transactions.[* Transactions.close'),
+    ...of('transaction', 'Transactions.flush Transactions.open Transactions.stopRecovery'),
+    ...of('workflow', 'ActionCall.progress Flow.all Flow.continueWith Workflows.close'),
+    ...of('workflow', 'WorkflowRuns.result WorkflowRuns.status'),
+  ],
+  'An operator runs it by hand, on the sessions and the log of a coordinator.': of(
+    'transaction',
+    'commitUnknown endRemoteBranch forgetDatabase forgetSteps markRepaired rollBackUnknown',
+  ),
+}
