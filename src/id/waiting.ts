@@ -36,7 +36,7 @@ export function taskWorldOf(world: IdWorld): TaskWorld {
 }
 
 export interface CleanupSetup {
-  /** Shared by all generators of an engine. Undefined for a generator without one. @internal */
+  /** Shared by all generators of an engine. Undefined for a generator without one. */
   readonly closeDeadline?: CloseDeadline | undefined
 }
 
