@@ -2,6 +2,7 @@ import type { BackgroundTask } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
 import { closeTask } from '../platform/sql/internal.ts'
 import { latestTick, type NextTick, type Run, skipped, workflowError } from './core/index.ts'
+import { isMutexLocked } from './store/lock-timeout.ts'
 import type { RunStore } from './store/run-store.ts'
 import { workflowTask } from './tasks.ts'
 import { newTick, type TickSettings } from './trigger.ts'
@@ -84,14 +85,9 @@ export class Scheduler {
     if (this.#nextUnblockedMs() <= clock.nowMs()) {
       const nowMs = await database.readTime(signal)
       for (const schedule of this.#pendingMs.keys()) {
-        if (this.#blocked.has(schedule)) continue
-        try {
-          await this.#startLatest(schedule, nowMs, signal)
-        } catch (error) {
-          if (!database.isConflict(error)) throw error
-          this.#blocked.add(schedule)
-          this.#retry.schedule(0)
-        }
+        if (this.#blocked.has(schedule) || (await this.#startLatest(schedule, nowMs, signal))) continue
+        this.#blocked.add(schedule)
+        this.#retry.schedule(0)
       }
     }
     return Math.min(CHECK_MS, Math.max(1, this.#nextUnblockedMs() - clock.nowMs()))
@@ -114,12 +110,11 @@ export class Scheduler {
       // After a failure, the next run begins with another schedule.
       this.#blocked.delete(schedule)
       this.#blocked.add(schedule)
-      try {
-        await this.#startLatest(schedule, nowMs, signal)
-      } catch (cause) {
-        if (!database.isConflict(cause)) throw cause
+
+      const isLocked = await isMutexLocked(database, schedule.name, signal)
+      if (isLocked || !(await this.#startLatest(schedule, nowMs, signal))) {
         const text = `the schedule "${schedule.name}" waits for another transaction, which has locked its tick in ${database.table}; if that process is gone, end its database session`
-        throw workflowError('WORKFLOW_UNAVAILABLE', text, { cause })
+        throw workflowError('WORKFLOW_UNAVAILABLE', text)
       }
 
       this.#blocked.delete(schedule)
@@ -127,14 +122,22 @@ export class Scheduler {
     }
   }
 
-  async #startLatest(schedule: Schedule, nowMs: number, signal: AbortSignal): Promise<void> {
+  /** False if another transaction blocks the tick. */
+  async #startLatest(schedule: Schedule, nowMs: number, signal: AbortSignal): Promise<boolean> {
     const pendingMs = this.#pendingMs.get(schedule)
-    if (pendingMs === undefined || pendingMs > nowMs) return
+    if (pendingMs === undefined || pendingMs > nowMs) return true
 
     const oldestMs = Math.max(pendingMs, nowMs - Math.max(schedule.catchUpMs, LATE_MS))
     const tickMs = latestTick(schedule.next, oldestMs - 1, nowMs)
-    if (tickMs !== undefined) await this.#start(schedule, tickMs, signal)
+    try {
+      if (tickMs !== undefined) await this.#start(schedule, tickMs, signal)
+    } catch (error) {
+      if (this.#store.database.isConflict(error)) return false
+      throw error
+    }
+
     this.#pendingMs.set(schedule, schedule.next(nowMs))
+    return true
   }
 
   async #start(schedule: Schedule, tickMs: number, signal: AbortSignal): Promise<void> {

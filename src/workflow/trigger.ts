@@ -7,6 +7,7 @@ import { type Run, runLabel, started, workflowError } from './core/index.ts'
 import { RETENTION_MS } from './options.ts'
 import { backOff, type WorkflowDatabase } from './store/database.ts'
 import { workflowNames } from './store/listing.ts'
+import { isMutexLocked } from './store/lock-timeout.ts'
 import type { RunStore } from './store/run-store.ts'
 import { latestTickOf } from './store/schedules.ts'
 import { encode } from './values.ts'
@@ -96,13 +97,15 @@ export async function triggerTick(
   }
 }
 
-/**
- * Waits for a locked tick in short attempts. In InnoDB, an insert that waits for a unique key also blocks the
- * gap before that key, into which the runs of all workflows may be inserted.
- */
+/** Waits for a locked tick without holding up the starts of other runs. */
 function insertTick(store: RunStore, run: Run, signal: AbortSignal): Promise<boolean> {
+  const untilUnlocked = async (retries: number): Promise<void> => {
+    let attempts = retries
+    do await backOff(attempts++, signal)
+    while (await isMutexLocked(store.database, run.name, signal))
+  }
   return retryConflicts(
     () => store.insertUnlessLocked(run, signal),
-    (error, retries) => (store.database.isConflict(error) ? backOff(retries, signal) : undefined),
+    (error, retries) => (store.database.isConflict(error) ? untilUnlocked(retries) : undefined),
   )
 }

@@ -1,6 +1,6 @@
 // An insert has no SKIP LOCKED: it waits for any open transaction that has written the same key.
 import { abortable } from '../../platform/base/index.ts'
-import type { SqlDialect } from '../../platform/engines/index.ts'
+import { classifySqlError, type SqlDialect } from '../../platform/engines/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 
 /** MySQL allows no shorter time. */
@@ -13,6 +13,28 @@ const LOCK_WAIT_SECONDS = 1
 export function queryWithLockTimeout(database: WorkflowDatabase, signal: AbortSignal): Query {
   const query = QUERIES[database.dialect](database, signal)
   return (text, values) => abortable(query(text, values), signal)
+}
+
+/**
+ * True if InnoDB has locked the mutex of a schedule. Ask this before repeating an insert: while that waits, it
+ * also blocks the gap before the mutex, into which other ticks and the runs of all workflows may be inserted.
+ * The other engines lock no gaps, and give false.
+ */
+export async function isMutexLocked(
+  database: WorkflowDatabase,
+  name: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (database.dialect !== 'mysql') return false
+
+  const text = `select 1 from ${database.table} where mutex = $1 for update nowait`
+  try {
+    await abortable(database.local.query(text, [name], signal), signal)
+    return false
+  } catch (error) {
+    if (classifySqlError('mysql', error) === 'lock-timeout') return true
+    throw error
+  }
 }
 
 const QUERIES: Readonly<Record<SqlDialect, (database: WorkflowDatabase, signal: AbortSignal) => Query>> = {
