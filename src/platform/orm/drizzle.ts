@@ -123,6 +123,11 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
     // A transaction of the relay would make a BEGIN of the application fail with SQLITE_BUSY.
     queryAlone: dialect === 'sqlite' ? queryOf(db, dialect) : undefined,
     ...(dialect === 'sqlite' && { queryInOneMessage: (text) => queryOnLibsql(db, text) }),
+    // After the server has closed the connection of a stalled transaction, later ones of postgres-js 3 can hang.
+    ...(isOnPostgresJs(db) && {
+      crashesOnDisconnect: true,
+      withConnection: (work) => work(queryOf(db, dialect)),
+    }),
     take: checkout && (() => take(dialect, checkout)),
     borrow: checkout && (() => borrow(db, dialect, checkout)),
   }

@@ -26,15 +26,16 @@ export interface Orm {
   /** SQLite: true if a transaction is the client's only connection, which accepts statements after a rollback too. */
   readonly sharesConnection?: boolean
   /**
-   * True if the process may crash when the server closes a connection in use, because neither the ORM nor
-   * fenbu can listen to its `error` event. Such a client gets no idle limit.
+   * True if the process may crash, or the client stop working, when the server closes a connection in use.
+   * `limitedTransaction` gives such a client no idle limit.
    */
   readonly crashesOnDisconnect?: boolean
   /** PostgreSQL: true if the adapter itself sends BEGIN, and so supports `withBegin`. */
   readonly sendsBegin?: boolean
   /**
    * Lends one connection outside of any transaction, so that a statement can commit by itself. `work` ends any
-   * transaction that it begins. `signal` acts as in `transaction`.
+   * transaction that it begins. `signal` acts as in `transaction`. On PostgreSQL it begins none, so each statement
+   * may use another connection.
    */
   readonly withConnection?:
     | (<Result>(work: (query: Query) => Promise<Result>, signal?: AbortSignal) => Promise<Result>)

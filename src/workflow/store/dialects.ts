@@ -1,6 +1,7 @@
 // The ways in which the databases differ when they find and write a run.
 import {
   classifySqlError,
+  OWN_IDLE_MS,
   POSTGRES_ON_DISK,
   postgresIdleLimit,
   type SqlDialect,
@@ -17,6 +18,8 @@ export interface RunSql {
   readonly readLatest: string
   /** Suffix of a query in a transaction that then replaces the row. With a lock, PostgreSQL could miss a row whose `ctid` changes. */
   readonly readToReplace: string
+  /** The select list that reads a run with a lock. On PostgreSQL it sets the idle limit with every client. */
+  readonly lockedColumns: string
   /** The expression that joins numbers with spaces. */
   joined(numbers: readonly string[]): string
   /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
@@ -65,6 +68,7 @@ const MYSQL: RunSql = {
   lockOrSkip: MYSQL_UNLOCKED,
   readLatest: 'lock in share mode',
   readToReplace: 'for update',
+  lockedColumns: RUN_COLUMNS,
   joined: (numbers) => `concat_ws(' ', ${numbers})`,
   hasKey: hasPlainKey,
   removeExpired,
@@ -121,6 +125,7 @@ const MYSQL: RunSql = {
 const POSTGRES: RunSql = {
   ...withReturning(hasPostgresKey, postgresWritten),
   lockOrSkip: 'for update skip locked',
+  lockedColumns: `${RUN_COLUMNS}, ${postgresWritten(OWN_IDLE_MS)}`,
 
   /** The planner cannot evaluate the inner limit. It then prefers the order of the index to sorting a queue that it believes short. */
   claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
@@ -171,6 +176,7 @@ function withReturning(
     joined: (numbers) => numbers.join(` || ' ' || `),
     readLatest: '',
     readToReplace: '',
+    lockedColumns: RUN_COLUMNS,
     alone: (database, work, signal) => work((text, values = []) => database.query(text, values, signal)),
 
     insert: async (query, text, values) =>

@@ -87,8 +87,7 @@ export class RunStore {
   }
 
   replaceWithin(query: Query, write: Write, commitMs?: number): Promise<boolean> {
-    const { crashesOnDisconnect } = this.database.local.orm
-    return this.#sql.replace(query, this.#table, write, crashesOnDisconnect ? undefined : commitMs)
+    return this.#sql.replace(query, this.#table, write, commitMs)
   }
 
   /** Reads a run in a transaction that is about to replace it. */
@@ -173,7 +172,7 @@ export class RunStore {
 
     // An owner that is nearer to the database would win every further race, so the row stays locked from the read to the write.
     const { source, values } = this.#byKey([key])
-    const lock = `select ${RUN_COLUMNS} from ${source} ${this.#sql.lockOrSkip}`
+    const lock = `select ${this.#sql.lockedColumns} from ${source} ${this.#sql.lockOrSkip}`
     for (let conflicts = 0; ; conflicts++) {
       const run = await this.database.transaction(async (query) => {
         const [row] = await query<RunRow>(lock, values)

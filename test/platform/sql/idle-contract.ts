@@ -12,6 +12,8 @@ export const LIMIT = {
 }
 export const DEFAULT_MS = { postgres: 0, mysql: 28_800_000 }
 
+const getsLimit = (name, dialect) => dialect !== 'postgres' || !/kysely|PostgresJs/.test(name)
+
 export function itLimitsIdleTransactions(name: string, dialect: string): void {
   it('limits its transactions, keeps a stricter setting, and leaves none behind', async () => {
     const shop = await openShop(name, dialect)
@@ -31,7 +33,7 @@ export function itLimitsIdleTransactions(name: string, dialect: string): void {
       return Promise.all([1, 2, 3, 4].map(() => shop.transaction((tx) => together().then(() => work(tx)))))
     }
 
-    const hasLimit = name !== 'kysely' || dialect !== 'postgres'
+    const hasLimit = getsLimit(name, dialect)
     expect(await limits()).toEqual(hasLimit ? [30_000, 40_000, 40_000] : [0, 0, 0])
     // Prisma has a transaction timeout of its own, which fenbu enforces.
     expect(await database.transaction(limitIn)).toBe(
@@ -60,7 +62,7 @@ export function itSurvivesItsLimit(name: string, dialect: string): void {
     const { url, ids } = await openShop('driver', dialect)
     const program = join(import.meta.dirname, 'resuming-process.mjs')
     const { stdout } = await promisify(execFile)(process.execPath, [program, name, url])
-    expect(stdout).toMatch(name === 'kysely' && dialect === 'postgres' ? /committed\n$/ : /failed\n$/)
+    expect(stdout).toMatch(getsLimit(name, dialect) ? /failed\n$/ : /committed\n$/)
     expect(await ids()).toEqual([1])
   })
 }

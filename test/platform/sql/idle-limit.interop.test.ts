@@ -1,10 +1,11 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+
 import { Kysely, sql } from 'kysely'
 import mysql from 'mysql2/promise'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { dialect as dalDialect, sharded } from '../../../src/dal/index.ts'
 import { nodeUnrefTimers } from '../../../src/platform/engines/index.ts'
-import { creationLock } from '../../../src/platform/sql/index.ts'
+import { creationLock, warningOfWait } from '../../../src/platform/sql/index.ts'
 import { LocalDatabase } from '../../../src/platform/sql/internal.ts'
 import { SchemaDatabase } from '../../../src/tools/cli/clients/schema-database.ts'
 import { connect, openInbox, openOutbox } from '../../../src/transaction/index.ts'
@@ -14,6 +15,7 @@ import { startRealPgBouncer } from '../../interop/real-pgbouncer.ts'
 import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { openDeliveries } from '../../transaction/changed-schemas.ts'
 import { openPgPool } from '../../transaction/pools.ts'
+import { virtualWorld } from '../../transaction/virtual-outbox.ts'
 import { closing, expectFailure, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
 import { openBehindProxy } from '../orm/fault-contract.ts'
 import { DEFAULT_MS, itLimitsIdleTransactions, itSurvivesItsLimit, LIMIT } from './idle-contract.ts'
@@ -28,6 +30,7 @@ async function openPool(max = 4) {
 describe.each([
   ['driver', 'postgres'],
   ['prisma', 'postgres'],
+  ['drizzlePostgresJs', 'postgres'],
   ...['driver', 'kysely', 'prisma', 'knex', 'sequelize'].map((name) => [name, 'mysql']),
 ])('%s on %s', itLimitsIdleTransactions)
 
@@ -57,6 +60,29 @@ describe("the limit of a user's function", () => {
     expect([...limits, await limitIn(pool)]).toEqual([0, 90_000, 0])
   })
 
+  it('is none if the message handler returns without awaiting the transaction', async () => {
+    const inbox = await closing(openInbox((await openPool()).pool))
+    const limits = []
+    const job = inbox.idempotent('billing', async (_, tx) => limits.push(await limitIn(tx)))
+    const deliver = await openDeliveries()
+    await deliver(async (...given) => void job(...given), undefined, 'm', {}, { handlerTimeoutMs: 45_000 })
+    await expect.poll(() => limits).toEqual([0])
+  })
+
+  it('is leaseMs before the commit of flow.transaction, also on Kysely', async () => {
+    const { client, query, insert } = await openShop('kysely', 'postgres')
+    await query(`create table seen (ms text);
+      create function note() returns trigger language plpgsql as $$ begin insert into seen ${LIMIT.postgres}; return null; end $$;
+      create constraint trigger note after insert on item initially deferred for each row execute function note()`)
+    const workflows = await closing(openWorkflows(client, { leaseMs: 20_000 }))
+    const order = workflows.define('order', (flow) =>
+      flow.transaction('book', async (tx) => void (await insert(tx, 1))),
+    )
+    await order.start('a')
+    await order.result('a')
+    expect(await query('select ms from seen')).toEqual([{ ms: '20000' }])
+  })
+
   it('includes the grace of a confirm, and follows the deadline of a call unless that can grow', async () => {
     const guarded = (await closing(openInbox((await openPool()).pool))).guarded(limitIn)
     const { signal } = new AbortController()
@@ -83,6 +109,7 @@ describe("the limit of a user's function", () => {
 describe("fenbu's own statements", () => {
   it.each([
     ['kysely', 'postgres'],
+    ['drizzlePostgresJs', 'postgres'],
     ['driver', 'mysql'],
     ['prisma', 'mysql'],
   ])('commit the lease of a relay without another message, with %s on %s', async (name, dialect) => {
@@ -202,6 +229,34 @@ describe('beside an open transaction of another process', () => {
 
     const duplicate = () => inbox.idempotent('billing', async () => {})(1, { messageId: 'm1' })
     await expectWait(tx, duplicate, /message m1 of the inbox consumer billing .* another open transaction/)
+  })
+
+  it('the relay on Kysely publishes an event behind many locked ones', async () => {
+    const { client, query, url } = await openShop('kysely', 'postgres')
+    const topic = recordingTopic()
+    await (await openOutbox(client, { topics: [topic] })).close()
+    await query(`insert into fenbu_outbox select n, '${topic.name}', n, n from generate_series(1, 5000) as n`)
+    const tx = await begin(await openPgPool({ connectionString: url }))
+    await tx.query('select from fenbu_outbox where due_ms < 5000 for update')
+
+    await (await closing(openOutbox(client, { topics: [topic] }))).flush()
+    expect(topic.events()).toEqual([5000])
+  })
+
+  it('the statements of a transaction warn once, and only if none is answered', async () => {
+    const warnings = emittedWarnings()
+    const { world, advance } = virtualWorld()
+    const timers = vi.spyOn(nodeUnrefTimers, 'after').mockImplementation(world.timers.after)
+    onTestFinished(() => timers.mockRestore())
+    const tx = {}
+    for (const ms of [1_500, 3_000, 9_000, 9_001]) {
+      void warningOfWait(new Promise((answer) => world.timers.after(ms, answer)), 'an insert', 'a lock', tx)
+    }
+
+    await advance(4_900)
+    expect(warnings).toEqual([])
+    await advance(20_000)
+    expect(warnings).toHaveLength(1)
   })
 
   it('a start whose tables exist takes no lock', async () => {

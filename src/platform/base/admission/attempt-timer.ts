@@ -21,7 +21,8 @@ const bySignal = new WeakMap<AbortSignal, AttemptTimer>()
  * for admission. Under a backlog, each would otherwise be admitted with too little time left, and be rolled back.
  */
 export class AttemptTimer {
-  readonly timeoutMs: number
+  /** Undefined once the attempt has ended in time, because its signal then never times out. */
+  timeoutMs: number | undefined
   readonly #world: World
   readonly #onTimeout: (poolAdvice: string) => void
   readonly #mayPause: boolean
@@ -72,6 +73,7 @@ export class AttemptTimer {
   }
 
   cancel(): void {
+    if (!this.#hasEnded) this.timeoutMs = undefined
     this.#hasEnded = true
     this.#timer?.cancel()
   }

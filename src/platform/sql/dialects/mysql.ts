@@ -1,7 +1,7 @@
 import { classifySqlError, OWN_IDLE_MS, withMysqlIdleLimit } from '../../engines/index.ts'
 import { NOW_MS } from '../clock.ts'
 import type { Session } from '../session.ts'
-import { connectionDefault } from './connection-default.ts'
+import { connectionDefault } from '../table-database.ts'
 import {
   type EventTable,
   isExpiredSql,

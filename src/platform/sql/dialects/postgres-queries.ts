@@ -1,6 +1,6 @@
 import { OWN_IDLE_MS, postgresIdleLimit, postgresStatement } from '../../engines/index.ts'
 import type { Session } from '../session.ts'
-import { connectionDefault, type DefaultsSession } from './connection-default.ts'
+import { connectionDefault, type DefaultsSession } from '../table-database.ts'
 import type { Statement } from './table-sql.ts'
 
 /** An unknown setting. A statement reads it to fail recognisably if the application has ended the transaction. */

@@ -1,3 +1,4 @@
+import { setImmediate as inNextTick } from 'node:timers/promises'
 import { abortable, onAbort, type Timer } from '../../base/index.ts'
 import { AttemptTimer } from '../../base/internal.ts'
 import { nodeUnrefTimers } from '../../engines/index.ts'
@@ -54,9 +55,13 @@ export class HandlerTransactions {
   #admit<Result>(attempt: HandlerAttempt, handler: (tx: object) => Promise<Result>): Promise<Result> {
     const { signal, outlivesCaller, refusesCommit = false, defersBegin } = attempt
     const stopper = signal && this.#stopper
-    const rollbackMs = rollbackMsOf(attempt)
 
-    const begin = (onConnected?: () => void): Promise<Result> => {
+    const begin = async (onConnected?: () => void): Promise<Result> => {
+      // A message handler that does not await this work returns first, which ends its time limit.
+      if (this.pool && signal && attempt.timeoutMs === undefined && AttemptTimer.of(signal))
+        await inNextTick()
+      const rollbackMs = rollbackMsOf(attempt)
+
       const connected = (tx: object): Promise<Result> => {
         onConnected?.()
         return handler(tx)

@@ -195,7 +195,9 @@ export class LocalDatabase implements TableDatabase {
       )
     // The transaction that holds the row may have no idle limit.
     const reported: Query = (text, values) =>
-      INSERT.test(text) ? warningOfWait(checked(text, values), waiter, ROW_HOLDER) : checked(text, values)
+      INSERT.test(text)
+        ? warningOfWait(checked(text, values), waiter, ROW_HOLDER, transaction as object)
+        : checked(text, values)
     return {
       query: queryOf(orm.dialect, orm.dialect === 'sqlite' ? checked : reported, false),
       isOwn,

@@ -99,9 +99,9 @@ function withIds(table: IndexedTable, ids: readonly string[]): Target {
 /**
  * Runs `with target as (…)` and the `rest` of the statement.
  *
- * Kysely gets no idle limit, and drops the rows of a message with several statements. Its write must therefore
- * commit by itself, without the planner settings. So a search with the settings and without locks comes first,
- * and the write goes by `ctid`.
+ * Without an idle limit, the write must commit by itself. It cannot have the planner settings then, because
+ * Kysely drops the rows of a message with several statements. So a search with the settings and without
+ * locks comes first, and the write goes by `ctid`.
  */
 async function write<Row>(
   session: Session,
@@ -109,9 +109,8 @@ async function write<Row>(
   { search, values, leases }: Target,
   rest: string,
 ): Promise<readonly Row[]> {
-  if (!session.crashesOnDisconnect) {
-    return query(session, `with target as (${search(UNLOCKED)})\n${rest}`, values)
-  }
+  const whole = `with target as (${search(UNLOCKED)})\n${rest}`
+  if (!session.crashesOnDisconnect) return query(session, whole, values)
 
   const found = await query(
     session,
@@ -127,7 +126,15 @@ async function write<Row>(
       : `select locked.* from ${given}, lateral (
   select ctid, message_id from ${table.name} where ctid = address and (message_id = id and ${dueSql(nowMs)}) is true ${UNLOCKED}
 ) as locked limit ${leases}`
-  return postgresTables.queryAlone(session, `with target as (${target})\n${rest}`, [JSON.stringify(found)])
+  const rows = await postgresTables.queryAlone<Row>(session, `with target as (${target})\n${rest}`, [
+    JSON.stringify(found),
+  ])
+
+  // If all candidates stay locked, each search would find the same ones, and never the events behind them.
+  const mayHaveMore = leases !== undefined && found.length === CANDIDATE_BATCHES * leases
+  return rows.length === 0 && mayHaveMore
+    ? postgresTables.queryAlone(session, whole, values.map(String))
+    : rows
 }
 
 /**
