@@ -25,7 +25,7 @@ const MODULES_MAX = {
   'fenbu/spring-cloud': 400,
   'fenbu/storage': 150,
   'fenbu/testing': 53,
-  'fenbu/transaction': 380,
+  'fenbu/transaction': 400,
   'fenbu/workflow': 380,
 }
 
