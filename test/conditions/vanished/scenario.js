@@ -12,7 +12,7 @@ export const TIMEOUT_MS = 6_000
 /** The statement of `pay`. */
 export const PAYMENT = /update account/
 
-/** A run of a workflow is reported as overdue after a minute. */
+/** Longer than the longest idle limit of a row. */
 const WAIT_MS_MAX = 80_000
 const POLL_MS_MAX = 500
 
@@ -59,8 +59,8 @@ export async function openScenario({ engine, needsErrorListeners }, clientName) 
     query,
     healthy: await openProcess(async (url) => url),
     lost: await openProcess((url) => network.proxy(url)),
-    /** fenbu cannot listen for the errors of such a connection, so it sets no idle limit there. */
-    isKyselyOnPostgres: engine === 'postgres' && ['kysely', 'dal'].includes(clientName),
+    /** A known defect: these clients crash or hang when the server closes a connection, so they lack most limits. */
+    lacksIdleLimit: engine === 'postgres' && ['kysely', 'drizzlePostgresJs'].includes(clientName),
 
     paymentsOf: async (id) => (await query(`select payments from account where id = ${id}`))[0].payments,
 

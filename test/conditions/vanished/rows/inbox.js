@@ -4,7 +4,7 @@ import { firstStart, onEngines, PAYMENT, TIMEOUT_MS, warningOf } from '../scenar
 import { compensates, paysOnce, WITH_LOG } from '../transactions.js'
 
 const UNLIMITED = { isUnlimited: true, report: warningOf('FenbuLockWait') }
-const limitOf = (scenario, idleMs) => (scenario.isKyselyOnPostgres ? UNLIMITED : { idleMs })
+const limitOf = (scenario, idleMs) => (scenario.lacksIdleLimit ? UNLIMITED : { idleMs })
 
 const open = async ({ client }) => closing(await (await import('fenbu/transaction')).openInbox(client))
 

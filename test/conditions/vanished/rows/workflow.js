@@ -21,10 +21,10 @@ function unrelatedRuns(workflows) {
 
 /**
  * The worker of a run vanishes. `parent` and `child` get a function that arms the network in the lost process.
- * `hasSeveralStatements` is true if the write cannot be one message on PostgreSQL.
+ * `idleMs` is given if it vanishes in a function of the application.
  */
 const worker =
-  ({ statement, parent = nothing, child = nothing, hasSeveralStatements, idleMs, payments = 0 }) =>
+  ({ statement, parent = nothing, child = nothing, idleMs, payments = 0 }) =>
   async (scenario) => {
     const define = (workflows, arm) => {
       const part = workflows.define('part', async () => void child(arm))
@@ -40,13 +40,8 @@ const worker =
       unrelated: unrelatedRuns(healthy),
       takeOver: () => order.result('lost'),
       idleMs,
-      isUnlimited: hasSeveralStatements && scenario.isKyselyOnPostgres,
-      async report() {
-        const { isOverdue, operations } = await order.status('lost')
-        const childId = operations[0]?.children?.ids[0]
-        if (childId) return (await healthy.handle('part').status(childId)).isOverdue
-        return isOverdue || operations[0]?.failures > 0
-      },
+      isUnlimited: idleMs !== undefined && scenario.lacksIdleLimit,
+      report: async () => (await order.status('lost')).operations[0]?.failures > 0,
       async verify() {
         await lost.close()
         assert.equal(await scenario.paymentsOf(1), payments)
@@ -56,7 +51,6 @@ const worker =
 
 const transaction = (at, idleMs) =>
   worker({
-    hasSeveralStatements: true,
     idleMs,
     payments: 1,
     parent(flow, arm, { scenario }) {
@@ -66,9 +60,8 @@ const transaction = (at, idleMs) =>
   })
 
 /** The worker vanishes in the first such statement of `operation`. */
-const during = (statement, operation, more) =>
+const during = (statement, operation) =>
   worker({
-    ...more,
     parent(flow, arm, { part }) {
       arm(statement)
       return operation(flow, part)
@@ -122,15 +115,18 @@ export const rows = onEngines({
     clients: ALL_CLIENTS,
     run: transaction('reply', 2 * TIMEOUT_MS),
   },
-  'commit of flow.transaction': { run: transaction('commit') },
+
+  // A known defect: these three have a limit on every client, after which Kysely can crash and postgres-js hang.
+  'commit of flow.transaction': { needsErrorListeners: true, run: transaction('commit') },
   'start of a child': {
     covers: ['workflow Flow.call'],
-    clients: ALL_CLIENTS,
-    run: during(INSERT, (flow, part) => flow.call('pack', part), { hasSeveralStatements: true }),
+    clients: ALL_CLIENTS.filter((name) => name !== 'drizzlePostgresJs'),
+    needsErrorListeners: true,
+    run: during(INSERT, (flow, part) => flow.call('pack', part)),
   },
   'end of a child': {
+    needsErrorListeners: true,
     run: worker({
-      hasSeveralStatements: true,
       parent: (flow, _arm, { part }) => flow.call('pack', part),
       child: (arm) => arm(WRITE),
     }),
@@ -179,9 +175,12 @@ export const rows = onEngines({
       const lost = await open(scenario.lost)
       await scenario.vanish(INSERT, () => lost.schedule('lost', '*/2 * * * * *', nothing))
 
+      // A known defect of MariaDB delays the schedule with the preceding name, so that one has the workaround.
+      const [{ version }] = await scenario.query('select version() as version')
+      const overlapOf = (name) => (name === 'ahead' && version.includes('MariaDB') ? 'allow' : 'skip')
       const twoTicks = (name) => {
         let ticks = 0
-        healthy.schedule(name, '*/2 * * * * *', () => void ticks++)
+        healthy.schedule(name, '*/2 * * * * *', () => void ticks++, { overlap: overlapOf(name) })
         return () => eventually(`second tick of ${name}`, () => ticks >= 2)
       }
       return { takeOver: twoTicks('lost'), unrelated: (name) => twoTicks(name)() }
@@ -211,7 +210,7 @@ export const rows = onEngines({
       await scenario.vanish(/delete .*fenbu_workflow/, () => open(scenario.lost))
       return {
         unrelated: unrelatedRuns(await open(scenario.healthy)),
-        isUnlimited: scenario.isKyselyOnPostgres,
+        isUnlimited: scenario.lacksIdleLimit,
       }
     },
   },
