@@ -1,5 +1,6 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
 
+import { setTimeout } from 'node:timers/promises'
 import { Kysely, sql } from 'kysely'
 import mysql from 'mysql2/promise'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -16,6 +17,7 @@ import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { openDeliveries } from '../../transaction/changed-schemas.ts'
 import { openPgPool } from '../../transaction/pools.ts'
 import { virtualWorld } from '../../transaction/virtual-outbox.ts'
+import { latch } from '../../workflow/setup.ts'
 import { closing, expectFailure, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
 import { openBehindProxy } from '../orm/fault-contract.ts'
 import { DEFAULT_MS, itLimitsIdleTransactions, itSurvivesItsLimit, LIMIT } from './idle-contract.ts'
@@ -60,13 +62,28 @@ describe("the limit of a user's function", () => {
     expect([...limits, await limitIn(pool)]).toEqual([0, 90_000, 0])
   })
 
-  it('is none if the message handler returns without awaiting the transaction', async () => {
-    const inbox = await closing(openInbox((await openPool()).pool))
-    const limits = []
-    const job = inbox.idempotent('billing', async (_, tx) => limits.push(await limitIn(tx)))
-    const deliver = await openDeliveries()
-    await deliver(async (...given) => void job(...given), undefined, 'm', {}, { handlerTimeoutMs: 45_000 })
-    await expect.poll(() => limits).toEqual([0])
+  it.each([
+    ['driver', 'postgres'],
+    ['kysely', 'mysql'],
+  ])('spares a transaction that outlives its message handler, with %s on %s', async (name, dialect) => {
+    const { client, query, insert } = await openShop(name, dialect)
+    const inbox = await closing(openInbox(client))
+    const begun = latch()
+    const job = inbox.idempotent('billing', async (_, tx) => {
+      begun.resolve()
+      // The server's limit of 3 s runs on the real clock.
+      await setTimeout(3_300)
+      await insert(tx, 1)
+    })
+
+    let ended: Promise<unknown> | undefined
+    const handOff = (...given) => {
+      ended = job(...given)
+      return begun
+    }
+    await (await openDeliveries())(handOff, undefined, 'm', {}, { handlerTimeoutMs: 1_500 })
+    await ended
+    expect(await query('select * from item')).toHaveLength(1)
   })
 
   it('is leaseMs before the commit of flow.transaction, also on Kysely', async () => {
@@ -182,7 +199,11 @@ it("Kysely gets a limit with the DAL's dialect, and survives it", async () => {
   onTestFinished(() => db.destroy())
   const database = await LocalDatabase.open('test', db, {})
   const open = `select from pg_stat_activity where datname = current_database() and state = 'idle in transaction'`
-  const untilEnded = () => expect.poll(() => query(open)).toEqual([])
+  const untilEnded = () => {
+    // The process must freeze, because a running one keeps its transaction alive.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500)
+    return expect.poll(() => query(open)).toEqual([])
+  }
 
   await expectFailure(database.transaction(untilEnded, { rollbackMs: 50 }), /DAL_CONNECTION_LOST/)
   expect((await sql.raw(LIMIT.postgres).execute(db)).rows).toEqual([{ ms: '0' }])

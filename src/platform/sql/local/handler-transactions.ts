@@ -1,4 +1,3 @@
-import { setImmediate as inNextTick } from 'node:timers/promises'
 import { abortable, onAbort, type Timer } from '../../base/index.ts'
 import { AttemptTimer } from '../../base/internal.ts'
 import { nodeUnrefTimers } from '../../engines/index.ts'
@@ -56,10 +55,7 @@ export class HandlerTransactions {
     const { signal, outlivesCaller, refusesCommit = false, defersBegin } = attempt
     const stopper = signal && this.#stopper
 
-    const begin = async (onConnected?: () => void): Promise<Result> => {
-      // A message handler that does not await this work returns first, which ends its time limit.
-      if (this.pool && signal && attempt.timeoutMs === undefined && AttemptTimer.of(signal))
-        await inNextTick()
+    const begin = (onConnected?: () => void): Promise<Result> => {
       const rollbackMs = rollbackMsOf(attempt)
 
       const connected = (tx: object): Promise<Result> => {

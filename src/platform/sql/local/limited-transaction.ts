@@ -1,6 +1,6 @@
-import { assert } from '../../base/index.ts'
-import { POSTGRES_IDLE_SETTING, postgresIdleLimit } from '../../engines/index.ts'
-import type { Orm, Query, TransactionOptions } from '../../orm/internal.ts'
+import { assert, BackgroundTask, TIMER_MS_MAX } from '../../base/index.ts'
+import { nodeTaskWorld, POSTGRES_IDLE_SETTING, postgresIdleLimit } from '../../engines/index.ts'
+import type { Orm, Query, Send, TransactionOptions } from '../../orm/internal.ts'
 
 interface LimitedOptions extends TransactionOptions {
   /** True if the first statement of `work` is the application's, which may be SET TRANSACTION. */
@@ -37,6 +37,29 @@ export function limitedTransaction<Result>(
     return work(transaction)
   }
   return orm.transaction(limited, { ...options, defersBegin: true })
+}
+
+/**
+ * Keeps the server from ending the transaction of a function that still runs after `rollbackMs`. Such a
+ * function is not aborted if its message handler or RPC method has returned without awaiting it. The idle limit
+ * is only for a process that has vanished, so this one sends a statement in time.
+ */
+export function keepAliveDuring(running: Promise<unknown>, send: Send, rollbackMs: number): void {
+  // Between the time of an abort and the idle limit.
+  const intervalMs = Math.min(Math.ceil(1.25 * rollbackMs), TIMER_MS_MAX)
+  const pings = new BackgroundTask(nodeTaskWorld, {
+    run: async () => void (await send('select 1')),
+    intervalMs,
+    timeoutMs: TIMER_MS_MAX,
+    backoffMs: intervalMs,
+    backoffMsMax: intervalMs,
+    // The function's next statement, or the commit, fails for the same reason.
+    reporter: { failed() {}, recovered() {} },
+  })
+  pings.schedule(intervalMs)
+
+  const stop = (): void => void pings.finish()
+  running.then(stop, stop)
 }
 
 /** After any SELECT, `set transaction isolation level serializable` fails. SHOW and SET do not count. */

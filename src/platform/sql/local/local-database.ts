@@ -25,6 +25,7 @@ import {
   ormOf,
   plainRows,
   type Query,
+  type Send,
   type StatementStopper,
   TransactionEnded,
 } from '../../orm/internal.ts'
@@ -41,7 +42,7 @@ import { SCHEMA_NAME } from '../tables/definitions.ts'
 import { createSchema } from '../tables/postgres-creation.ts'
 import { warnOfTablesLeftBehind } from '../tables/schemas.ts'
 import { locateTables } from '../tables/table-names.ts'
-import { limitedTransaction } from './limited-transaction.ts'
+import { keepAliveDuring, limitedTransaction } from './limited-transaction.ts'
 
 /** Options of `openInbox`, `openOutbox` and `openWorkflows`. */
 export interface LocalOptions {
@@ -232,10 +233,13 @@ export class LocalDatabase implements TableDatabase {
     }
 
     let guard: HandlerGuard | undefined
+    let send: Send | undefined
     let enclosed: Promise<Result> | undefined
     const begun = async (transaction: object): Promise<Result> => {
       if (refusesCommit) guard?.refuseCommit()
       const running = limited(untilAborted(transaction))
+      if (send && orm.dialect !== 'sqlite' && Number.isFinite(rollbackMs))
+        keepAliveDuring(running, send, rollbackMs)
       enclosed = guard ? guard.enclose(running) : running
       const result = await enclosed
       signal?.throwIfAborted()
@@ -248,7 +252,11 @@ export class LocalDatabase implements TableDatabase {
       signal,
       stopper,
       defersBegin,
-      guard: (direct) => (guard = new HandlerGuard(orm.dialect, direct, signal)),
+      guard: (direct) => {
+        send = direct
+        guard = new HandlerGuard(orm.dialect, direct, signal)
+        return guard
+      },
     })
     // Knex resolves as soon as the handler calls `rollback()` or `commit()`, whatever the handler does afterwards.
     return enclosed!
