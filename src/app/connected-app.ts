@@ -21,7 +21,7 @@ import {
 import { runningCall, withCertificates } from '../rpc/internal.ts'
 import type { Transactions } from '../transaction/index.ts'
 import type { App, AppCertificates } from './app.ts'
-import { closeAll } from './close-all.ts'
+import { Closings, closeAll } from './close-all.ts'
 import { DrainTime, drainTimeOption, type ShutdownOptions } from './drain-time.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
@@ -384,47 +384,36 @@ export class ConnectedApp implements App {
     if (failures.length > 0) throw failures[0]
   }
 
-  /**
-   * Waits for the remaining work of each client in the order of dependence. Their cleanups overlap, so that the
-   * deadlines of silent engines do not add up. Returns the errors.
-   */
+  /** Closes the clients in the order of dependence, each after the work of those before it. Returns the errors. */
   async #closeClients(time: DrainTime): Promise<readonly unknown[]> {
     const { mq, transactions, options, limitStore, sessions, dataSets, locks } = this.#parts
+    const closings = new Closings()
 
     const { leftMs } = time
     if (leftMs !== undefined) mq?.client.setDrainTimeout(leftMs)
-    const mqClosed = closeAll([async () => mq?.close()])
+    await closings.begin(() => mq?.close())
     // The outbox stores the confirms of its events, and a lock may protect a message.
-    if (mq && mq.client.status.sending.messages > 0) await mqClosed
+    if (mq && mq.client.status.sending.messages > 0) await closings.last
 
     // A transaction that outlasts the drain time keeps its decision log until it ends.
-    const transactionsClosed = closeAll([async () => transactions?.client.close()])
-    let hasWorkFinished = false
-    await time.waitFor(
-      Promise.allSettled([transactions?.client.workFinished]).then(() => {
-        hasWorkFinished = true
-      }),
-    )
-    const callFailures = await closeAll([() => this.#client.close()])
+    await closings.begin(() => time.waitFor(transactions?.client.close()))
+    await Promise.allSettled([time.waitFor(transactions?.client.workFinished)])
+    await closings.begin(() => this.#client.close())
+    await closings.last
 
-    const idsClosed = closeAll([async () => this.#idSources?.close()])
-    const idsLeftLocks = this.#idSources?.uses(locks) ? idsClosed : Promise.resolve()
-    const ownRules = options.rules === this.#rules ? undefined : this.#rules
-    const failures = await Promise.all([
-      mqClosed,
-      hasWorkFinished ? transactionsClosed : [],
-      callFailures,
-      closeAll([async () => ownRules?.close()]),
-      closeAll([async () => limitStore?.close()]),
-      closeAll([() => sessions.close()]),
-      closeAll([async () => dataSets?.close()]),
-      idsClosed,
-      idsLeftLocks.then(() => closeAll([async () => locks?.close()])),
-      closeAll([() => this.registry.close()]),
-      // The other clients have handles of their own for this session, which ends with the last one.
-      closeAll([async () => this.#coordination?.close()]),
-    ])
-    return failures.flat()
+    if (options.rules !== this.#rules) await closings.begin(() => this.#rules?.close())
+    await closings.begin(() => limitStore?.close())
+    await closings.begin(() => sessions.close())
+    await sessions.callsFinished()
+    await closings.begin(() => dataSets?.close())
+
+    await closings.begin(() => this.#idSources?.close())
+    const idsLeftLocks = this.#idSources?.uses(locks) ? closings.last : Promise.resolve()
+    await closings.begin(() => idsLeftLocks.then(() => locks?.close()))
+    await closings.begin(() => this.registry.close())
+    // The other clients have handles of their own for this session, which ends with the last one.
+    await closings.begin(() => this.#coordination?.close())
+    return closings.failures()
   }
 }
 

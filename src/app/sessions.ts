@@ -24,7 +24,7 @@ export class AppSessions {
   readonly #embedded: EmbeddedServers
   readonly #options: ResolvedConnectOptions
   readonly #tls: StoreTls
-  readonly #clients = new Set<Promise<{ close(): Promise<void> }>>()
+  readonly #clients = new Set<Promise<Pick<Sessions, 'close' | 'callsFinished'>>>()
   #isClosed = false
 
   constructor(
@@ -51,6 +51,11 @@ export class AppSessions {
     await Promise.all(
       [...this.#clients].map(async (opening) => (await opening.catch(() => undefined))?.close()),
     )
+  }
+
+  /** After `close`: resolves when only the cleanup is left. */
+  async callsFinished(): Promise<void> {
+    await Promise.allSettled([...this.#clients].map(async (opening) => (await opening).callsFinished))
   }
 
   async #connect<Data extends object>(options: SessionsOptions<Data>): Promise<Sessions<Data>> {

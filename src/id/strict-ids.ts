@@ -26,6 +26,8 @@ interface PendingTake {
 export class StrictIds<Id> implements Ids<Id> {
   readonly #setup: StrictSetup<Id>
   readonly #counter: WatchedCounter
+  /** The calls in flight, each of which has its own timeout. */
+  readonly #takes = new Set<Promise<Id>>()
   #pending: PendingTake[] = []
   #fetching: Promise<void> | undefined
   #isClosed = false
@@ -37,12 +39,19 @@ export class StrictIds<Id> implements Ids<Id> {
 
   async take(options: TakeOptions = {}): Promise<Id> {
     const { name, world, format } = this.#setup
-    return within(`ids ${name}`, options, world, async () => {
+    const taking = within(`ids ${name}`, options, world, async () => {
       if (this.#isClosed) throw idError('ID_CLOSED', `ids ${name}: closed`)
       const number = new Promise<number>((resolve, reject) => this.#pending.push({ resolve, reject }))
       this.#fetching ??= this.#request()
       return format.write(uint64Of(await number))
     })
+
+    this.#takes.add(taking)
+    try {
+      return await taking
+    } finally {
+      this.#takes.delete(taking)
+    }
   }
 
   seal(id: Id): string {
@@ -55,7 +64,7 @@ export class StrictIds<Id> implements Ids<Id> {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await awaitCleanup(this.#setup, this.#fetching)
+    await Promise.all([Promise.allSettled(this.#takes), awaitCleanup(this.#setup, this.#fetching)])
   }
 
   [Symbol.asyncDispose](): Promise<void> {

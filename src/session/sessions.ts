@@ -65,6 +65,7 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   readonly #sweeper: BackgroundTask
   readonly #problems = new Problems()
   #inFlight = 0
+  #drained: Promise<void> | undefined
   #onDrained: (() => void) | undefined
   #closing: Promise<void> | undefined
 
@@ -237,12 +238,18 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     return (await this.#records.backend.sweep?.().catch((cause) => this.#records.fail(cause, 'unknown'))) ?? 0
   }
 
+  /** After `close`: resolves when the calls in flight have ended. @internal */
+  get callsFinished(): Promise<void> | undefined {
+    return this.#drained
+  }
+
   async #close(): Promise<void> {
-    await this.#sweeper.finish()
-    if (this.#inFlight > 0)
-      await new Promise<void>((resolve) => {
+    if (this.#inFlight > 0) {
+      this.#drained = new Promise((resolve) => {
         this.#onDrained = resolve
       })
+    }
+    await Promise.all([this.#sweeper.finish(), this.#drained])
     await Promise.all([this.#records.backend.close(), this.#legacy?.close()])
   }
 }

@@ -135,10 +135,13 @@ export class Channel {
   /** Closes the channel after the replies to pending methods. Idempotent. */
   async close(): Promise<void> {
     if (!this.isOpen) return
+    // Only `close-ok` shows that the broker has read the messages, and it sends nothing while it reads them.
+    const hasWork = this.#published !== undefined || this.#waiting.length > 0
     const closed = this.call('channel.close', { replyCode: 200, replyText: 'done' })
     this.#end = mqClientError('MQ_CLOSED', `channel ${this.number} was closed`)
     // If the connection ends before `close-ok`, the channel is closed as well.
-    await this.#carrier.closeDeadline.wait(closed.catch(() => undefined))
+    const ended = closed.catch(() => undefined)
+    await (hasWork ? ended : this.#carrier.closeDeadline.wait(ended))
   }
 
   [Symbol.asyncDispose](): Promise<void> {

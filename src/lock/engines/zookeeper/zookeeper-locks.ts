@@ -24,7 +24,8 @@ export class ZooKeeperLocks implements LockDriver {
   }
 
   get problem(): Error | undefined {
-    return this.#log.problem
+    // A connection that another module has opened has that module's log.
+    return [...this.#open].map(({ client }) => client.problem).find(Boolean) ?? this.#log.problem
   }
 
   /**

@@ -3,8 +3,8 @@ import { connect } from 'fenbu'
 import { given, uniqueName } from '../../cell.js'
 import { applicationPool, assertFree, ignore, NAME, onEach, prepareIds, untilAborted } from '../setups.js'
 
-/** One second each to mark the services as draining and to withdraw them, and two for a poll of the sagas. */
-const STEPS_MS = 4_000
+/** One second each to mark the services as draining and to withdraw them, two for a poll of the sagas, and half for closing in turn. */
+const STEPS_MS = 4_500
 
 /** `reach` returns the URL for the engines of the other modules. */
 async function openEveryModule(url, reach, topics = []) {
@@ -38,6 +38,7 @@ export const rows = {
     ...EVERY_MODULE,
     covers: ['app App.close', 'app App.drain', 'transaction Transactions.stopRecovery'],
     conditions: ['idle', 'busy', 'slow'],
+    awaitsCall: true,
     gate: { postgres: ['idle'], fenbu: ['idle'] },
     open: (url, network) => openEveryModule(url, (other) => network.to(other)),
   }),

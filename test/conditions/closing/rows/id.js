@@ -40,6 +40,8 @@ export const rows = {
   ...onEach(ENGINES, 'segment and strict ids', {
     covers: ['platform AsyncClosable.close'],
     conditions: ['busy'],
+    // A `take` keeps its ten seconds, which overlap the five of the deadline.
+    waitsMs: 5_000,
     async open(url) {
       await prepareIds()
       const sources = connect(url)
