@@ -79,7 +79,7 @@ export function mysqlTimeouts(build?) {
     }
     await timeOutWrite(openMysqlBackend, url, {
       block,
-      isTimeout: /inactivity timeout|max_statement_time|Lock wait/,
+      isTimeout: /no answer within|max_statement_time|Lock wait/,
     })
     const writers = `select 1 from information_schema.processlist where db = database() and info like 'update%'`
     // Shorter than the server's default of 50 s for a row lock.
