@@ -77,7 +77,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
     id: 'simulated file gives its mutex to two writers',
     file: 'src/platform/base/semaphore.ts',
-    find: 'if (this.#free === 0) break',
+    find: 'if (this.#free <= 0) break',
     replace: '',
     why: 'Two transactions would share one connection.',
     ...FILES,

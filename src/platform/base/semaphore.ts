@@ -12,7 +12,7 @@ export class Semaphore {
     this.#free = permits
   }
 
-  /** The number of permits that are not taken. */
+  /** The number of permits that are not taken. It can be negative after `forceAcquire`. */
   get free(): number {
     return this.#free
   }
@@ -22,6 +22,11 @@ export class Semaphore {
     const isFree = this.#free > 0 && this.#waiting.size === 0
     if (isFree) this.#free--
     return isFree
+  }
+
+  /** Takes a permit even if none is free. Waiters get none until the excess has been released. */
+  forceAcquire(): void {
+    this.#free--
   }
 
   /** Resolves with false if no permit became free within `timeoutMs`, which may be Infinity. After true, call `release`. */
@@ -53,7 +58,7 @@ export class Semaphore {
     if (this.#isGranting) return
     this.#isGranting = true
     for (const grant of this.#waiting) {
-      if (this.#free === 0) break
+      if (this.#free <= 0) break
       this.#waiting.delete(grant)
       this.#free--
       grant()

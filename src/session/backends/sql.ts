@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto'
-import { Semaphore } from '../../platform/base/index.ts'
 import {
   classifySqlError,
   nodeTimers,
@@ -8,18 +7,17 @@ import {
 } from '../../platform/engines/index.ts'
 import { missingTable } from '../../platform/sql/index.ts'
 import type { Backend, Row } from './backend.ts'
+import { StatementAdmission } from './statement-admission.ts'
 
 /** Rows per statement of a sweep, which keeps its locks short. */
 export const SWEEP_BATCH = 1_000
-/** Connections of a pool that writes leave free, so that reads go on while writes wait for a lock or a standby. */
-const READ_CONNECTIONS = 2
 
 /** The differences between SQL databases. Statements use `$1`, `$2` and so on, and each commits by itself. */
 export interface SqlDatabase {
   readonly name: string
   readonly createTables: boolean
   readonly dialect: SqlDialect
-  /** The size of the connection pool, if there is one, and how long a write waits for a connection. */
+  /** The size of the connection pool, if there is one, and how long a statement waits for a connection. */
   readonly pool?: { readonly size: number; readonly timeoutMs: number }
   /** The errors with which a concurrent transaction makes a statement fail without effect. */
   readonly conflicts: readonly SqlErrorKind[]
@@ -62,21 +60,18 @@ where id = $1 and version = $6`
     }
   }
   const { size = Number.POSITIVE_INFINITY, timeoutMs = 0 } = database.pool ?? {}
-  const writers = new Semaphore(nodeTimers, Math.max(1, size - READ_CONNECTIONS))
+  const admission = new StatementAdmission(nodeTimers, size, timeoutMs)
   const change = async (text: string, ...values: unknown[]): Promise<number> => {
-    if (!(await writers.acquire(timeoutMs))) throw new Error(`no connection within ${timeoutMs} ms`)
     try {
-      return (await run(text, ...values)).count
+      return (await admission.write(() => run(text, ...values))).count
     } catch (error) {
       if (!isConflict(error)) throw error
       return 0
-    } finally {
-      writers.release()
     }
   }
   return {
     name: database.name,
-    read: async (key) => (await run<Row>(read, key)).rows[0],
+    read: async (key) => (await admission.read(() => run<Row>(read, key))).rows[0],
     async write(key, ifVersion, { text, ttlMs, user = null }) {
       const version = randomUUID()
       const values = [key, version, text, user, ttlMs]
@@ -86,7 +81,7 @@ where id = $1 and version = $6`
       return count === 1 ? version : undefined
     },
     async keysOf(user) {
-      const { rows } = await run<{ id: string }>(list, user)
+      const { rows } = await admission.read(() => run<{ id: string }>(list, user))
       return rows.map(({ id }) => id)
     },
     sweep: () => change(database.sweep),
