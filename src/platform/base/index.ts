@@ -1,6 +1,7 @@
 export { recogniseAcrossCopies } from './across-copies.ts'
 export { ConnectionHolder, type Permit } from './admission/holder.ts'
 export { PoolAdmission } from './admission/pool-admission.ts'
+export { type TimeLimit, WaitQueue } from './admission/wait-queue.ts'
 export { AssertionError, assert, assertCounter, unreachable } from './assert.ts'
 export {
   abortable,
@@ -51,6 +52,7 @@ export {
 export { FILE_ERRORS, type FileErrorCode, fileError } from './file-errors.ts'
 export { isHttpAnswer } from './http-exception.ts'
 export { LinkedList, type ListNode } from './linked-list.ts'
+export { MinHeap } from './min-heap.ts'
 export { builtInTypeOf, opaqueTypeOf, stringifyJson } from './opaque.ts'
 export {
   booleanOption,

@@ -1,11 +1,11 @@
 import type { Random } from '../../../platform/base/index.ts'
+import { MinHeap } from '../../../platform/base/index.ts'
 import { PageMemory } from './backlog/page-memory.ts'
 import type { PageStore } from './backlog/page-store.ts'
 import { sharingFor } from './backlog/sharing.ts'
 import { RetainedBuffers } from './channel/retained-buffers.ts'
 import { SharedQuota } from './connection/shared-quota.ts'
 import { deadLetterOf } from './dead-letter.ts'
-import { Deadlines } from './deadlines.ts'
 import { settingOf } from './limit-settings.ts'
 import { BrokerState } from './log/broker-state.ts'
 import { COMMAND } from './log/commands.ts'
@@ -110,7 +110,7 @@ export class Broker implements QueueContext {
   /** Returns the number of servers that store a durable message, which is reported to clients. */
   replicas: () => number = () => 1
   readonly #world: BrokerWorld
-  readonly #deadlines = new Deadlines<TimerTarget>()
+  readonly #deadlines = new MinHeap<TimerTarget>()
   #awake: Queue[] = []
   readonly #resumed = new Set<ConsumerGroup>()
   #tickListeners: TickListener[] = []
@@ -224,7 +224,7 @@ export class Broker implements QueueContext {
     for (const one of ending) one.tickEnded()
     this.#propose(nowMs)
     this.memory.trim()
-    if (this.#deadlines.next < Number.POSITIVE_INFINITY) this.#world.wakeAt(this.#deadlines.next)
+    if (this.#deadlines.firstKey < Number.POSITIVE_INFINITY) this.#world.wakeAt(this.#deadlines.firstKey)
     if (this.#held.length > 0 && !this.isOverloaded) this.#releasePublishers()
   }
 
@@ -309,7 +309,7 @@ export class Broker implements QueueContext {
   }
 
   setTimer(subject: TimerTarget, ms: number): void {
-    const { next } = this.#deadlines
+    const next = this.#deadlines.firstKey
     this.#deadlines.set(subject, ms)
     if (ms < next) this.#world.wakeAt(ms)
   }

@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { Deadlines } from '../../../src/server/broker/core/deadlines.ts'
+import { MinHeap } from '../../../src/platform/base/index.ts'
 
 it('yields due subjects in order, each once at its latest deadline, and no cancelled ones', () => {
   const step = fc.tuple(fc.nat(12), fc.oneof(fc.nat(50), fc.constant(Number.POSITIVE_INFINITY)))
   const property = fc.property(fc.array(step, { maxLength: 60 }), fc.nat(50), (steps, nowMs) => {
-    const deadlines = new Deadlines<number>()
+    const deadlines = new MinHeap<number>()
     const expected = new Map<number, number>()
     for (const [subject, ms] of steps) {
       deadlines.set(subject, ms)
@@ -18,7 +18,7 @@ it('yields due subjects in order, each once at its latest deadline, and no cance
     const due = [...expected].filter(([, ms]) => ms <= nowMs).map(([subject]) => subject)
     expect(taken.sort()).toEqual(due.sort())
     const rest = [...expected.values()].filter((ms) => ms > nowMs)
-    expect(deadlines.next).toBe(Math.min(...rest))
+    expect(deadlines.firstKey).toBe(Math.min(...rest))
   })
   fc.assert(property, { numRuns: 500 })
 })

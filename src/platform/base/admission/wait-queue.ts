@@ -1,0 +1,96 @@
+import { MinHeap } from '../min-heap.ts'
+
+/** The time after which work gives up. `startMs` is on the monotonic clock. */
+export interface TimeLimit {
+  readonly startMs: number
+  readonly timeoutMs: number
+}
+
+/** Work is late when at most this share of its time limit is left. */
+export const LATE_SHARE: number = 1 / 3
+
+export function deadlineOf({ startMs, timeoutMs }: TimeLimit): number {
+  return startMs + timeoutMs
+}
+
+export function isLate(limit: TimeLimit, nowMs: number): boolean {
+  return Number.isFinite(limit.timeoutMs) && deadlineOf(limit) - nowMs <= LATE_SHARE * limit.timeoutMs
+}
+
+interface Entry<Waiter> {
+  readonly waiter: Waiter
+  readonly limit: TimeLimit | undefined
+  readonly rank: number
+  readonly arrival: number
+}
+
+/**
+ * The queue of a limited resource, for work whose time limit covers both its wait and its execution.
+ *
+ * An overloaded FIFO queue admits each waiter just before its deadline, so that none finishes. After queued
+ * work has timed out, and until it is next empty, this queue therefore admits a late waiter only if no other
+ * waits. It refuses nothing, and a burst in which nothing times out keeps its order.
+ */
+export class WaitQueue<Waiter> {
+  readonly #entries = new Map<Waiter, Entry<Waiter>>()
+  readonly #inTurn = new MinHeap<Entry<Waiter>>()
+  readonly #passedOver = new MinHeap<Entry<Waiter>>()
+  readonly #keepsTurn: ((waiter: Waiter) => boolean) | undefined
+  #arrivals = 0
+  #hasTimedOut = false
+
+  /** `keepsTurn` exempts a late waiter from being passed over. */
+  constructor(keepsTurn?: (waiter: Waiter) => boolean) {
+    this.#keepsTurn = keepsTurn
+  }
+
+  get size(): number {
+    return this.#entries.size
+  }
+
+  /** Whether queued work has timed out since the queue was last empty. */
+  get hasTimedOut(): boolean {
+    return this.#hasTimedOut
+  }
+
+  /** The waiters in the order of their arrival. */
+  [Symbol.iterator](): IterableIterator<Waiter> {
+    return this.#entries.keys()
+  }
+
+  /** A lower `rank` goes first, and then an earlier arrival. A waiter without a limit is never passed over. */
+  add(waiter: Waiter, limit: TimeLimit | undefined, rank = 0): void {
+    const entry = { waiter, limit, rank, arrival: ++this.#arrivals }
+    this.#entries.set(waiter, entry)
+    this.#inTurn.set(entry, rank, entry.arrival)
+  }
+
+  /** Returns false if the waiter was not in the queue. */
+  delete(waiter: Waiter): boolean {
+    const entry = this.#entries.get(waiter)
+    if (entry === undefined) return false
+
+    this.#entries.delete(waiter)
+    this.#inTurn.delete(entry)
+    this.#passedOver.delete(entry)
+    if (this.size === 0) this.#hasTimedOut = false
+    return true
+  }
+
+  /** Reports that work has timed out, in this queue or after it had waited here. */
+  noteTimeout(): void {
+    this.#hasTimedOut = this.size > 0
+  }
+
+  /** The waiter to admit next. It stays in the queue until it is deleted. */
+  next(nowMs: number): Waiter | undefined {
+    for (let entry = this.#inTurn.first; entry; entry = this.#inTurn.first) {
+      const { waiter, limit } = entry
+      if (!this.#hasTimedOut || !limit || !isLate(limit, nowMs) || this.#keepsTurn?.(waiter)) return waiter
+
+      this.#inTurn.delete(entry)
+      this.#passedOver.set(entry, entry.rank, entry.arrival)
+    }
+    return this.#passedOver.first?.waiter
+  }
+}
