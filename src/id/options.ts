@@ -15,6 +15,7 @@ import {
   NUMBER_BITS,
   NUMBER_LAYOUT,
   resolveLayout,
+  SNOWFLAKE_DEFAULTS,
   type SnowflakeLayout,
 } from './core/index.ts'
 
@@ -56,11 +57,6 @@ export interface SegmentIdOptions<Form extends IdForm = 'bigint'> extends IdOpti
   readonly stride?: number
 }
 
-const SNOWFLAKE_DEFAULTS = {
-  reserveMs: 1_800_000,
-  aheadMsMax: 1_000,
-  newWorkerWhenBehind: false,
-} as const
 const SEGMENT_DEFAULTS = {
   stepMin: 1_000,
   stepMax: 1_000_000,

@@ -1,9 +1,10 @@
 import {
   type AttemptOutcome,
+  type Breaker,
+  breakerOutcome,
   failoverStep,
   type Member,
   makeBalancer,
-  RETRY_BUDGET_DEFAULTS,
   RetryBudget,
   ServiceGovernance,
 } from '../../../src/governance/core/index.ts'
@@ -15,6 +16,7 @@ import type { Tally } from './tally.ts'
 export interface MeshMember extends Member {
   readonly index: number
   readonly server: MeshServer
+  readonly breaker: Breaker | undefined
 }
 
 /** One consumer process, with its own governance state and retry budget. */
@@ -37,9 +39,9 @@ export class MeshClient {
     this.policy = policy
     this.tally = tally
     this.draw = () => random.uint32()
-    this.governance = new ServiceGovernance(makeBalancer<MeshMember>(policy.balancer))
+    this.governance = new ServiceGovernance(makeBalancer<MeshMember>(policy.balancer), { permits })
     this.governance.update(members)
-    this.budget = policy.budget ? new RetryBudget(RETRY_BUDGET_DEFAULTS) : undefined
+    this.budget = policy.budget && new RetryBudget(policy.budget)
   }
 
   call(): void {
@@ -63,9 +65,15 @@ class MeshCall {
   }
 
   next(): void {
-    const { governance, time, draw, tally, policy } = this.#client
-    const member = governance.pick(time.nowMs, draw, this.#tried)!
+    const { governance, time, tally, policy } = this.#client
+    const member = this.#pick()
+    if (member === undefined) {
+      this.#settle(false)
+      return
+    }
+
     const sentMs = time.nowMs
+    const ticket = member.breaker?.acquire(sentMs) ?? 0
     const deadlineMs = policy.retriesTimeouts ? sentMs + TIMEOUT_MS : this.#startedMs + TIMEOUT_MS
     this.#attempt++
     governance.onStart(member)
@@ -75,6 +83,7 @@ class MeshCall {
       if (over) return
       over = true
       timer.cancel()
+      member.breaker?.onEnd(time.nowMs, ticket, breakerOutcome(outcome), time.nowMs - sentMs)
       governance.onEnd(member, time.nowMs, time.nowMs - sentMs, reportedOutcome(outcome, policy))
       this.#ended(member, outcome)
     }
@@ -84,6 +93,14 @@ class MeshCall {
       answer: (outcome) => void time.after(NETWORK_MS, () => end(outcome)),
     }
     time.after(NETWORK_MS, () => member.server.receive(attempt))
+  }
+
+  /** Returns undefined if the breakers of all servers are open. */
+  #pick(): MeshMember | undefined {
+    const { governance, time, draw } = this.#client
+    const member = governance.pick(time.nowMs, draw, this.#tried)
+    if (member === undefined || permits(member, time.nowMs)) return member
+    return governance.pick(time.nowMs, draw, this.#tried, (other) => permits(other, time.nowMs))
   }
 
   #ended(member: MeshMember, outcome: AttemptOutcome): void {
@@ -108,6 +125,10 @@ class MeshCall {
     const { tally, time } = this.#client
     tally.onEnd(this.#startedMs, time.nowMs - this.#startedMs, good)
   }
+}
+
+function permits({ breaker }: MeshMember, nowMs: number): boolean {
+  return breaker?.wouldPermit(nowMs) !== false
 }
 
 /** Hides failures from governance if the policy disables ejection. */

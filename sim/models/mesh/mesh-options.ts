@@ -1,14 +1,22 @@
-import type { BalancerName } from '../../../src/governance/core/index.ts'
+import {
+  type BalancerName,
+  CALL_TIMEOUT_MS_DEFAULT,
+  type ResolvedAdaptiveOptions,
+  type ResolvedBreakerOptions,
+  type ResolvedRetryBudgetOptions,
+} from '../../../src/governance/core/index.ts'
 
 /** The governance features that clients and servers use. */
 export interface MeshPolicy {
   readonly balancer: BalancerName
   /** Maximum retries of a call. */
   readonly retries: number
-  /** Retries within a `RetryBudget`. */
-  readonly budget: boolean
-  /** Servers admit calls by `AdaptiveConcurrency`; otherwise they queue all of them. */
-  readonly adaptive: boolean
+  /** The retry budget of each client. */
+  readonly budget: ResolvedRetryBudgetOptions | undefined
+  /** The circuit breaker that each client has for each server. */
+  readonly breaker: ResolvedBreakerOptions | undefined
+  /** The adaptive concurrency limit of each server. Without one, a server queues all calls. */
+  readonly adaptive: ResolvedAdaptiveOptions | undefined
   /** Servers drop calls whose deadline has passed, instead of executing them. */
   readonly deadlines: boolean
   /** Clients eject instances that answer with failures. */
@@ -53,4 +61,4 @@ export const CAPACITY_PER_SERVER: number = (WORKERS * 1_000) / SERVICE_MS
 /** One-way latency, in ms. */
 export const NETWORK_MS = 0.5
 /** Deadline of a call over all attempts, in ms. With `retriesTimeouts` it applies to each attempt. */
-export const TIMEOUT_MS = 1_000
+export const TIMEOUT_MS: number = CALL_TIMEOUT_MS_DEFAULT

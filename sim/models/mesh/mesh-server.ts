@@ -1,8 +1,4 @@
-import {
-  ADAPTIVE_DEFAULTS,
-  AdaptiveConcurrency,
-  type AttemptOutcome,
-} from '../../../src/governance/core/index.ts'
+import { AdaptiveConcurrency, type AttemptOutcome } from '../../../src/governance/core/index.ts'
 import { chance, type VirtualTime } from '../../simulator/index.ts'
 import { type MeshPolicy, SERVICE_MS, type ServerFaults, WORKERS } from './mesh-options.ts'
 
@@ -30,7 +26,7 @@ export class MeshServer {
   readonly #random: SplittableRandom
   readonly #policy: MeshPolicy
   readonly #faults: ServerFaults
-  readonly #admission = new AdaptiveConcurrency(ADAPTIVE_DEFAULTS)
+  readonly #admission: AdaptiveConcurrency | undefined
   #queue: Work[] = []
   #head = 0
   #busy = 0
@@ -40,13 +36,14 @@ export class MeshServer {
     this.#random = random
     this.#policy = policy
     this.#faults = faults
+    this.#admission = policy.adaptive && new AdaptiveConcurrency(policy.adaptive)
   }
 
   receive(attempt: Attempt): void {
     const nowMs = this.#time.nowMs
     if (this.#isDown(nowMs)) attempt.answer('failed')
     else if (this.#isFaulty(nowMs) && chance(this.#random, this.#faults.failing ?? 0)) attempt.answer('error')
-    else if (this.#policy.adaptive && !this.#admission.acquire('normal')) attempt.answer('refused')
+    else if (this.#admission && !this.#admission.acquire('normal')) attempt.answer('refused')
     else {
       this.#queue.push({ attempt, arrivedMs: nowMs })
       this.#work()
@@ -60,7 +57,7 @@ export class MeshServer {
         this.#queue = this.#queue.slice(this.#head)
         this.#head = 0
       }
-      if (this.#policy.deadlines && this.#time.nowMs >= work.attempt.deadlineMs) this.#ended(work, 'dropped')
+      if (this.#policy.deadlines && this.#time.nowMs >= work.attempt.deadlineMs) this.#ended(work)
       else this.#start(work)
     }
   }
@@ -69,15 +66,16 @@ export class MeshServer {
     this.#busy++
     this.#time.after(this.#serviceMs(), () => {
       this.#busy--
-      this.#ended(work, 'success')
+      this.#ended(work)
       work.attempt.answer(this.#isDown(this.#time.nowMs) ? 'failed' : 'ok')
       this.#work()
     })
   }
 
-  #ended(work: Work, how: 'success' | 'dropped'): void {
-    if (!this.#policy.adaptive) return
-    this.#admission.onEnd(this.#time.nowMs, this.#time.nowMs - work.arrivedMs, how)
+  /** Reports the call as an RPC provider does. */
+  #ended({ attempt, arrivedMs }: Work): void {
+    const { nowMs } = this.#time
+    this.#admission?.onEnd(nowMs, nowMs - arrivedMs, nowMs >= attempt.deadlineMs ? 'expired' : 'success')
   }
 
   #serviceMs(): number {

@@ -1,7 +1,7 @@
-import { Health, Load } from '../../../src/governance/core/index.ts'
+import { Breaker, Health, Load } from '../../../src/governance/core/index.ts'
 import { seededRandom, VirtualTime } from '../../simulator/index.ts'
 import { MeshClient, type MeshMember } from './mesh-client.ts'
-import { type MeshOptions, TIMEOUT_MS } from './mesh-options.ts'
+import { type MeshOptions, type MeshPolicy, TIMEOUT_MS } from './mesh-options.ts'
 import { MeshServer, type SplittableRandom } from './mesh-server.ts'
 import { Tally } from './tally.ts'
 
@@ -22,9 +22,10 @@ export function runMesh(options: MeshOptions): MeshRun {
     { length: servers },
     (_, i) => new MeshServer(time, random.split(`server ${i}`), policy, options.faults(i)),
   )
+  const members = (): MeshMember[] => all.map((server, i) => memberOf(server, i, policy))
   const callers = Array.from(
     { length: clients },
-    (_, i) => new MeshClient(time, random.split(`client ${i}`), policy, tally, all.map(memberOf)),
+    (_, i) => new MeshClient(time, random.split(`client ${i}`), policy, tally, members()),
   )
   for (const [i, caller] of callers.entries()) makeCalls(time, random.split(`calls ${i}`), options, caller)
   const ejectedAt: number[] = []
@@ -56,11 +57,12 @@ function makeCalls(
   again()
 }
 
-function memberOf(server: MeshServer, index: number): MeshMember {
+function memberOf(server: MeshServer, index: number, { breaker }: MeshPolicy): MeshMember {
   return {
     id: `server-${index}`,
     index,
     server,
+    breaker: breaker && new Breaker(breaker),
     weight: 100,
     health: new Health(),
     load: new Load(),

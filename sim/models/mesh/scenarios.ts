@@ -1,3 +1,11 @@
+import {
+  ADAPTIVE_DEFAULTS,
+  BALANCER_DEFAULT,
+  BREAKER_DEFAULTS,
+  RETRIES_DEFAULT,
+  RETRY_BUDGET_DEFAULTS,
+  SERVER_ADAPTIVE_DEFAULTS,
+} from '../../../src/governance/core/index.ts'
 import { type MeshRun, runMesh } from './mesh.ts'
 import { CAPACITY_PER_SERVER, type MeshOptions, type MeshPolicy, type ServerFaults } from './mesh-options.ts'
 
@@ -19,12 +27,14 @@ export interface Scenario {
 }
 
 /** The defaults of RPC clients and providers. */
-const DEFAULT: MeshPolicy = {
-  balancer: 'p2c',
-  retries: 2,
-  budget: true,
-  adaptive: true,
-  deadlines: true,
+export const DEFAULT_POLICY: MeshPolicy = {
+  balancer: BALANCER_DEFAULT,
+  retries: RETRIES_DEFAULT,
+  budget: RETRY_BUDGET_DEFAULTS,
+  breaker: BREAKER_DEFAULTS,
+  adaptive: SERVER_ADAPTIVE_DEFAULTS,
+  // The queue stands for the application's pool, from which a provider cannot remove an expired call.
+  deadlines: false,
   ejection: true,
   retriesTimeouts: false,
 }
@@ -32,8 +42,9 @@ const DEFAULT: MeshPolicy = {
 const NONE: MeshPolicy = {
   balancer: 'round-robin',
   retries: 0,
-  budget: false,
-  adaptive: false,
+  budget: undefined,
+  breaker: undefined,
+  adaptive: undefined,
   deadlines: false,
   ejection: false,
   retriesTimeouts: false,
@@ -65,8 +76,8 @@ const SLOW: Scenario = {
 const OVERLOAD_POLICIES: Readonly<Record<string, MeshPolicy>> = {
   'unbounded queue, retry timeouts': { ...NONE, retries: 2, retriesTimeouts: true },
   'unbounded queue, drop expired calls': { ...NONE, deadlines: true },
-  'adaptive concurrency, no retry budget': { ...DEFAULT, budget: false },
-  defaults: DEFAULT,
+  defaults: DEFAULT_POLICY,
+  'providers with adaptive: {}': { ...DEFAULT_POLICY, adaptive: ADAPTIVE_DEFAULTS },
 }
 const OVERLOAD_FROM_MS = 10_000
 
@@ -90,8 +101,8 @@ const OVERLOAD: Scenario = {
 }
 
 const STORM_POLICIES: Readonly<Record<string, MeshPolicy>> = {
-  'two retries': { ...DEFAULT, budget: false },
-  'two retries within the budget': DEFAULT,
+  'two retries': { ...DEFAULT_POLICY, budget: undefined },
+  'two retries within the budget': DEFAULT_POLICY,
 }
 
 const STORM: Scenario = {
@@ -123,7 +134,7 @@ const MIX_POLICIES: Readonly<Record<string, MeshPolicy>> = {
   'round robin, one attempt': NONE,
   'round robin, two retries': { ...NONE, retries: 2, deadlines: true },
   'p2c, two retries': { ...NONE, balancer: 'p2c', retries: 2, deadlines: true },
-  defaults: DEFAULT,
+  defaults: DEFAULT_POLICY,
 }
 const FAILING_FROM_MS = 5_000
 
@@ -156,13 +167,13 @@ const MIX: Scenario = {
 const FAILING: Scenario = {
   name: 'one instance answers with failures',
   columns: ['policy', 'half of the clients ejected it after', 'all after', 'failed calls from then on'],
-  policies: ['without ejection', 'defaults'],
+  policies: ['without ejection or breakers', 'defaults'],
   run: (name) => {
     const clients = 20
-    const ejection = name === 'defaults'
     const run = runMesh({
       ...mesh(clients, 20, (i) => (i === 0 ? { failing: 1, fromMs: FAILING_FROM_MS } : HEALTHY)),
-      policy: { ...DEFAULT, ejection },
+      policy:
+        name === 'defaults' ? DEFAULT_POLICY : { ...DEFAULT_POLICY, ejection: false, breaker: undefined },
       offered: () => 0.6 * 20 * CAPACITY_PER_SERVER,
       measureFromMs: 15_000,
     })

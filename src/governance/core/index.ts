@@ -1,4 +1,4 @@
-export type { AttemptOutcome } from './attempt-outcome.ts'
+export { type AttemptOutcome, breakerOutcome } from './attempt-outcome.ts'
 export type { Balancer, PickContext } from './balancers/balancer.ts'
 export { BALANCER_DEFAULT, BALANCER_NAMES, type BalancerName, makeBalancer } from './balancers/balancers.ts'
 export { LOAD_BOUND } from './balancers/consistent-hash.ts'
@@ -144,6 +144,7 @@ export {
   type RoutingRule,
 } from './routing/routing-rule.ts'
 export { HEALTH_POLL_MS, ZONE_OVERPROVISION } from './routing/subset.ts'
+export { CALL_TIMEOUT_MS_DEFAULT, SERVER_ADAPTIVE_DEFAULTS } from './rpc-defaults.ts'
 export {
   type EffectiveRules,
   type FallbackRule,

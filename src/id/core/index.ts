@@ -3,7 +3,7 @@ export { ID_FORMATS, ID_FORMS, type IdForm, type IdFormat, type IdForms } from '
 export { type ObjectIdParts, ObjectIds, splitObjectId } from './object-id.ts'
 export { SEAL_KEYS_MAX, Seal, type SealKey } from './seal.ts'
 export { countOf, type IdRange, Segment, type SegmentOptions } from './segment.ts'
-export { Snowflake, type WorkerTime } from './snowflake.ts'
+export { SNOWFLAKE_DEFAULTS, Snowflake, type WorkerTime } from './snowflake.ts'
 export {
   bitsOf,
   joinStep,

@@ -3,6 +3,12 @@ import { idError } from './errors.ts'
 import { joinStep, type SnowflakeLayout } from './snowflake-layout.ts'
 import type { Uint64 } from './uint64.ts'
 
+export const SNOWFLAKE_DEFAULTS = {
+  reserveMs: 1_800_000,
+  aheadMsMax: 1_000,
+  newWorkerWhenBehind: false,
+} as const
+
 /**
  * A worker id and the wall-clock range [fromMs, untilMs) that is reserved for it. The allocator persists the range
  * before it is used, and reassigns the worker id only for later times.

@@ -6,6 +6,7 @@ import {
 } from '../../governance/index.ts'
 import {
   BALANCER_DEFAULT,
+  CALL_TIMEOUT_MS_DEFAULT,
   limitStoreOption,
   RETRIES_DEFAULT,
   RETRIES_MAX,
@@ -148,7 +149,7 @@ export const CLIENT_DEFAULTS: Omit<
   ResolvedClientOptions,
   'tls' | 'server' | 'rules' | 'limitStore' | 'credentials' | 'compression' | 'interceptors' | 'onCallTrace'
 > = {
-  timeoutMs: 1_000,
+  timeoutMs: CALL_TIMEOUT_MS_DEFAULT,
   streamTimeoutMs: STREAM_TIMEOUT_MS_DEFAULT,
   codec: 'messagepack',
   connectTimeoutMs: 5_000,

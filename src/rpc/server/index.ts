@@ -1,3 +1,4 @@
+export { SERVER_ADAPTIVE_DEFAULTS } from '../../governance/internal.ts'
 export { type DedupeStatus, declareOutcome } from '../core/index.ts'
 export { publicFailureOf } from '../public-failure.ts'
 export {
@@ -37,7 +38,6 @@ export { type ResolvedServerLimits, resolveServerLimits, SERVER_LIMITS, type Ser
 export { Provider, type ProviderOptions } from './provider.ts'
 export {
   type ProvidedMethodStatus,
-  SERVER_ADAPTIVE_DEFAULTS,
   SERVER_SHEDDING_DEFAULTS,
   type ServerGovernanceOptions,
   type ServiceGovernanceOptions,

@@ -23,6 +23,7 @@ import {
   resolveBulkheadOptions,
   resolveLimitOptions,
   resolveSheddingOptions,
+  SERVER_ADAPTIVE_DEFAULTS,
 } from '../../governance/internal.ts'
 import { type Clock, invalidOption, isFenbuError, oneOfOption } from '../../platform/base/index.ts'
 import { LIMIT_KEY, PRIORITY_KEY, type ProvidedMethod, type ProvidedService } from '../core/index.ts'
@@ -63,15 +64,6 @@ export interface ServiceGovernanceOptions {
   readonly limitBy?: 'principal' | 'key'
   /** Limit on concurrent calls of the service. By default only the server's limits apply. */
   readonly bulkhead?: BulkheadOptions
-}
-
-export const SERVER_ADAPTIVE_DEFAULTS: Readonly<Required<AdaptiveOptions>> = {
-  initialLimit: 2_000,
-  minLimit: 100,
-  maxLimit: 10_000,
-  tolerance: 2,
-  queueSize: 8,
-  sampleMs: 100,
 }
 
 export const SERVER_SHEDDING_DEFAULTS: Readonly<Required<SheddingOptions>> = {

@@ -1,5 +1,6 @@
 import {
   joinStep,
+  SNOWFLAKE_DEFAULTS,
   SNOWFLAKE_LAYOUT,
   Snowflake,
   type SnowflakeLayout,
@@ -31,9 +32,6 @@ interface SnowflakeRecord {
 
 /** The simulated wall clocks start 5 s after this epoch, which keeps the ids short. */
 const LAYOUT: SnowflakeLayout = { ...SNOWFLAKE_LAYOUT, epochMs: 1_600_000_000_000 - 5_000 }
-/** The defaults of `fenbu/id`. */
-const AHEAD_MS_MAX = 1_000
-const RESERVE_MS = 30 * 60_000
 
 /** An application that inserts a row with a new snowflake id for each request. */
 export const snowflakeModel: Model<SnowflakeTypes> = smallModel<SnowflakeTypes>({
@@ -57,10 +55,12 @@ export class GeneratorNode implements ModelNode<SnowflakeTypes> {
 
   constructor(host: Host<SnowflakeTypes>, record: SnowflakeRecord, { settings }: Run<SnowflakeTypes>) {
     const worker = record.worker + 1
-    const time = { worker, fromMs: host.wallMs, untilMs: host.wallMs + RESERVE_MS }
+    const time = { worker, fromMs: host.wallMs, untilMs: host.wallMs + SNOWFLAKE_DEFAULTS.reserveMs }
     this.#host = host
     this.#generator =
-      settings.generator === 'fenbu' ? new Snowflake(LAYOUT, time, AHEAD_MS_MAX) : new ClockSnowflake(worker)
+      settings.generator === 'fenbu'
+        ? new Snowflake(LAYOUT, time, SNOWFLAKE_DEFAULTS.aheadMsMax)
+        : new ClockSnowflake(worker)
     host.persist(1, { ...record, worker })
   }
 

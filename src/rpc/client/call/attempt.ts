@@ -1,5 +1,5 @@
 import type { AttemptOutcome } from '../../../governance/index.ts'
-import { type BreakerTicket, type CallOutcome, OWN_PAUSE_MS } from '../../../governance/internal.ts'
+import { type BreakerTicket, breakerOutcome, OWN_PAUSE_MS } from '../../../governance/internal.ts'
 import { type FenbuError, isFenbuError } from '../../../platform/base/index.ts'
 import { log } from '../../../platform/telemetry/index.ts'
 import { rpcError } from '../../core/index.ts'
@@ -361,14 +361,4 @@ export class Attempt implements ChannelCall {
         openMs: breaker?.retryAfterMs(nowMs),
       })
   }
-}
-
-/**
- * The breaker ignores connection failures and rejections: health tracking and push-back handle those. It also ignores the
- * failure of a dependency, which usually hits all instances. Their open breakers would refuse the calls that do not need
- * that dependency, such as those for another shard, and would stay open after its recovery.
- */
-function breakerOutcome(outcome: AttemptOutcome): CallOutcome {
-  if (outcome === 'ok') return 'success'
-  return outcome === 'error' || outcome === 'late' ? 'failure' : 'ignored'
 }
