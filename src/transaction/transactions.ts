@@ -294,12 +294,14 @@ export class Transactions implements AsyncClosable {
     barrier: Barrier<ResourceManager>,
     pass: (branch: Branch, perform: () => Promise<Result>) => Promise<Result | undefined>,
     work: Work<Result>,
-    { signal, outlivesCaller }: WorkLimits,
+    limits: WorkLimits,
   ): Promise<Result | undefined> {
+    const { signal, outlivesCaller } = limits
     const { database } = barrier
     let hasStarted = false
     let reportEnd: (() => void) | undefined
     const attempt = async (tx: OpenTransaction) => {
+      tx.holder.calledWith(limits)
       const branch = tx.beginWithStatement(database)
       reportEnd = database.pool?.reportToCaller(signal, tx.holder, () => tx.poolWait)
       return pass(await branch, () => {

@@ -84,6 +84,9 @@ export class SourceConnections {
     if (holder) holder.timeLimit = { startMs: nodeClock.monotonicMs(), timeoutMs: this.waitMs }
     else this.#admission.noteOtherWork()
 
+    // That limit ends with the wait, so a holder that is admitted late can still finish.
+    if (holder) holder.keepsTurn = true
+
     const permit = holder && this.#admission.request(holder, this.#label)
     const isFirst = holder === undefined || holder.permits.length === 1
     if (isFirst && !permit?.granted && this.#limits.local.tryAcquire()) return this.#connect(permit)

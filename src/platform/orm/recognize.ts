@@ -31,6 +31,22 @@ export function driverOf(client: unknown): Orm | undefined {
   return isSqliteHandle(client) ? sqliteOrm(client) : undefined
 }
 
+/** Whether `ormOf` or `driverOf` would recognise the value. It need not be connected. */
+export function isDatabaseClient(client: unknown): boolean {
+  const tests = [
+    isPrisma,
+    isKnex,
+    isKysely,
+    isDrizzle,
+    isDataSource,
+    isSequelize,
+    isPgPool,
+    isMysqlPool,
+    isSqliteHandle,
+  ]
+  return isObject(client) && tests.some((test) => test(client))
+}
+
 /** Whether the value is a client that does not show the size of its pool. */
 export function hidesPool(client: unknown): boolean {
   if (!isObject(client)) return false

@@ -93,7 +93,7 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     meaning:
       "A transaction got no connection: together with its nested work it needed more than the whole pool, or the pool's connectionTimeoutMillis had passed.",
     remedy:
-      'The message names the pool. It needs one connection for a transaction, and one more for each level of steps or nested transactions.',
+      'The message names the pool. It needs one connection for a transaction, and one more for each level of steps or nested transactions. declarePoolReserve keeps those free.',
   },
   TX_PREPARE_DISABLED: {
     outcome: 'not-executed',

@@ -1,5 +1,6 @@
 import { invalidOption } from '../../platform/base/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
+import { useDeclaredReserve } from '../../platform/sql/internal.ts'
 import type { TransactionsOptions } from '../options.ts'
 import type { DatabaseHandle } from '../resource/handle.ts'
 import type { Transaction } from './transaction.ts'
@@ -47,6 +48,8 @@ export async function withMembers(options: TransactionsOptions): Promise<Transac
           'a name that no other one has',
         )
       databases.set(full, member)
+      // The reserve of a group holds for each of its members.
+      if (members) useDeclaredReserve(handle, member)
     }
   }
   const keys = options.keys && { keys: { ...options.keys, database: firstMemberOf(options.keys.database) } }

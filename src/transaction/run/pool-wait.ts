@@ -20,9 +20,9 @@ export function poolWaitOf(
 
   const silent = pooled.filter(({ name }) => starting.includes(name))
   if (silent.length > 0)
-    return `it was waiting for a connection from ${poolsOf(silent)}: check that the server answers, and what else holds connections${poolerRemedy(silent)}`
+    return `it was waiting for a connection from ${poolsOf(silent)}: check that the server answers, and what else holds connections, which declarePoolReserve must count${poolerRemedy(silent)}`
   if (holder.hasChildren && pooled.length > 0)
-    return `it was waiting for a nested transaction, such as that of a step, which may have got no connection from ${poolsOf(pooled)}${poolerRemedy(pooled)}`
+    return `it was waiting for a nested transaction, such as that of a step, which may have got no connection from ${poolsOf(pooled)} (declarePoolReserve keeps some free)${poolerRemedy(pooled)}`
 
   // The rollback has already returned the transaction's own connection, perhaps to a request in the queue.
   const full = pooled.filter(({ name, pool }) => {
@@ -30,7 +30,7 @@ export function poolWaitOf(
     return used.includes(name) && (waiting.size > 0 || granted.size + 1 >= size)
   })
   if (full.length > 0)
-    return `transactions have filled ${poolsOf(full)}: if they wait for a direct query or an HTTP call that needs it too, give that work a pool of its own`
+    return `transactions have filled ${poolsOf(full)}: if they wait for a direct query or an HTTP call that needs it too, give that work a pool of its own, or keep connections free for direct queries with declarePoolReserve`
   return undefined
 }
 

@@ -39,16 +39,16 @@ describe('WaitQueue', () => {
     const queue = new WaitQueue<string>()
     expect(drain(fill(queue), 800)).toEqual(ARRIVALS)
 
-    fill(queue).noteTimeout()
+    fill(queue).noteTimeout(800)
     expect(drain(queue, 800)).toEqual(['unlimited', 'infinite', 'in time', 'very late', 'late'])
 
-    queue.noteTimeout()
+    queue.noteTimeout(800)
     expect(drain(fill(queue), 800)).toEqual(ARRIVALS)
   })
 
   it('does not pass over a waiter that keeps its turn', () => {
     const queue = fill(new WaitQueue<string>((waiter) => waiter === 'late'))
-    queue.noteTimeout()
+    queue.noteTimeout(800)
     expect(drain(queue, 800)).toEqual(['unlimited', 'infinite', 'late', 'in time', 'very late'])
   })
 })

@@ -1,3 +1,5 @@
+import { deadlineOf, type TimeLimit } from './wait-queue.ts'
+
 /** The right to one connection of a pool, or the request for it. */
 export interface Permit {
   /** Identifies the pool. */
@@ -17,23 +19,25 @@ export interface Permit {
   handOver(holder: ConnectionHolder): void
 }
 
-/** The time after which a holder gives up. `startMs` is on the monotonic clock. */
-export interface TimeLimit {
-  readonly startMs: number
-  readonly timeoutMs: number
-}
+let holders = 0
 
 /**
  * A unit of work that holds pooled connections, such as a transaction. A holder, its parent and the further ancestors form a
  * chain: each may be waiting for the one below it, so the chain must be able to hold all its connections at once.
  */
 export class ConnectionHolder {
+  /** Numbers the holders in the order of their creation. */
+  readonly number: number = ++holders
   /** Its own permits, granted or waiting. */
   readonly permits: Permit[] = []
   /** True if its caller may hold connections that no chain shows, as one in another process does. */
   readonly hasRemoteCaller: boolean
   /** Undefined if it may wait, and keep its connections, for ever. */
   timeLimit: TimeLimit | undefined
+  /** The time at which an RPC caller gives up. It affects only the order of an overloaded queue. */
+  callerDeadlineMs: number | undefined
+  /** True if an overloaded queue must not pass it over when it is late, as for a confirm or a cancel. */
+  keepsTurn = false
   #parent: ConnectionHolder | undefined
   #hasEnded = false
   #children = 0
@@ -47,6 +51,11 @@ export class ConnectionHolder {
   /** The holder that has started this one, for as long as it may be waiting for it. */
   get parent(): ConnectionHolder | undefined {
     return this.#parent?.hasEnded ? undefined : this.#parent
+  }
+
+  /** The outermost holder of the chain. */
+  get root(): ConnectionHolder {
+    return this.parent?.root ?? this
   }
 
   get hasEnded(): boolean {
@@ -82,7 +91,14 @@ export class ConnectionHolder {
     const own = this.timeLimit
     const inherited = this.parent?.firstTimeLimit
     if (!own || !inherited) return own ?? inherited
-    return own.startMs + own.timeoutMs < inherited.startMs + inherited.timeoutMs ? own : inherited
+    return deadlineOf(own) < deadlineOf(inherited) ? own : inherited
+  }
+
+  /** The time that is left for its wait and its work, or undefined if it has no deadline of its own. */
+  timeLeft(nowMs: number): TimeLimit | undefined {
+    const limit = this.timeLimit && this.firstTimeLimit
+    const deadlineMs = Math.min(limit ? deadlineOf(limit) : Infinity, this.callerDeadlineMs ?? Infinity)
+    return deadlineMs === Infinity ? undefined : { startMs: nowMs, timeoutMs: deadlineMs - nowMs }
   }
 
   /** Whether `other` is this holder or one of its ancestors. */

@@ -1,7 +1,9 @@
 import type { Clock } from '../world/clock.ts'
 import type { Timer, Timers } from '../world/timers.ts'
-import type { ConnectionHolder, Permit, TimeLimit } from './holder.ts'
+import type { ConnectionHolder, Permit } from './holder.ts'
+import { PoolRequest } from './request.ts'
 import { FULL_CLAIM, freeIn, isSafe, KNOWN_DEPTH, type PoolState, safeClaimIn } from './safety.ts'
+import { deadlineOf, isLate, LATE_SHARE, WaitQueue } from './wait-queue.ts'
 
 export interface AdmissionOptions {
   /** The number of connections of the pool. */
@@ -23,6 +25,8 @@ interface World {
   readonly clock: Pick<Clock, 'monotonicMs'>
 }
 
+type Request = PoolRequest<PoolAdmission>
+
 const RESERVE = 2
 /** Interval at which a pool with waiting requests applies the rules that depend on time, in ms. */
 const TICK_MS = 250
@@ -32,8 +36,6 @@ const GIVE_UP_MS = 500
 const UNNEEDED_MS = 3_000
 /** Time without a release after which a request without a time limit is reported, in ms. */
 const LONG_STALL_MS = 20_000
-/** A request is about to time out when this share of its time limit is left. */
-const LAST_SHARE = 1 / 3
 /** Wait of a chain without a time limit that needs more than the whole pool, in ms. */
 const REFUSAL_MS = 20_000
 
@@ -42,8 +44,6 @@ interface Group {
   /** Its pools that have waiting requests, or fewer free connections than their claim. */
   readonly contended: Set<PoolAdmission>
   mergedInto?: Group
-  /** Numbers the requests in the order of their arrival. */
-  requests: number
 }
 
 /**
@@ -54,6 +54,8 @@ interface Group {
  * 2. A reserve that has never been needed goes to waiting requests: after `GIVE_UP_MS` if the pool has had no nested work, and
  *    in part after `UNNEEDED_MS` if no chain has needed a second connection.
  * 3. Otherwise the reserve is lent only to a request that is about to time out.
+ *
+ * A declared reserve follows rule 1 alone. Without one, the rules are frozen, because programs depend on each.
  *
  * A holder asks for a permit before it takes a connection from the driver's pool, and releases both together. Work that
  * holds nothing else and needs nothing more may take a connection without a permit.
@@ -66,6 +68,7 @@ export class PoolAdmission implements PoolState {
   readonly #options: AdmissionOptions
   #size: number
   #reserve: number
+  #declaredReserve: number | undefined
   #depth = 1
   #expectsNesting = false
   #hasNestedWork = false
@@ -74,9 +77,11 @@ export class PoolAdmission implements PoolState {
   #hasLongChains = false
   /** Number of callers of `keepLastConnection` that still need it. */
   #lastConnectionUsers = 0
-  #ownGroup: Group = { contended: new Set(), requests: 0 }
-  /** All waiting requests, oldest first. */
-  readonly #queue = new Set<Request>()
+  #ownGroup: Group = { contended: new Set() }
+  /** The roots of the chains that have been granted a connection after a wait. */
+  readonly #begun = new WeakSet<ConnectionHolder>()
+  /** All waiting requests, ranked by the age of their chains. */
+  readonly #queue = new WaitQueue<Request>((request) => this.#keepsTurn(request))
   /** Those whose chain has another permit, by the nearest holder of one. Requests under one holder are granted in order. */
   readonly #nested = new Map<ConnectionHolder, Set<Request>>()
   /** Those whose caller is in another process. */
@@ -84,6 +89,8 @@ export class PoolAdmission implements PoolState {
   #tick: Timer | undefined
   /** The time since which requests have waited without a release. */
   #stalledSinceMs = 0
+  /** Whether requests have waited for `GIVE_UP_MS` without a release since the queue was last empty. */
+  #hasStalled = false
   /** The latest tick at which a holder was still connecting. */
   #connectingAtMs = 0
 
@@ -99,10 +106,19 @@ export class PoolAdmission implements PoolState {
   }
 
   get depth(): number {
-    return this.#depth
+    // One less than the claim, so that a call of another process counts as one level of nesting.
+    return this.#declaredReserve ?? this.#depth
+  }
+
+  get declaredReserve(): number | undefined {
+    return this.#declaredReserve
   }
 
   get claim(): number {
+    // Without a claim, the pool neither limits the others of its group nor is limited by them.
+    if (this.#declaredReserve === 0) return 0
+    if (this.#declaredReserve !== undefined) return Math.min(this.#size, 1 + this.#declaredReserve)
+
     const claim = Math.min(this.#size, 1 + this.#reserve)
     if (!this.#hasGivenUpReserve) return claim
 
@@ -116,7 +132,7 @@ export class PoolAdmission implements PoolState {
   }
 
   /** The waiting requests, oldest first. */
-  get waiting(): ReadonlySet<Request> {
+  get waiting(): Iterable<Request> & { readonly size: number } {
     return this.#queue
   }
 
@@ -127,7 +143,14 @@ export class PoolAdmission implements PoolState {
     this.#dispatch()
   }
 
-  /** Raises the reserve, if `reserve` is larger. */
+  /** Fixes the reserve, whatever the pool has seen or will see. */
+  declareReserve(reserve: number): void {
+    this.#declaredReserve = reserve
+    this.#update()
+    this.#dispatch()
+  }
+
+  /** Raises an undeclared reserve, if `reserve` is larger. */
   keepInReserve(reserve: number): void {
     this.#reserve = Math.max(this.#reserve, reserve)
     this.#update()
@@ -159,7 +182,6 @@ export class PoolAdmission implements PoolState {
     if (group === merged) return
 
     merged.mergedInto = group
-    group.requests = Math.max(group.requests, merged.requests)
     for (const pool of merged.contended) group.contended.add(pool)
     merged.contended.clear()
   }
@@ -167,8 +189,8 @@ export class PoolAdmission implements PoolState {
   /** Asks for a connection. The caller bounds the wait with `Permit.cancel`. */
   request(holder: ConnectionHolder, label: string): Permit {
     const nearest = holder.nearestWithPermit
-    this.#noteChain(holder, label)
-    const request = new Request(this, holder, label, ++this.#group.requests)
+    const request = new PoolRequest<PoolAdmission>(this, holder, label, this.#notePools(holder))
+    this.#noteDepth(holder, label)
     holder.permits.push(request)
 
     if (this.#queue.size === 0 && freeIn(this) > this.claim) this.#grant(request)
@@ -176,8 +198,10 @@ export class PoolAdmission implements PoolState {
     return request
   }
 
-  /** Takes back a permit or a request. Only `Request` calls it. */
+  /** Takes back a permit or a request. Only `PoolRequest` calls it. */
   remove(request: Request): void {
+    if (this.#hasTimedOut(request)) this.#queue.noteTimeout(this.#nowMs, request)
+
     // The end of a loan does not show that the other holders make progress.
     if (!this.granted.delete(request)) this.#dequeue(request)
     else if (this.#queue.size > 0 && !request.isLoan) this.#stalledSinceMs = this.#nowMs
@@ -186,6 +210,28 @@ export class PoolAdmission implements PoolState {
     this.#update()
     this.#dispatch()
     if (request.isLoan) this.#lendReserve()
+  }
+
+  /** Whether a request that is being removed has waited, and has then run out of time. */
+  #hasTimedOut(request: Request): boolean {
+    const { timeLeft } = request
+    if (!request.granted || !timeLeft) return false
+
+    // The timer that withdraws a waiting request may fire early, or run in the process of its caller.
+    return this.granted.has(request) ? this.#nowMs >= deadlineOf(timeLeft) : isLate(timeLeft, this.#nowMs)
+  }
+
+  /** Passing over nested or begun work would waste what its chain has already done. */
+  #keepsTurn({ holder }: Request): boolean {
+    const { root } = holder
+    return (
+      holder.keepsTurn ||
+      holder.hasRemoteCaller ||
+      root.keepsTurn ||
+      root.hasRemoteCaller ||
+      holder.held() > 0 ||
+      this.#begun.has(root)
+    )
   }
 
   get #nowMs(): number {
@@ -213,16 +259,21 @@ export class PoolAdmission implements PoolState {
     this.#update()
   }
 
-  /** Records the pools and the depth of a chain that asks for one more connection. */
-  #noteChain(holder: ConnectionHolder, label: string): void {
+  /** Records the pools of a chain that asks for one more connection, and returns those other than this one. */
+  #notePools(holder: ConnectionHolder): readonly PoolAdmission[] {
+    const others: PoolAdmission[] = []
     if (holder.hasRemoteCaller || holder.nearestWithPermit) this.#noteLongChain()
     for (let each: ConnectionHolder | undefined = holder; each; each = each.parent)
       for (const permit of each.permits) {
         const pool = permit.pool as PoolAdmission
         this.link(pool)
         pool.#noteLongChain()
+        if (pool !== this) others.push(pool)
       }
+    return others
+  }
 
+  #noteDepth(holder: ConnectionHolder, label: string): void {
     const depth = holder.held(this) + 1
     if (depth <= this.#depth) return
     this.#depth = depth
@@ -233,13 +284,17 @@ export class PoolAdmission implements PoolState {
   }
 
   #reportLargeReserve(label: string): void {
+    if (this.#declaredReserve !== undefined) return
     if (this.#reserve > RESERVE && 2 * this.#reserve >= this.#size) this.#options.onLargeReserve?.(label)
   }
 
   #enqueue(request: Request, nearest: ConnectionHolder | undefined): void {
     request.queuedAtMs = this.#nowMs
     if (this.#queue.size === 0) this.#stalledSinceMs = request.queuedAtMs
-    this.#queue.add(request)
+
+    // Lateness is measured from here, or all that have waited long for another pool would be equally late.
+    request.timeLeft = request.holder.timeLeft(request.queuedAtMs)
+    this.#queue.add(request, request.timeLeft, request.holder.root.number)
     if (nearest) this.#nest(request, nearest)
     else if (request.holder.hasRemoteCaller) this.#remote.add(request)
     this.#update()
@@ -263,6 +318,7 @@ export class PoolAdmission implements PoolState {
     if (siblings?.delete(request) && siblings.size === 0) this.#nested.delete(request.under!)
 
     if (this.#queue.size > 0) return
+    this.#hasStalled = false
     this.#tick?.cancel()
     this.#tick = undefined
   }
@@ -270,6 +326,7 @@ export class PoolAdmission implements PoolState {
   #grant(request: Request): void {
     this.#dequeue(request)
     this.granted.add(request)
+    if (request.granted) this.#begun.add(request.holder.root)
     this.#update()
     request.grant()
   }
@@ -285,12 +342,12 @@ export class PoolAdmission implements PoolState {
     const { contended } = this.#group
     while (contended.size > 0) {
       const open = [...contended].filter((pool) => pool.#queue.size > 0 && freeIn(pool) > 0)
-      // Admitted work comes first. New work follows in the order of arrival, so that no pool starves another.
+      // Admitted work comes first. The oldest chain of the group follows, so that no pool starves another.
       const next =
         open.flatMap((pool) => pool.#overtaking() ?? []).at(0) ??
         open
-          .map((pool) => firstOf(pool.#queue))
-          .sort((a, b) => a.number - b.number)
+          .flatMap((pool) => pool.#queue.next(this.#nowMs) ?? [])
+          .sort((a, b) => a.holder.root.number - b.holder.root.number)
           .find((request) => request.pool.#mayGrantInTurn(request))
       if (next === undefined) return
       next.pool.#grant(next)
@@ -299,7 +356,8 @@ export class PoolAdmission implements PoolState {
 
   #mayGrantInTurn(request: Request): boolean {
     if (this.#isSafeAfter(request, FULL_CLAIM)) return true
-    if (this.#hasLongChains || this.#nowMs - request.queuedAtMs < UNNEEDED_MS) return false
+    if (this.#declaredReserve !== undefined || this.#hasLongChains) return false
+    if (this.#nowMs - firstOf(this.#queue).queuedAtMs < UNNEEDED_MS) return false
 
     // The last connection stays free for the direct queries of the holders, and for their first nested work.
     return freeIn(this) > 1 || this.#size === 1
@@ -309,14 +367,11 @@ export class PoolAdmission implements PoolState {
   #overtaking(): Request | undefined {
     const nested = this.#firstNested()
     if (nested.length > 0) {
-      // New work can fill all pools up to their reserves. A chain that comes from another pool may hold the row locks that this
-      // work waits for, so it may use one connection of a reserve that no nesting within the pool needs.
-      const needed = this.#depth === 1 && !this.#expectsNesting ? RESERVE : FULL_CLAIM
-
       // If no chain can get its claim, waiting protects nothing, and this one may need less.
       const safe = safeClaimIn(this.#group.contended)
       const next = nested.find(
-        (request) => safe === undefined || this.#isSafeAfter(request, Math.min(safe, needed)),
+        (request) =>
+          safe === undefined || this.#isSafeAfter(request, Math.min(safe, this.#claimMaxFor(request))),
       )
       if (next) return next
     }
@@ -325,6 +380,24 @@ export class PoolAdmission implements PoolState {
     if (this.#remote.size === 0 || [...this.granted].some(({ isRemote }) => isRemote)) return undefined
     const remote = firstOf(this.#remote)
     return this.#isSafeAfter(remote, KNOWN_DEPTH) ? remote : undefined
+  }
+
+  /**
+   * New work can fill all pools up to their reserves. A chain that comes from another pool may hold the row
+   * locks that this work waits for, so it may use one connection of the reserve. Where steps may need that
+   * connection, the chain gets it only if other chains use the pools in the opposite order.
+   */
+  #claimMaxFor(request: Request): number {
+    if (this.#declaredReserve === undefined) {
+      if (this.#depth > 1) return FULL_CLAIM
+      if (!this.#expectsNesting) return RESERVE
+      if (!this.#hasStalled) return FULL_CLAIM
+    }
+
+    const isOpposed = request.earlierPools.some((pool) =>
+      [...pool.granted, ...pool.#firstNested()].some(({ earlierPools }) => earlierPools.includes(this)),
+    )
+    return isOpposed && request.holder.held(this) === 0 ? RESERVE : FULL_CLAIM
   }
 
   /** The oldest request of each chain that holds a connection. */
@@ -356,6 +429,7 @@ export class PoolAdmission implements PoolState {
     }
 
     const stalledMs = this.#nowMs - this.#stalledSinceMs
+    if (oldest && stalledMs >= GIVE_UP_MS) this.#hasStalled = true
     const unlimited = stalledMs >= LONG_STALL_MS && [...this.#queue].find(({ holder }) => !holder.timeLimit)
     if (unlimited) this.#options.onLongStall?.(unlimited.label, LONG_STALL_MS)
 
@@ -366,6 +440,8 @@ export class PoolAdmission implements PoolState {
 
   /** The holders may be waiting for a queued request in a way that no chain shows, such as for a lock or an HTTP call. */
   #lendReserve(): void {
+    if (this.#declaredReserve !== undefined) return
+
     const stalledMs = this.#nowMs - this.#stalledSinceMs
     for (const request of new Set([...this.#firstNested(), ...this.#remote, ...this.#queue])) {
       if (freeIn(this) <= 0) return
@@ -382,8 +458,11 @@ export class PoolAdmission implements PoolState {
 
     // If the loan causes a deadlock, the time limit of the borrower ends it.
     const limit = request.holder.timeLimit && request.holder.firstTimeLimit
-    if (!limit || !this.#isAboutToEnd(limit)) return false
-    return !this.#mayHaveNestedWork || stalledMs >= LAST_SHARE * limit.timeoutMs
+    if (!limit || !isLate(limit, this.#nowMs)) return false
+    if (stalledMs >= LATE_SHARE * limit.timeoutMs) return true
+
+    // Under overload, a loan keeps the order of the queue, or each borrower would time out.
+    return !this.#mayHaveNestedWork && (!this.#queue.hasTimedOut || request === this.#queue.next(this.#nowMs))
   }
 
   /** The refusal comes late, because a holder that does not await the work that it has started makes room for it by ending. */
@@ -391,89 +470,12 @@ export class PoolAdmission implements PoolState {
     for (const request of this.#firstNested()) {
       if (request.holder.held(this) < this.#size) continue
       const limit = request.holder.firstTimeLimit
-      const isDue = limit ? this.#isAboutToEnd(limit) : this.#nowMs - request.queuedAtMs >= REFUSAL_MS
+      const isDue = limit ? isLate(limit, this.#nowMs) : this.#nowMs - request.queuedAtMs >= REFUSAL_MS
       if (isDue) request.cancel(this.#options.refusal(request.label, this.#size))
     }
   }
-
-  #isAboutToEnd({ startMs, timeoutMs }: TimeLimit): boolean {
-    return startMs + timeoutMs - this.#nowMs <= LAST_SHARE * timeoutMs
-  }
 }
 
-class Request implements Permit {
-  readonly pool: PoolAdmission
-  readonly label: string
-  readonly number: number
-  holder: ConnectionHolder
-  /** Its key among the nested requests. */
-  under: ConnectionHolder | undefined
-  granted: Promise<void> | undefined
-  queuedAtMs = 0
-  /** Whether it was granted from the reserve, by rule 3. */
-  isLoan = false
-  isHandedOver = false
-  isConnecting = false
-  #state: 'waiting' | 'granted' | 'ended' = 'waiting'
-  #waiter: { resolve(): void; reject(reason: unknown): void } | undefined
-
-  constructor(pool: PoolAdmission, holder: ConnectionHolder, label: string, number: number) {
-    this.pool = pool
-    this.holder = holder
-    this.label = label
-    this.number = number
-  }
-
-  get isGranted(): boolean {
-    return this.#state === 'granted'
-  }
-
-  /** Whether it belongs to running work of another process. */
-  get isRemote(): boolean {
-    return this.holder.hasRemoteCaller && !this.isHandedOver
-  }
-
-  wait(): void {
-    this.granted = new Promise((resolve, reject) => {
-      this.#waiter = { resolve, reject }
-    })
-  }
-
-  grant(): void {
-    this.#state = 'granted'
-    this.#waiter?.resolve()
-  }
-
-  release(): void {
-    if (this.#state === 'granted') this.#end()
-  }
-
-  cancel(reason: unknown): void {
-    if (this.#state !== 'waiting') return
-    this.#end()
-    this.#waiter?.reject(reason)
-  }
-
-  handOver(holder: ConnectionHolder): void {
-    if (this.#state !== 'granted') return
-    this.#leaveHolder()
-    this.holder = holder
-    this.isHandedOver = true
-    holder.permits.push(this)
-  }
-
-  #end(): void {
-    this.#state = 'ended'
-    this.#leaveHolder()
-    this.pool.remove(this)
-  }
-
-  #leaveHolder(): void {
-    const { permits } = this.holder
-    permits.splice(permits.indexOf(this), 1)
-  }
-}
-
-function firstOf<Item>(items: ReadonlySet<Item>): Item {
-  return items.values().next().value as Item
+function firstOf<Item>(items: Iterable<Item>): Item {
+  return items[Symbol.iterator]().next().value as Item
 }

@@ -9,6 +9,13 @@ export interface TimeLimit {
 /** Work is late when at most this share of its time limit is left. */
 export const LATE_SHARE: number = 1 / 3
 
+/**
+ * The number of time limits for which one timeout changes the order. A fixed number of callers can keep a
+ * queue from ever being empty, with long waits that all end in time. If the order did not return to FIFO,
+ * some of their calls would be passed over, and time out, for ever.
+ */
+const PREFERENCE_LIMITS = 5
+
 export function deadlineOf({ startMs, timeoutMs }: TimeLimit): number {
   return startMs + timeoutMs
 }
@@ -22,6 +29,7 @@ interface Entry<Waiter> {
   readonly limit: TimeLimit | undefined
   readonly rank: number
   readonly arrival: number
+  isPassedOver: boolean
 }
 
 /**
@@ -37,7 +45,7 @@ export class WaitQueue<Waiter> {
   readonly #passedOver = new MinHeap<Entry<Waiter>>()
   readonly #keepsTurn: ((waiter: Waiter) => boolean) | undefined
   #arrivals = 0
-  #hasTimedOut = false
+  #timedOutAtMs: number | undefined
 
   /** `keepsTurn` exempts a late waiter from being passed over. */
   constructor(keepsTurn?: (waiter: Waiter) => boolean) {
@@ -50,7 +58,7 @@ export class WaitQueue<Waiter> {
 
   /** Whether queued work has timed out since the queue was last empty. */
   get hasTimedOut(): boolean {
-    return this.#hasTimedOut
+    return this.#timedOutAtMs !== undefined
   }
 
   /** The waiters in the order of their arrival. */
@@ -60,7 +68,7 @@ export class WaitQueue<Waiter> {
 
   /** A lower `rank` goes first, and then an earlier arrival. A waiter without a limit is never passed over. */
   add(waiter: Waiter, limit: TimeLimit | undefined, rank = 0): void {
-    const entry = { waiter, limit, rank, arrival: ++this.#arrivals }
+    const entry = { waiter, limit, rank, arrival: ++this.#arrivals, isPassedOver: false }
     this.#entries.set(waiter, entry)
     this.#inTurn.set(entry, rank, entry.arrival)
   }
@@ -73,24 +81,32 @@ export class WaitQueue<Waiter> {
     this.#entries.delete(waiter)
     this.#inTurn.delete(entry)
     this.#passedOver.delete(entry)
-    if (this.size === 0) this.#hasTimedOut = false
+    if (this.size === 0) this.#timedOutAtMs = undefined
     return true
   }
 
-  /** Reports that work has timed out, in this queue or after it had waited here. */
-  noteTimeout(): void {
-    this.#hasTimedOut = this.size > 0
+  /** Reports that work has timed out, after it had waited here, or as a `waiter` that is not yet deleted. */
+  noteTimeout(nowMs: number, waiter?: Waiter): void {
+    // The preference itself may have caused that timeout.
+    if (waiter !== undefined && this.#entries.get(waiter)?.isPassedOver) return
+    if (this.size > 0) this.#timedOutAtMs = nowMs
   }
 
   /** The waiter to admit next. It stays in the queue until it is deleted. */
   next(nowMs: number): Waiter | undefined {
     for (let entry = this.#inTurn.first; entry; entry = this.#inTurn.first) {
-      const { waiter, limit } = entry
-      if (!this.#hasTimedOut || !limit || !isLate(limit, nowMs) || this.#keepsTurn?.(waiter)) return waiter
+      if (!this.#passesOver(entry, nowMs)) return entry.waiter
 
+      entry.isPassedOver = true
       this.#inTurn.delete(entry)
       this.#passedOver.set(entry, entry.rank, entry.arrival)
     }
     return this.#passedOver.first?.waiter
+  }
+
+  #passesOver({ waiter, limit }: Entry<Waiter>, nowMs: number): boolean {
+    if (this.#timedOutAtMs === undefined || limit === undefined) return false
+    const isRecent = nowMs - this.#timedOutAtMs < PREFERENCE_LIMITS * limit.timeoutMs
+    return isRecent && isLate(limit, nowMs) && !this.#keepsTurn?.(waiter)
   }
 }

@@ -1,18 +1,11 @@
-import {
-  type ConnectionHolder,
-  invalidOption,
-  isFenbuError,
-  onAbort,
-  optionError,
-  type Permit,
-  PoolAdmission,
-} from '../../base/index.ts'
+import { type ConnectionHolder, isFenbuError, onAbort, type Permit, PoolAdmission } from '../../base/index.ts'
 import { AttemptTimer } from '../../base/internal.ts'
 import { nodeClock, nodeUnrefTimers } from '../../engines/index.ts'
 import { identityOf } from '../../frameworks/index.ts'
-import { hidesPool, type Method } from '../../orm/internal.ts'
+import type { Method } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
+import { useDeclaredReserve, useDeclaredSize } from './declarations.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
 import { type Occupy, PoolSizeProbe } from './pool-size-probe.ts'
 import { shareOf } from './shared-pool.ts'
@@ -21,34 +14,6 @@ type Problem = 'stall' | 'reserve' | 'abort'
 
 /** By the driver's pool, or by the client that hides it. Managers, inboxes and database names that share a pool share this. */
 const pools = new WeakMap<object, ApplicationPool>()
-/** By client: its declared size, or undefined if it is in use without one. */
-const declaredSizes = new WeakMap<object, number | undefined>()
-
-/**
- * Declares the number of connections of a client that hides its pool: Kysely, Prisma, or Drizzle on `postgres-js`. Without
- * it, fenbu measures the size by taking connections while transactions wait. Call it before passing that same client to
- * `connect`, `openInbox` or `openWorkflows`. Too small: fewer transactions run at once. Too large: nested work can deadlock.
- *
- * Fails with `OPTION_INVALID` for any other client, or one that already has another size.
- */
-export function declarePoolSize(client: object, size: number): void {
-  const where = 'declarePoolSize'
-  if (!hidesPool(client))
-    throw optionError(
-      'OPTION_INVALID',
-      `${where}: the client is not one of Kysely, Prisma, or Drizzle on postgres-js; fenbu reads the size of other pools itself`,
-    )
-  if (!Number.isSafeInteger(size) || size < 1)
-    throw invalidOption(where, 'size', size, 'a whole number from 1')
-
-  const key = identityOf(client)
-  if (declaredSizes.has(key) && declaredSizes.get(key) !== size)
-    throw optionError(
-      'OPTION_INVALID',
-      `${where}: the client is already in use, or has another declared size; call it once, before connect(), openInbox() and openWorkflows()`,
-    )
-  declaredSizes.set(key, size)
-}
 
 /** A connection pool of the application, with the admission of fenbu's transactions to it. */
 export class ApplicationPool {
@@ -71,13 +36,13 @@ export class ApplicationPool {
           this.#warnOnce(
             'stall',
             name,
-            `has had no connection returned for ${stalledMs} ms, while work without a time limit waits for it: if running transactions await that work, give it a pool of its own; otherwise raise the size, or set handlerTimeoutMs`,
+            `has had no connection returned for ${stalledMs} ms, while work without a time limit waits for it: if running transactions query the pool or nest, keep enough connections free with declarePoolReserve; if they await that work, give it a pool of its own; otherwise raise the size, or set handlerTimeoutMs`,
           ),
         onLargeReserve: (name) =>
           this.#warnOnce(
             'reserve',
             name,
-            `keeps at least half of its connections in reserve until the process ends, because one transaction has needed ${this.admission.depth} or more at once: raise its size, nest less deeply, or combine the calls that one transaction makes to a participant`,
+            `keeps at least half of its connections in reserve until the process ends, because one transaction has needed ${this.admission.depth} or more at once: raise its size, nest less deeply, set the reserve with declarePoolReserve, or combine the calls that one transaction makes to a participant`,
           ),
       },
     )
@@ -87,13 +52,21 @@ export class ApplicationPool {
 
   /** `checkout` is the method by which the client takes a connection. `occupy` is used if the pool's size cannot be read. */
   static of(client: object, checkout: Method | undefined, occupy: Occupy): ApplicationPool {
-    const declared = declaredSizes.get(identityOf(client))
-    declaredSizes.set(identityOf(client), declared)
-
     const pool = checkout ? driverPoolOf(checkout[0]) : client
-    const known = pools.get(identityOf(pool))
-    if (known) return known
+    const size = useDeclaredSize(client)
+    const reserve = useDeclaredReserve(client, pool)
 
+    const found = pools.get(identityOf(pool)) ?? ApplicationPool.#create(client, pool, size, occupy)
+    if (reserve !== undefined) found.admission.declareReserve(reserve)
+    return found
+  }
+
+  static #create(
+    client: object,
+    pool: object,
+    declared: number | undefined,
+    occupy: Occupy,
+  ): ApplicationPool {
     const settings = settingsOf(pool)
     const share = shareOf(client)
     const size = share?.size ?? declared ?? settings.size
@@ -102,6 +75,16 @@ export class ApplicationPool {
     if (share) created.admission.seesOtherWork = true
     pools.set(identityOf(pool), created)
     return created
+  }
+
+  /** The remedy for a transaction that has waited too long for admission. */
+  get #waitRemedy(): string {
+    const { declaredReserve } = this.admission
+    const reserve =
+      declaredReserve === undefined
+        ? 'keep only the connections that nested work needs free with declarePoolReserve'
+        : `check that declarePoolReserve (now ${declaredReserve}) matches their nested work`
+    return `raise its size, or shorten the transactions, or ${reserve}`
   }
 
   /** Asks for the permit to take a connection. `name` is the database's, for messages. */
@@ -122,7 +105,7 @@ export class ApplicationPool {
   waitOf(holder: ConnectionHolder, name: string): string | undefined {
     const { size, granted, waiting } = this.admission
     if (![...waiting].some((request) => request.holder.isWithin(holder))) return undefined
-    return `it was waiting for the pool of ${name} (size ${size}), with ${granted.size} in use by transactions: raise its size, or shorten the transactions`
+    return `it was waiting for the pool of ${name} (size ${size}), with ${granted.size} in use by transactions: ${this.#waitRemedy}`
   }
 
   /**
@@ -149,7 +132,7 @@ export class ApplicationPool {
         this.#warnOnce(
           'abort',
           permit.label,
-          'had not admitted a transaction when its caller timed out or gave up: raise its size, or shorten the transactions',
+          `had not admitted a transaction when its caller timed out or gave up: ${this.#waitRemedy}`,
         )
     })
   }
@@ -165,7 +148,7 @@ export class ApplicationPool {
     const timer = nodeUnrefTimers.after(waitMs, () => {
       const { size, isOverloaded } = this.admission
       if (!isOverloaded) return
-      const text = `the pool of ${permit.label} had no free connection within its connectionTimeoutMillis, ${waitMs} ms: retry later, or raise its size, which is ${size}`
+      const text = `the pool of ${permit.label} had no free connection within its connectionTimeoutMillis, ${waitMs} ms: retry later, or raise its size, which is ${size}, or set its reserve with declarePoolReserve`
       permit.cancel(txError('TX_POOL_EXHAUSTED', text))
     })
     const stop = (): void => timer.cancel()
@@ -174,6 +157,6 @@ export class ApplicationPool {
 }
 
 function tooSmall(name: string, size: number): Error {
-  const text = `the pool of ${name} (size ${size}) is exhausted by one transaction that needs a further connection, for a step or a nested transaction: raise its size, or give the nested work a pool of its own`
+  const text = `the pool of ${name} (size ${size}) is exhausted by one transaction that needs a further connection, for a step or a nested transaction: raise its size and keep a connection free for each level with declarePoolReserve, or give the nested work a pool of its own`
   return txError('TX_POOL_EXHAUSTED', text)
 }

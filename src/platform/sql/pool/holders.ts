@@ -34,6 +34,13 @@ export class TransactionHolder extends ConnectionHolder {
     this.timeLimit = { startMs: nodeClock.monotonicMs(), timeoutMs }
   }
 
+  /** Tells the admission how long the caller of a guarded function waits for it. */
+  calledWith({ remainingMs, outlivesCaller = false }: WorkLimits): void {
+    this.keepsTurn = outlivesCaller
+    if (remainingMs !== undefined && !outlivesCaller)
+      this.callerDeadlineMs = nodeClock.monotonicMs() + remainingMs
+  }
+
   /** Makes its calls carry an id from now on. */
   announce(): void {
     if (this.#id !== undefined || this.hasEnded) return
@@ -52,7 +59,7 @@ export interface WorkLimits {
   readonly signal?: AbortSignal | undefined
   /** The time after which `signal` aborts at the latest, if that is known, in ms. */
   readonly timeoutMs?: number | undefined
-  /** Like `timeoutMs`, for the deadline of a remote caller. Admission does not rely on it. */
+  /** Like `timeoutMs`, for the deadline of a remote caller. It permits no loan from the reserve. */
   readonly remainingMs?: number | undefined
   /** True for a confirm or a cancel. It must commit eventually, so it continues when `signal` aborts. */
   readonly outlivesCaller?: boolean
@@ -63,9 +70,11 @@ export async function admitted<Result>(
   pool: ApplicationPool,
   name: string,
   work: (onConnected: () => void) => Promise<Result>,
-  { signal, timeoutMs, outlivesCaller }: WorkLimits = {},
+  limits: WorkLimits = {},
 ): Promise<Result> {
+  const { signal, timeoutMs, outlivesCaller } = limits
   const holder = TransactionHolder.inCurrentChain()
+  holder.calledWith(limits)
   // Only a limit that ends the work can end a deadlock, and so permits a loan from the reserve.
   if (timeoutMs !== undefined && !outlivesCaller) holder.limitTo(timeoutMs)
 
