@@ -174,6 +174,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#options.policy
     let call = this.#call(run, 1)
     const endMs = call.startMs + timeoutMs
+    run.deadlineMs = endMs
     this.#budget?.onCall(call.startMs)
     for (let attempt = 1; ; attempt++) {
       try {

@@ -15,6 +15,8 @@ export interface RunOptions {
 /** One call of `guard.run`, with all its retries and hedges. It knows whether the function may have had an effect. */
 export class GuardedRun {
   readonly options: RunOptions
+  /** The deadline of all attempts, in monotonic ms. */
+  deadlineMs: number = Number.POSITIVE_INFINITY
   /** Number of attempts that have begun, less those that failed as `not-executed`. */
   #mayHaveRun = 0
   /** The latest error of an attempt that may have run. */

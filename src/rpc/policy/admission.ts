@@ -13,6 +13,7 @@ import {
   retryAfterMsOf,
   SharedLimiter,
 } from '../../governance/internal.ts'
+import type { TimeLimit } from '../../platform/base/index.ts'
 
 /** A call that waits for the store of a shared limit. */
 interface PendingLimit {
@@ -157,7 +158,7 @@ export class Admission implements LimitedCall {
     try {
       return this.#afterLimits(nowMs, this.#limits?.take(nowMs, this) ?? 0)
     } catch (refusal) {
-      this.end()
+      this.end(nowMs, false)
       throw refusal
     }
   }
@@ -192,35 +193,40 @@ export class Admission implements LimitedCall {
     if (this.#state === 'pending') return this.#resume!(nowMs)
     if (this.#state === 'paced') return this.#enter(nowMs)
     if (this.#state !== 'queued') return false
-    this.end()
+    this.end(nowMs, false)
     throw this.#bulkheadFull(`no bulkhead permit became free within ${Math.round(dueMs - this.queuedMs)} ms`)
   }
 
   /** Releases the permit, the place in the queue or the pacing slots. Idempotent. */
-  end(): void {
+  end(nowMs: number, hasTimedOut: boolean): void {
     const state = this.#state
     this.#state = 'over'
     if (this.#slots !== undefined)
       for (const { limiter, startMs } of this.#slots) limiter.release?.(startMs, 1)
     this.#slots = undefined
     if (state === 'queued') this.#permits!.bulkhead.giveUp(this)
-    else if (state === 'placed') this.#leave(this.#permits!)
+    else if (state === 'placed') this.#leave(this.#permits!, nowMs, hasTimedOut)
   }
 
   /** Moves a queued call to the new bulkhead of its method. Its wait ends no later than before. */
   requeue(): void {
     const { bulkhead } = this.#permits!
     if (bulkhead.enter()) this.#permitGranted()
-    else bulkhead.adoptWaiter(this)
+    else bulkhead.adoptWaiter(this, this.#timeLimit())
+  }
+
+  #timeLimit(): TimeLimit {
+    return { startMs: this.queuedMs, timeoutMs: this.deadlineMs - this.queuedMs }
   }
 
   #bulkheadFull(reason: string): GovernanceRefusal {
     return new GovernanceRefusal('GOVERNANCE_BULKHEAD_FULL', `${this.name}: ${reason}`)
   }
 
-  #leave(permits: Permits): void {
+  #leave(permits: Permits, nowMs: number, hasTimedOut: boolean): void {
     permits.held--
-    const next = permits.bulkhead.leave()
+    permits.bulkhead.noteEnd(nowMs, hasTimedOut)
+    const next = permits.bulkhead.leave(nowMs)
     if (next !== undefined) next.#permitGranted()
   }
 
@@ -233,12 +239,12 @@ export class Admission implements LimitedCall {
       return true
     }
     const { bulkhead, options } = permits
-    if (!bulkhead.queue(this))
+    this.queuedMs = nowMs
+    if (!bulkhead.queue(this, this.#timeLimit()))
       throw this.#bulkheadFull(
         `the bulkhead is full: ${bulkhead.running} calls are in flight and ${bulkhead.queued} waiting`,
       )
     this.#state = 'queued'
-    this.queuedMs = nowMs
     this.dueMs = nowMs + options.maxWaitMs
     return false
   }

@@ -1,13 +1,20 @@
-import { assert } from '../../../platform/base/index.ts'
+import { assert, type TimeLimit, WaitQueue } from '../../../platform/base/index.ts'
 import type { ResolvedBulkheadOptions } from './bulkhead-options.ts'
 
+/** A single timeout among successful calls is a call that hangs, and another order would not have saved it. */
+const OVERLOAD_TIMEOUTS = 2
+
 /**
- * A concurrency limit with a bounded FIFO queue. The caller supplies an object for each waiter, runs its timer, and
+ * A concurrency limit with a bounded queue. The caller supplies an object for each waiter, runs its timer, and
  * calls `giveUp` when that fires.
+ *
+ * The queue is first in, first out until consecutive calls time out while they hold a permit. It then prefers
+ * waiters with time left. A timeout in the queue wastes no permit, and so does not change the order.
  */
 export class Bulkhead<Waiter extends object> {
   readonly #options: ResolvedBulkheadOptions
-  readonly #waiting = new Set<Waiter>()
+  readonly #waiting = new WaitQueue<Waiter>()
+  #consecutiveTimeouts = 0
   #running = 0
 
   constructor(options: ResolvedBulkheadOptions) {
@@ -20,14 +27,14 @@ export class Bulkhead<Waiter extends object> {
   }
 
   /** Queues a waiter of another bulkhead, even if the queue is full. */
-  adoptWaiter(waiter: Waiter): void {
-    this.#waiting.add(waiter)
+  adoptWaiter(waiter: Waiter, limit?: TimeLimit): void {
+    this.#waiting.add(waiter, limit)
   }
 
   /** Empties the queue, and returns its waiters. */
   takeWaiters(): Waiter[] {
     const waiters = [...this.#waiting]
-    this.#waiting.clear()
+    for (const waiter of waiters) this.#waiting.delete(waiter)
     return waiters
   }
 
@@ -48,19 +55,29 @@ export class Bulkhead<Waiter extends object> {
   }
 
   /** Queues a waiter; false if the queue is full. */
-  queue(waiter: Waiter): boolean {
+  queue(waiter: Waiter, limit?: TimeLimit): boolean {
     if (this.#waiting.size >= this.#options.maxQueued) return false
-    this.#waiting.add(waiter)
+    this.#waiting.add(waiter, limit)
     return true
   }
 
-  /** Releases a permit. Returns the waiter that now holds it, which the caller must start. */
-  leave(): Waiter | undefined {
-    if (this.#running <= this.#options.maxConcurrent)
-      for (const next of this.#waiting) {
-        this.#waiting.delete(next)
-        return next
-      }
+  /** Reports how a call that got a permit has ended for its caller. */
+  noteEnd(nowMs: number, hasTimedOut: boolean): void {
+    this.#consecutiveTimeouts = hasTimedOut ? this.#consecutiveTimeouts + 1 : 0
+    if (this.#consecutiveTimeouts >= OVERLOAD_TIMEOUTS) this.#waiting.noteTimeout(nowMs)
+  }
+
+  /**
+   * Releases a permit. Returns the waiter that now holds it, which the caller must start. `nowMs` matters only
+   * if waiters have time limits.
+   */
+  leave(nowMs = 0): Waiter | undefined {
+    const next = this.#running <= this.#options.maxConcurrent ? this.#waiting.next(nowMs) : undefined
+    if (next !== undefined) {
+      this.#waiting.delete(next)
+      return next
+    }
+
     assert(this.#running > 0, 'only a call that entered leaves')
     this.#running--
     return undefined

@@ -1,5 +1,10 @@
 import type { Timer } from '../../../platform/base/index.ts'
-import { Bulkhead, GovernanceRefusal, type ResolvedBulkheadOptions } from '../../core/index.ts'
+import {
+  Bulkhead,
+  type CallOutcome,
+  GovernanceRefusal,
+  type ResolvedBulkheadOptions,
+} from '../../core/index.ts'
 import type { GuardWorld } from '../guard-world.ts'
 import type { GuardedCall } from '../guarded-call.ts'
 import type { Hook } from './hook.ts'
@@ -30,8 +35,12 @@ export class BulkheadHook implements Hook {
     return this.#bulkhead.enter() ? undefined : this.#wait(call)
   }
 
+  onEnd(_call: GuardedCall, nowMs: number, _outcome: CallOutcome, timedOut: boolean): void {
+    this.#bulkhead.noteEnd(nowMs, timedOut)
+  }
+
   onSettled(): void {
-    this.#bulkhead.leave()?.admit()
+    this.#bulkhead.leave(this.#world.clock.monotonicMs())?.admit()
   }
 
   #wait(call: GuardedCall): Promise<void> {
@@ -53,7 +62,8 @@ export class BulkheadHook implements Hook {
         reject(reason)
       }
       const { maxConcurrent, maxQueued, maxWaitMs } = this.#options
-      if (!this.#bulkhead.queue(waiter))
+      const limit = { startMs: call.startMs, timeoutMs: call.run.deadlineMs - call.startMs }
+      if (!this.#bulkhead.queue(waiter, limit))
         throw this.#refusal(`${maxConcurrent} calls are in flight and ${maxQueued} waiting`)
       timer = this.#world.timers.after(maxWaitMs, () =>
         giveUp(this.#refusal(`no permit became free within ${maxWaitMs} ms`)),

@@ -629,7 +629,10 @@ export class Invocation
   #settle(): void {
     this.#settled = true
     this.#world.deadlines.remove(this)
-    this.#admission?.end()
+    if (this.#admission !== undefined) {
+      const nowMs = this.#now()
+      this.#admission.end(nowMs, this.#isExpiring(nowMs))
+    }
 
     if (this.messages !== undefined) {
       this.#world.streams--

@@ -201,7 +201,7 @@ export class Invoker {
     }
     this.#argumentBytes -= call.argumentBytes
     this.#deadlines.remove(call)
-    call.admission?.end()
+    call.admission?.end(nowMs, hasTimedOut(call, nowMs))
     this.#governance.end(call, nowMs)
     return call.owner.ended(call)
   }
@@ -303,4 +303,10 @@ function looksLikeStream(value: unknown): value is AsyncIterable<unknown> {
   } catch {
     return false
   }
+}
+
+/** True if the call has not responded in time. The caller's cancellation can arrive just before the deadline. */
+function hasTimedOut(call: ServerCall, nowMs: number): boolean {
+  if (call.source !== undefined) return false
+  return nowMs >= call.deadline || (call.aborted && call.code === 'RPC_DEADLINE_EXCEEDED')
 }
