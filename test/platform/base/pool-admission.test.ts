@@ -247,45 +247,97 @@ it('measures a hidden size within a few seconds of the end of a long busy start'
   expect(pool.size).toBe(10)
 })
 
-it('completes random chains that fit without a refusal, a stall or an excess connection', async () => {
-  for (let seed = firstSeed; seed < firstSeed + 200 * effort; seed++) {
-    const random = seededRandom(seed)
-    const { pools } = openPools(...Array.from({ length: 1 + below(random, 3) }, () => 1 + below(random, 9)))
-    const isDeclared = below(random, 2) === 1
-    for (const pool of pools) {
-      pool.link(pools[0])
-      if (isDeclared) pool.expectNesting()
-    }
-    // No timer runs, so only releases can end a wait.
-    const paused = []
-    const pause = () => new Promise((resume) => paused.push(resume))
+describe('a declared reserve', () => {
+  it.each([
+    [0, '1111'],
+    [1, '1110'],
+    [2, '1100'],
+    [9, '1000'],
+  ])('of %i does not rise, and is neither given up nor lent', (reserve, expected) => {
+    for (const hasNested of [false, true]) {
+      const { pools, ask, askLimited, runUntil } = openPools(4)
+      pools[0].declareReserve(reserve)
+      const chain = [ask()]
+      while (hasNested && chain.length < 4) chain.push(chain.at(-1).nest())
+      for (const permit of chain) permit.release()
 
-    const work = async (parent, used: PoolAdmission[]) => {
-      const holder = new ConnectionHolder(parent)
-      const fitting = pools.filter(
-        (pool) =>
-          used.filter((each) => each === pool).length <
-          Math.min(pool.size, isDeclared || pools.length === 1 ? 3 : 2),
-      )
-      const own = []
-      while (fitting.length > 0 && below(random, 3) > 0) {
-        const [pool] = fitting.splice(below(random, fitting.length), 1)
-        own.push(pool.request(holder, 'pool'))
-        await own.at(-1).granted
-        expect(pool.granted.size, `seed ${seed}`).toBeLessThanOrEqual(pool.size)
-        await pause()
-      }
-      const children = own.length === 0 ? 0 : below(random, 3)
-      const chain = [...used, ...own.map(({ pool }) => pool)]
-      await Promise.all(Array.from({ length: children }, () => work(holder, chain)))
-      holder.end()
-      for (const permit of own) permit.release()
+      const roots = Array.from({ length: 5 }, askLimited)
+      expect(granted(roots)).toBe(`${expected}0`)
+      runUntil(29_000)
+      expect(granted(roots)).toBe(`${expected}0`)
     }
+  })
 
-    let left = 20
-    for (let caller = 0; caller < 20; caller++) void work(undefined, []).then(() => left--)
-    for (await new Promise(setImmediate); paused.length > 0; await new Promise(setImmediate))
-      paused.splice(below(random, paused.length), 1)[0]()
-    expect(left, `seed ${seed}`).toBe(0)
-  }
+  it('of 0 does not tie the pools of a group to each other', () => {
+    const { pools, askFor } = openPools(2, 2)
+    pools[0].link(pools[1])
+    for (const pool of pools) pool.declareReserve(0)
+    expect(pools.map((pool) => granted(askFor(3, pool)))).toEqual(['110', '110'])
+  })
 })
+
+it.each([
+  ['opposite orders', undefined, 500],
+  ['opposite orders', 2, 0],
+  ['one order', undefined, NEVER],
+  ['one order', 2, NEVER],
+])('with steps, pools in %s and the reserve %s, grants a second pool after %i ms', (orders, reserve, ms) => {
+  const { pools, askFor, timeOf } = openPools(5, 5)
+  for (const pool of pools) {
+    pool.link(pools[0])
+    pool.expectNesting()
+    if (reserve) pool.declareReserve(reserve)
+  }
+  const [waitsForRow] = askFor(3, pools[0])
+  const [holdsRow] = askFor(2, pools[1])
+  if (orders === 'opposite orders') waitsForRow.nest(pools[1])
+  expect(timeOf(holdsRow.nest(pools[0]))).toBe(ms)
+})
+
+it.each(['default', 'declared'])(
+  'completes random chains that fit into %s reserves without a refusal, a stall or an excess connection',
+  async (reserves) => {
+    for (let seed = firstSeed; seed < firstSeed + 200 * effort; seed++) {
+      const random = seededRandom(seed)
+      const { pools } = openPools(...Array.from({ length: 1 + below(random, 3) }, () => 1 + below(random, 9)))
+      const isDeclared = below(random, 2) === 1
+      for (const pool of pools) {
+        pool.link(pools[0])
+        if (isDeclared) pool.expectNesting()
+        // Opposite orders count as one more level.
+        if (reserves === 'declared') pool.declareReserve(isDeclared && pools.length > 1 ? 3 : 2)
+      }
+      // No timer runs, so only releases can end a wait.
+      const paused = []
+      const pause = () => new Promise((resume) => paused.push(resume))
+
+      const work = async (parent, used: PoolAdmission[]) => {
+        const holder = new ConnectionHolder(parent)
+        const fitting = pools.filter(
+          (pool) =>
+            used.filter((each) => each === pool).length <
+            Math.min(pool.size, isDeclared || pools.length === 1 ? 3 : 2),
+        )
+        const own = []
+        while (fitting.length > 0 && below(random, 3) > 0) {
+          const [pool] = fitting.splice(below(random, fitting.length), 1)
+          own.push(pool.request(holder, 'pool'))
+          await own.at(-1).granted
+          expect(pool.granted.size, `seed ${seed}`).toBeLessThanOrEqual(pool.size)
+          await pause()
+        }
+        const children = own.length === 0 ? 0 : below(random, 3)
+        const chain = [...used, ...own.map(({ pool }) => pool)]
+        await Promise.all(Array.from({ length: children }, () => work(holder, chain)))
+        holder.end()
+        for (const permit of own) permit.release()
+      }
+
+      let left = 20
+      for (let caller = 0; caller < 20; caller++) void work(undefined, []).then(() => left--)
+      for (await new Promise(setImmediate); paused.length > 0; await new Promise(setImmediate))
+        paused.splice(below(random, paused.length), 1)[0]()
+      expect(left, `seed ${seed}`).toBe(0)
+    }
+  },
+)

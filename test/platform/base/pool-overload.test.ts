@@ -1,0 +1,126 @@
+import { describe, expect, it } from 'vitest'
+import { VirtualTime } from '../../../sim/simulator/index.ts'
+import { ConnectionHolder, PoolAdmission } from '../../../src/platform/base/index.ts'
+
+const TIMEOUT_MS = 3_000
+
+function openPools(sizes: number[], isDeclared = true) {
+  const time = new VirtualTime()
+  const world = { timers: time.timers, clock: { monotonicMs: () => time.nowMs } }
+  const pools = sizes.map((size) => new PoolAdmission(world, { size, refusal: () => new Error('refused') }))
+  for (const pool of pools) {
+    pool.seesOtherWork = true
+    if (isDeclared) pool.declareReserve(0)
+  }
+
+  const sleep = (ms: number) => new Promise<void>((resolve) => time.timers.after(ms, resolve))
+  const limited = (holder = new ConnectionHolder()) =>
+    Object.assign(holder, { timeLimit: { startMs: time.nowMs, timeoutMs: TIMEOUT_MS } })
+  const ask = (holder: ConnectionHolder, pool = 0) => {
+    const permit = pools[pool].request(holder, 'pool')
+    permit.granted?.catch(() => {})
+    return permit
+  }
+  const runUntil = async (atMs: number) => {
+    void sleep(atMs - time.nowMs)
+    while (time.nowMs < atMs) {
+      await new Promise(setImmediate)
+      time.runNext()
+    }
+  }
+
+  /** Runs steps that each hold a connection for a time. Resolves with false at the timeout, which ends them. */
+  const saga = async (steps) => {
+    const root = limited()
+    const permits = []
+    const step = async (ms: number, pool = 0) => {
+      if (root.hasEnded) return
+      const permit = ask(limited(new ConnectionHolder(root)), pool)
+      permits.push(permit)
+      await permit.granted
+      await sleep(ms)
+      permit.release()
+    }
+    const isDone = await Promise.race([steps(step).then(() => true), sleep(TIMEOUT_MS).then(() => false)])
+    root.end()
+    for (const permit of permits) permit.cancel(new Error('timed out'))
+    for (const permit of permits) permit.release()
+    return isDone
+  }
+  return { time, sleep, limited, ask, runUntil, saga }
+}
+
+describe('at twice its capacity of 50 a second, a pool completes at least 0.8 of it', () => {
+  it.each([
+    ['one step', [10], true, (step) => step(200)],
+    ['one step, with the default reserve', [10], false, (step) => step(200)],
+    ['steps in sequence', [10], true, (step) => step(100).then(() => step(100))],
+    ['parallel steps', [10], true, (step) => Promise.all([45, 50, 51, 54].map((ms) => step(ms)))],
+    ['a step in a free pool first', [100, 10], true, (step) => step(100).then(() => step(200, 1))],
+    ['a step in an overloaded pool first', [8, 10], true, (step) => step(100).then(() => step(200, 1))],
+  ])('%s', async (_, sizes, isDeclared, steps) => {
+    const { sleep, runUntil, saga } = openPools(sizes, isDeclared)
+    let done = 0
+    for (let atMs = 0; atMs < 45_000; atMs += 10)
+      void sleep(atMs).then(async () => (await saga(steps)) && atMs >= 15_000 && atMs < 40_000 && done++)
+
+    await runUntil(45_000)
+    expect(done / 25).toBeGreaterThanOrEqual(40)
+  })
+})
+
+it('serves all of a fixed number of callers again after a pause, although their waits are long', async () => {
+  const { time, sleep, runUntil, saga } = openPools([1])
+  const failedAtMs = []
+  const call = async () => {
+    if (!(await saga((step) => step(100)))) failedAtMs.push(time.nowMs)
+    void call()
+  }
+  for (let caller = 0; caller < 24; caller++) void sleep(37 * caller).then(call)
+  void sleep(5_000).then(() => saga((step) => step(2_000)))
+  void sleep(5_500).then(() => saga((step) => step(2_000)))
+
+  await runUntil(90_000)
+  expect(failedAtMs.length).toBeGreaterThan(0)
+  expect(failedAtMs.at(-1)).toBeLessThan(60_000)
+})
+
+it('serves the oldest chain first, and not the oldest request', () => {
+  const { ask } = openPools([1])
+  const old = new ConnectionHolder()
+  const [running, young] = [ask(new ConnectionHolder()), ask(new ConnectionHolder())]
+  const step = ask(new ConnectionHolder(old))
+  running.release()
+  expect([step.isGranted, young.isGranted]).toEqual([true, false])
+})
+
+it.each([
+  ['a transaction', false, ({ limited }) => limited()],
+  [
+    'the action of an RPC caller',
+    false,
+    () => Object.assign(new ConnectionHolder(), { callerDeadlineMs: 3_500 }),
+  ],
+  ['work without a deadline', true, () => new ConnectionHolder()],
+  ['a confirm or cancel', true, ({ limited }) => Object.assign(limited(), { keepsTurn: true })],
+  [
+    'the nested work of another process',
+    true,
+    ({ limited }) => limited(new ConnectionHolder(undefined, true)),
+  ],
+  ['nested work', true, ({ limited, ask }) => limited(new ConnectionHolder(ask(limited(), 1).holder))],
+])('after a timeout, %s that has waited long keeps its turn: %s', async (_, keepsTurn, holderOf) => {
+  const opened = openPools([2, 1])
+  const { ask, limited, runUntil } = opened
+  // While this call of another process runs, no further one goes ahead of the queue.
+  ask(new ConnectionHolder(undefined, true))
+  const [running, timedOut] = [ask(new ConnectionHolder()), ask(limited())]
+  await runUntil(500)
+  const late = ask(holderOf(opened))
+  await runUntil(TIMEOUT_MS)
+  const recent = ask(limited())
+
+  timedOut.cancel(new Error('timed out'))
+  running.release()
+  expect([late.isGranted, recent.isGranted]).toEqual([keepsTurn, !keepsTurn])
+})
