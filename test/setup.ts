@@ -1,6 +1,7 @@
 // Runs before each test file.
 import { configureGlobal } from 'fast-check'
 import { afterAll, beforeEach, expect, vi } from 'vitest'
+import { resetLogRate } from '../src/platform/telemetry/log-rate.ts'
 import { firstSeed } from './effort.ts'
 import { releaseDatabases } from './interop/shared-engines.ts'
 
@@ -18,6 +19,10 @@ beforeEach(({ skip, onTestFailed }) => {
     failingSeconds += process.uptime() - startSeconds
   })
 })
+
+// The log's rate limit belongs to the process, so a test would lose records to the tests and files before it.
+resetLogRate()
+beforeEach(resetLogRate)
 
 // Vitest runs these hooks in reverse order, so this one follows the file's own, and the one below that restores `fetch`.
 afterAll(releaseDatabases)

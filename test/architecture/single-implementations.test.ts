@@ -73,7 +73,7 @@ const PLATFORM_TIMERS = {
     'governance/guard/guard-world.ts',
   ],
   'delays that time nothing out, in modules that may not import host': [
-    'platform/telemetry/log.ts',
+    'platform/telemetry/log-rate.ts',
     'testing/fault-proxy.ts',
   ],
 }

@@ -1,6 +1,6 @@
 import { onTestFinished, vi } from 'vitest'
 
-/** Collects the process warnings until the test ends. The log would drop some, because earlier tests count towards its rate limit. */
+/** Collects the process warnings until the test ends. */
 export function emittedWarnings() {
   const warnings = []
   const emit = vi.spyOn(process, 'emitWarning')

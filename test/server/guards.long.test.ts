@@ -1,4 +1,3 @@
-// The fake timers give this file a process, and so a rate limit of the log, of its own.
 import { EventEmitter, once } from 'node:events'
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { connect as connectTcp } from 'node:net'

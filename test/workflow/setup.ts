@@ -37,7 +37,7 @@ export function recordWarnings() {
   return warning
 }
 
-/** Collects the fields of the log records until the end of the test. The log's rate limit is shared by all files of a process. */
+/** Collects the fields of the log records until the end of the test. */
 export function recordLog() {
   const records = []
   const write = (_, fields) => records.push(fields)

@@ -1,9 +1,9 @@
 import { channel } from 'node:diagnostics_channel'
 import { isNativeError } from 'node:util/types'
-import { runDetached } from '../async-context/index.ts'
 import { describeError, membersOf, printableLines, withoutLoggedSecrets } from '../base/index.ts'
 import { inspected } from './inspected.ts'
 import { LOG_EVENTS, type LogEvent, type LogLevel } from './log-events.ts'
+import { admitRecord } from './log-rate.ts'
 
 /** A record on the diagnostics channel `fenbu:log`. */
 export interface LogRecord {
@@ -17,18 +17,13 @@ export interface LogRecord {
 export type LogFields = Readonly<Record<string, unknown>> & { readonly error?: unknown }
 
 export const LOG_CHANNEL = 'fenbu:log'
-/** Each event is logged at most `RECORDS_MAX` times in a window. */
-const RECORDS_MAX = 10
 /** These tell who has changed what, and who can log in, so none may be dropped. */
 const UNLIMITED: readonly LogEvent[] = ['management.changed', 'users.loaded', 'users.deleted']
-const WINDOW_MS = 10_000
 const TEXT_LENGTH_MAX = 4_000
 /** Causes that get a record with their stack. One further record describes all others. */
 const CAUSES_MAX = 3
 
 const records = channel(LOG_CHANNEL)
-/** Occurrences of each event or hook in its current window. */
-const windows = new Map<string, { count: number }>()
 /** The first of these gets the events while the process has no logger. */
 export const defaultWriters: Set<(record: LogRecord) => void> = new Set()
 
@@ -89,17 +84,7 @@ export function warnOfHook(
 }
 
 function isWithinRate(event: LogEvent, key: string = event): boolean {
-  const open = windows.get(key)
-  if (open !== undefined) return ++open.count <= RECORDS_MAX
-  const window = { count: 1 }
-  windows.set(key, window)
-  const close = (): void => {
-    windows.delete(key)
-    if (window.count > RECORDS_MAX)
-      publish('log.suppressed', { suppressed: event, count: window.count - RECORDS_MAX })
-  }
-  runDetached(() => setTimeout(close, WINDOW_MS).unref())
-  return true
+  return admitRecord(key, (count) => publish('log.suppressed', { suppressed: event, count }))
 }
 
 function publish(event: LogEvent, given: LogFields): void {

@@ -8,7 +8,7 @@ const UNREACHABLE = failure('ECONNREFUSED')
 const WRONG_PASSWORD = failure('28P01')
 const NO_DATABASE = failure('3D000')
 
-/** The log's rate limit is shared by all files of a process, so the records are taken in front of it. */
+/** Takes the records in front of the log, where `log` and `logOrWarn` can be told apart. */
 function recordedLog() {
   const records = []
   for (const name of ['log', 'logOrWarn']) {
