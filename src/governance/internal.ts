@@ -9,6 +9,7 @@ export {
   Broadcast,
   Bulkhead,
   breakerOutcome,
+  bulkheadAdvice,
   CALL_MODE_DEFAULT,
   CALL_TIMEOUT_MS_DEFAULT,
   type CallerCause,

@@ -24,6 +24,7 @@ export {
   resolveAdaptiveOptions,
 } from './capacity/adaptive-concurrency.ts'
 export { Bulkhead } from './capacity/bulkhead.ts'
+export { bulkheadAdvice } from './capacity/bulkhead-advice.ts'
 export {
   BULKHEAD_DEFAULTS,
   type BulkheadOptions,

@@ -5,8 +5,9 @@ import {
   invalidOption,
   sleep,
 } from '../../platform/base/index.ts'
-import { callOrThrowLater, UserHook } from '../../platform/telemetry/index.ts'
+import { callOrThrowLater, OverloadWarning, UserHook } from '../../platform/telemetry/index.ts'
 import {
+  bulkheadAdvice,
   type CallOutcome,
   callerCauseOf,
   GovernanceRefusal,
@@ -86,6 +87,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
   readonly #settling: readonly Hook[]
   readonly #limits: readonly LimitHook[]
   readonly #bulkhead: BulkheadHook | undefined
+  readonly #overloadWarning: OverloadWarning<void> | undefined
   readonly #adaptive: AdaptiveHook | undefined
   readonly #breaker: BreakerHooks | undefined
   readonly #retrier: Retrier | undefined
@@ -102,6 +104,12 @@ class HookedGuard<Answer> implements Guard<Answer> {
     const { limits, bulkhead, adaptive, breaker, shedding } = policy
     this.#limits = inCheckOrder(limits).map((limit) => new LimitHook(name, limit, world, options.limitStore))
     this.#bulkhead = bulkhead && new BulkheadHook(name, bulkhead, world)
+    this.#overloadWarning =
+      bulkhead &&
+      new OverloadWarning(() => ({
+        calls: `calls of the guard ${JSON.stringify(name)}`,
+        advice: bulkheadAdvice(bulkhead),
+      }))
     this.#adaptive = adaptive && new AdaptiveHook(name, adaptive)
     this.#breaker =
       breaker &&
@@ -282,6 +290,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
   #ended(call: GuardedCall, outcome: CallOutcome, timedOut: boolean): void {
     const nowMs = this.#now()
     for (const hook of this.#hooks) hook.onEnd?.(call, nowMs, outcome, timedOut)
+    if (!timedOut && outcome !== 'ignored') this.#overloadWarning?.endedInTime()
   }
 
   #failed(call: GuardedCall, error: unknown, signal: AbortSignal | undefined, endMs: number): void {
@@ -327,6 +336,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     }
     if (!call.abortedWith(error)) return false
     this.#counters.timedOut++
+    this.#overloadWarning?.timedOut(this.#now())
     this.#emit({ type: 'timed-out', key: call.key })
     return true
   }

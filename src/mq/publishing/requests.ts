@@ -19,6 +19,7 @@ import { HEADER } from '../messages/message-headers.ts'
 import type { SendOptions } from '../messages/message-options.ts'
 import type { Destination, Target } from './outgoing-message.ts'
 import { REPLIES_PREFIX, ReplyQueue } from './reply-queue.ts'
+import { RequestTimeouts } from './request-timeouts.ts'
 
 /** Longest time for which a handled request waits for the confirm of its reply on a working connection, in ms. */
 const REPLY_WAIT_MS = 2_000
@@ -39,6 +40,7 @@ export class Requests {
   readonly #core: ClientCore
   /** Pending requests by correlation id. */
   readonly #waiting = new Map<string, Waiting>()
+  readonly #timeouts = new RequestTimeouts()
   #newestQueue: ReplyQueue | undefined
   #queues = 0
   /** True once a reply queue has been ready. From then on, the wait for another counts against a request's time limit. */
@@ -103,7 +105,17 @@ export class Requests {
       const limits = { ...options, messageId, expiresMs: options.expiresMs ?? timeoutMs }
       const more = { properties: { replyTo: queue.name, correlationId }, ready }
       const [answer] = await Promise.all([reply, this.#core.send(destination, format, body, limits, more)])
+      this.#timeouts.answered(destination.name)
       return answer
+    } catch (error) {
+      const { publishing, world } = this.#core
+      if (isFenbuError(error, 'MQ_REQUEST_FAILED')) this.#timeouts.answered(destination.name)
+      // While the broker is unreachable or blocks this client, a timeout says nothing about the consumers.
+      if (isFenbuError(error, 'MQ_REPLY_TIMEOUT') && publishing.state === 'connected') {
+        const { expiresMs } = options
+        this.#timeouts.timedOut(destination.name, world.clock.monotonicMs(), { timeoutMs, expiresMs })
+      }
+      throw error
     } finally {
       finish()
       queue.release()

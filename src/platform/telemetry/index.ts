@@ -12,6 +12,7 @@ export {
   Metrics,
 } from './metrics.ts'
 export { isObservable, type Observable, warningOfObservables } from './observable-warning.ts'
+export { OverloadWarning } from './overload-warning.ts'
 export { expose, prometheusText } from './prometheus.ts'
 export { TaskLog } from './task-log.ts'
 export { callOrThrowLater, ObserverHook, UserHook } from './user-hook.ts'

@@ -9,6 +9,7 @@ import {
 } from '../../governance/internal.ts'
 import { type Permits, RateLimits } from '../policy/admission.ts'
 import { Bulkheads } from '../policy/bulkheads.ts'
+import { type CallOverloadWarning, OverloadWarnings } from '../policy/overload-warnings.ts'
 import { StateCache } from '../policy/state-cache.ts'
 import type { Instance } from './discovery/instance.ts'
 import { MethodCounters } from './monitoring/method-counters.ts'
@@ -34,6 +35,7 @@ export interface MethodPolicy {
   /** Call latencies. Kept only for hedging. */
   readonly latencies: LatencyHistogram | undefined
   readonly counters: MethodCounters
+  readonly overloadWarning: CallOverloadWarning
   /** The longest timeout among the proxies that have called the method, in ms. They share its breakers. */
   serviceTimeoutMs: number
 }
@@ -59,6 +61,7 @@ export class Policies {
     (options: readonly ResolvedLimitOptions[]) => new RateLimits(options, this.#limitStore),
   )
   readonly #bulkheads = new Bulkheads<string>()
+  readonly #overloadWarnings: OverloadWarnings
   readonly #budgets = new StateCache((options: ResolvedRetryBudgetOptions) => new RetryBudget(options))
   readonly #fallbacks = new StateCache((answer: FallbackAnswer) => new Fallback(answer))
   /** One for each combination of balancer and routing rules in use. */
@@ -78,6 +81,7 @@ export class Policies {
     this.#group = group
     this.#chosen = chosen
     this.#book = book
+    this.#overloadWarnings = new OverloadWarnings('consumer', service)
   }
 
   get members(): readonly Instance[] {
@@ -161,6 +165,7 @@ export class Policies {
       fallback: fallback && this.#fallbacks.of(fallback),
       latencies: hedge && (before?.latencies ?? new LatencyHistogram()),
       counters: before?.counters ?? new MethodCounters(),
+      overloadWarning: this.#overloadWarnings.of(bulkhead),
       serviceTimeoutMs: before?.serviceTimeoutMs ?? 0,
     }
   }

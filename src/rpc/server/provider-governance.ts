@@ -30,6 +30,7 @@ import { LIMIT_KEY, PRIORITY_KEY, type ProvidedMethod, type ProvidedService } fr
 import { Admission, type Permits, RateLimits } from '../policy/admission.ts'
 import { Bulkheads } from '../policy/bulkheads.ts'
 import { boundedKey } from '../policy/limit-key.ts'
+import { type CallOverloadWarning, OverloadWarnings } from '../policy/overload-warnings.ts'
 import { OVERLOAD_RETRY_AFTER_MS } from '../policy/push-back.ts'
 import { StateCache } from '../policy/state-cache.ts'
 import type { ServerCall } from './call/server-call.ts'
@@ -88,6 +89,8 @@ interface ProviderPolicy {
   readonly priority: Priority | undefined
   readonly settings: Settings
   readonly counters: AdmissionCounters
+  /** Undefined for a built-in service, which has no options. */
+  readonly overloadWarning: CallOverloadWarning | undefined
 }
 
 /** Admission counters of one method. They survive rule changes. */
@@ -109,6 +112,10 @@ interface Settings {
   readonly adaptive: ResolvedAdaptiveOptions | undefined
   readonly shedding: ResolvedSheddingOptions | undefined
   readonly priority: Priority | undefined
+}
+
+interface GovernedService extends Pick<Settings, 'limits' | 'limitBy' | 'bulkhead'> {
+  readonly overloadWarnings: OverloadWarnings
 }
 
 /** Current governance state of a provided method. */
@@ -143,7 +150,7 @@ export class ProviderGovernance {
   readonly #shedder: LoadShedder | undefined
   #loop: LoopDelay | undefined
   #inFlight = 0
-  readonly #services = new Map<ProvidedService, Pick<Settings, 'limits' | 'limitBy' | 'bulkhead'>>()
+  readonly #services = new Map<ProvidedService, GovernedService>()
   readonly #policies = new Map<ProvidedMethod, ProviderPolicy>()
   readonly #limits = new StateCache(
     (options: readonly ResolvedLimitOptions[]) => new RateLimits(options, this.#limitStore),
@@ -180,6 +187,7 @@ export class ProviderGovernance {
       limits: limits?.map((one) => resolveLimitOptions(`${where}: limit`, one)),
       limitBy: oneOfOption(where, 'limitBy', limitBy, 'principal', ['principal', 'key'] as const),
       bulkhead: bulkhead === undefined ? undefined : resolveBulkheadOptions(`${where}: bulkhead`, bulkhead),
+      overloadWarnings: new OverloadWarnings('provider', service.service),
     })
   }
 
@@ -205,6 +213,7 @@ export class ProviderGovernance {
     call.adaptive = adaptive
     call.shedder = shedder
     if (limits !== undefined || permits !== undefined) this.#requestAdmission(call, policy, waiter)
+    call.overloadWarning = policy.overloadWarning
     call.governed = true
     this.#inFlight++
   }
@@ -321,6 +330,7 @@ export class ProviderGovernance {
       shedder: settings.shedding ? new LoadShedder(settings.shedding) : this.#shedder,
       priority: settings.priority,
       counters: before?.counters ?? { checked: 0, limited: 0, bulkheadFull: 0, shed: 0, tooMany: 0 },
+      overloadWarning: this.#services.get(method.service)?.overloadWarnings.of(settings.bulkhead),
     }
   }
 

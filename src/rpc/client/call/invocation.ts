@@ -15,6 +15,7 @@ import { remoteCallerCause } from '../../policy/caller-cause.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
 import { StreamReader } from '../../transport/stream-reader.ts'
 import type { RpcWorld } from '../../world.ts'
+import type { ChannelWorld } from '../connection/channel-world.ts'
 import type { ListWaiter } from '../discovery/service-target.ts'
 import type { CallTrace } from '../monitoring/call-trace.ts'
 import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
@@ -42,7 +43,7 @@ import { Upload, type UploadingCall, withSentUpload } from './upload.ts'
 const DEADLINE_SLACK_MS = 3
 
 /** State shared by all invocations of a client. */
-export interface InvocationWorld extends Pick<RpcWorld, 'clock' | 'random'> {
+export interface InvocationWorld extends Pick<RpcWorld, 'clock' | 'random'>, Pick<ChannelWorld, 'foreign'> {
   readonly deadlines: DeadlineTimer<Invocation>
   /** Retries a call in the background, for the `failback` mode. */
   retryInBackground(request: Request): void
@@ -583,6 +584,7 @@ export class Invocation
 
   #succeeded(nowMs: number, outcome: Outcome): void {
     this.request.policy.counters.calls.ended(OK_CODE, (nowMs - this.#startMs) * 1000)
+    this.request.policy.overloadWarning.endedInTime()
     this.#recorder?.ended('ok', outcome)
   }
 
@@ -591,6 +593,21 @@ export class Invocation
     this.request.policy.counters.calls.ended(code, (this.#now() - this.#startMs) * 1000)
     if (isFenbuError(error)) this.#recorder?.ended(error.code, error.outcome, error)
     else this.#recorder?.ended('aborted', 'unknown', error)
+    this.#countForOverloadWarning(error)
+  }
+
+  #countForOverloadWarning(error: unknown): void {
+    // A fenbu provider sees its timeouts and knows its own options, so it gives the better advice.
+    const { policy, deadlineMs } = this.request
+    if (policy.permits === undefined && this.#world.foreign === undefined) return
+
+    // A call that had expired at its start has not waited here, and a stream has opened in time.
+    if (this.#startMs >= deadlineMs || this.#stream !== undefined) return
+
+    const nowMs = this.#now()
+    const hasRun = isFenbuError(error) && error.outcome !== 'not-executed' && error.code !== 'RPC_CANCELLED'
+    if (this.#isExpiring(nowMs)) policy.overloadWarning.timedOut(nowMs, this.request)
+    else if (hasRun) policy.overloadWarning.endedInTime()
   }
 
   #streamOpened(attempt: Attempt): OpenStream {

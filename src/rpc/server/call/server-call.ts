@@ -1,5 +1,10 @@
 import { setMaxListeners } from 'node:events'
-import { type AdaptiveConcurrency, causedByCaller, type LoadShedder } from '../../../governance/internal.ts'
+import {
+  type AdaptiveConcurrency,
+  causedByCaller,
+  isShortened,
+  type LoadShedder,
+} from '../../../governance/internal.ts'
 import { AsyncContext } from '../../../platform/async-context/index.ts'
 import type { Clock, FenbuError } from '../../../platform/base/index.ts'
 import { guardListeners } from '../../../platform/telemetry/index.ts'
@@ -15,6 +20,7 @@ import {
   TIMEOUT_MS_MAX,
 } from '../../core/index.ts'
 import type { Admission } from '../../policy/admission.ts'
+import type { CallOverloadWarning } from '../../policy/overload-warnings.ts'
 import type { ProviderSpan } from '../../telemetry/index.ts'
 import type { OwnedStream } from '../../transport/owned-stream.ts'
 import { CallView } from './call-view.ts'
@@ -78,6 +84,7 @@ export class ServerCall implements AmbientCall, Deadline {
   adaptive: AdaptiveConcurrency | undefined
   shedder: LoadShedder | undefined
   admission: Admission | undefined
+  overloadWarning: CallOverloadWarning | undefined
   /** `waits`: the call is not yet admitted. `ready`: its handler can run as soon as it is. */
   waits = false
   ready = false
@@ -208,11 +215,25 @@ export class ServerCall implements AmbientCall, Deadline {
       // An HTTP caller ends a stream by closing its connection.
       const code = this.code === 'RPC_CONNECTION_LOST' ? 'RPC_CANCELLED' : this.code
       recent.add(nowMs, code, this.openingMicros)
+      this.overloadWarning?.endedInTime()
       return
     }
 
     // A handler that blocks the event loop ends before the timer of its deadline can fire.
     recent.add(nowMs, nowMs >= this.deadline ? 'RPC_DEADLINE_EXCEEDED' : this.code, micros)
+
+    if (this.#hasTimedOut(nowMs)) this.overloadWarning?.timedOut(nowMs, this)
+    else if (this.answered) this.overloadWarning?.endedInTime()
+  }
+
+  #hasTimedOut(nowMs: number): boolean {
+    if (nowMs >= this.deadline) return true
+    if (this.#abortReason === undefined) return false
+
+    // The caller's timer fires a little before this one. An HTTP or Dubbo caller, or one with an inherited deadline,
+    // then cancels the call without naming the deadline.
+    const isNearDeadline = !isShortened(nowMs - this.arrivedMs, this.deadline - this.arrivedMs)
+    return isNearDeadline || this.#abortReason.code === 'RPC_DEADLINE_EXCEEDED'
   }
 
   remainingMs(): number {
