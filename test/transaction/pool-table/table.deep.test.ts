@@ -1,0 +1,81 @@
+// Workloads on small pools, on PostgreSQL and virtual time. No default admission serves all of them, so a change
+// that repairs one row tends to break another. The releases run too: they confirm `failsIn`, and show that a row
+// can fail.
+import { type ChildProcess, fork } from 'node:child_process'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type RealPostgres, startRealPostgres } from '../../interop/real-postgres.ts'
+import { POSTGRES_DATABASES } from '../../interop/test-databases.ts'
+import { buildRelease, CURRENT } from '../../release/released-build.js'
+import { WORKLOADS } from './workloads.js'
+
+const COMMITS = { '0.3.0': 'd5e4cd65', '0.4.0': '89c729c9' }
+const BUILD_MS = 1_200_000
+const ROWS = Object.entries(WORKLOADS).flatMap(([name, { sizes }]) => sizes.map((size) => [name, size]))
+
+let postgres: RealPostgres
+let urls: string[]
+
+// The server is private, because rows create roles, and those that fail may leave prepared transactions.
+beforeAll(async () => {
+  postgres = await startRealPostgres(['max_prepared_transactions=200', 'fsync=off', 'autovacuum=off'])
+  await POSTGRES_DATABASES.create(postgres.url, 'other')
+  urls = [postgres.url, new URL('/other', postgres.url).href]
+})
+
+afterAll(() => postgres?.stop())
+
+describe.each([
+  ['undeclared', ['0.4.0']],
+  ['declared', ['0.3.0', '0.4.0']],
+])('the current code, with the reserve %s, passes the rows of %j', (reserve, releases) => {
+  const run = rowRunner(() => CURRENT)
+  const rows = ROWS.filter(([name, size]) => releases.some((release) => passesIn(release, name, size)))
+
+  it.each(rows)('%s, pool of %i', async (name, size) => {
+    const outcome = await run({ name, size, isDeclared: reserve === 'declared' })
+    expect(outcome.passed, JSON.stringify(outcome)).toBe(true)
+  })
+})
+
+describe.each(Object.keys(COMMITS))('release %s has the recorded outcome', (release) => {
+  const run = rowRunner(() => buildRelease(COMMITS[release]))
+
+  it.each(ROWS)('%s, pool of %i', async (name, size) => {
+    const outcome = await run({ name, size })
+    expect(outcome.passed, JSON.stringify(outcome)).toBe(passesIn(release, name, size))
+  })
+})
+
+function passesIn(release, name, size) {
+  return !WORKLOADS[name].failsIn?.[release]?.includes(size)
+}
+
+/** Returns a function that runs a row on the package that `build` returns. Rows share a process until one fails. */
+function rowRunner(build) {
+  let directory: string
+  let child: ChildProcess
+  let isReusable = false
+  beforeAll(async () => {
+    directory = await build()
+  }, BUILD_MS)
+  afterAll(() => void child?.kill('SIGKILL'))
+
+  return async (row) => {
+    if (!isReusable) {
+      child?.removeAllListeners('exit').kill('SIGKILL')
+      child = fork(join(import.meta.dirname, 'row-process.js'), [directory, ...urls], {
+        execArgv: ['--no-warnings'],
+      })
+    }
+
+    isReusable = false
+    const outcome = await new Promise((resolve, reject) => {
+      child.once('exit', (code) => reject(new Error(`the process of the row exited with ${code}`)))
+      child.once('message', resolve).send(row)
+    })
+    child.removeAllListeners('exit')
+    isReusable = outcome.passed
+    return outcome
+  }
+}
