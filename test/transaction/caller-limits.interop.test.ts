@@ -107,7 +107,7 @@ describe('a wait for admission', () => {
       await outcomeOf(inbox.idempotent('outer', (message, _, context) => inner(message, context))),
     ).toMatchObject({
       code: 'MQ_HANDLER_TIMEOUT',
-      message: expect.stringMatching(/waiting for the pool of .*size 1.*raise its size/),
+      message: expect.stringMatching(/waiting for the pool of .*size 1.*raise its size.*declarePoolReserve/),
     })
   })
 
@@ -134,8 +134,8 @@ describe('a wait for admission', () => {
     await waiting
     await end()
     expect(warnings()).toEqual([
-      expect.stringMatching(/size 1.*a pool of its own/),
-      expect.stringMatching(/gave up: raise its size/),
+      expect.stringMatching(/size 1.*declarePoolReserve.*a pool of its own/),
+      expect.stringMatching(/gave up: raise its size.*declarePoolReserve/),
     ])
   })
 
@@ -225,5 +225,7 @@ it('warns once when nesting has raised the reserve to half of the pool', async (
   await nest(3)
   expect(warnings()).toEqual([])
   await nest(6)
-  expect(warnings()).toEqual([expect.stringMatching(/pool of pool \(size 8\).*needed 4 .*raise its size/)])
+  expect(warnings()).toEqual([
+    expect.stringMatching(/pool of pool \(size 8\).*needed 4 .*raise its size.*declarePoolReserve/),
+  ])
 })
