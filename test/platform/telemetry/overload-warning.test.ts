@@ -73,7 +73,7 @@ describe('an RPC service', () => {
   it.each([
     ['the defaults', {}, [/provider of job .* run\).* set bulkhead: { maxConcurrent }/]],
     ['a bulkhead that is too large', { provider: large }, [/lower bulkhead.maxConcurrent \(now 100\)/]],
-    ['a queue', { provider: { bulkhead: queued } }, [/lower bulkhead.maxWaitMs \(now 1000\)/]],
+    ['a queue', { provider: { bulkhead: queued } }, [/lower bulkhead.maxWaitMs \(now 1000\) .*maxQueued/]],
     ['a bulkhead that fits', { provider: { bulkhead: { maxConcurrent: 1 } } }, []],
     ['callers that cancel at their deadline', { call: abortedAfter(990) }, [/set bulkhead/]],
     ['callers that cancel early', { consumer: large, call: abortedAfter(100) }, []],

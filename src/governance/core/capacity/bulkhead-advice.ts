@@ -5,7 +5,7 @@ export function bulkheadAdvice({ maxConcurrent, maxQueued, maxWaitMs }: Resolved
   const sentences: string[] = []
   if (maxQueued > 0) {
     sentences.push(
-      `If they wait for a permit, lower bulkhead.maxWaitMs (now ${maxWaitMs}), so that an admitted call has time to finish.`,
+      `If they wait for a permit, lower bulkhead.maxWaitMs (now ${maxWaitMs}) and bulkhead.maxQueued (now ${maxQueued}), so that an admitted call has time to finish.`,
     )
   }
   if (maxConcurrent > 1) {
