@@ -2,7 +2,7 @@
 import type { DatabaseGroup as Group } from './run/database-group.ts'
 import type { Transactions } from './transactions.ts'
 
-export { DATABASE_GROUP } from './run/database-group.ts'
+export { DATABASE_GROUP } from './run/database-group-key.ts'
 export type { OpenTransaction } from './run/open-transaction.ts'
 export { originalOf } from './run/transaction-view.ts'
 

@@ -3,10 +3,8 @@ import { identityOf } from '../../platform/frameworks/index.ts'
 import { useDeclaredReserve } from '../../platform/sql/internal.ts'
 import type { TransactionsOptions } from '../options.ts'
 import type { DatabaseHandle } from '../resource/handle.ts'
+import { DATABASE_GROUP } from './database-group-key.ts'
 import type { Transaction } from './transaction.ts'
-
-/** The key under which the `introspection` of a Kysely instance of `fenbu/dal` holds its `DatabaseGroup`. */
-export const DATABASE_GROUP: unique symbol = Symbol.for('fenbu.databaseGroup')
 
 /** One handle that stands for several databases, such as a sharded Kysely instance. Each member is a branch of its own. */
 export interface DatabaseGroup<Manager = unknown> {
