@@ -45,6 +45,7 @@ import { Pivots } from './saga/pivot.ts'
 import { runningStep } from './saga/running-step.ts'
 import { type IdempotentContext, type Step, type StepFunctions, signalOf } from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
+import { markGuarded } from './saga/unstarted-actions.ts'
 import { stuckWorkTask } from './stuck-work-logger.ts'
 import type { TransactionWorld } from './world.ts'
 
@@ -393,7 +394,7 @@ export class Transactions implements AsyncClosable {
     work: (tx: Transaction, ...values: Values) => Promise<Result>,
   ): (...values: Values) => Promise<Result> {
     const barrier = this.#barrierOf('guarded', database)
-    return async (...values) => {
+    return markGuarded(async (...values: Values) => {
       const step = runningStep()
       if (step === undefined) throw txError('TX_NO_STEP', 'a guarded function was called outside of a step')
       await barrier.table.open()
@@ -412,7 +413,7 @@ export class Transactions implements AsyncClosable {
       )
       // Only `confirm` and `cancel` are skipped, and their results are not used.
       return result as Result
-    }
+    })
   }
 
   /**

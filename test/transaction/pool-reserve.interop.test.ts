@@ -89,9 +89,10 @@ describe('declarePoolReserve', () => {
     )
     const program = code
       .replace('process.env.DATABASE_URL!', JSON.stringify(pool.options.connectionString))
-      .replace(': string', '')
+      .replaceAll(': string', '')
 
-    await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program])
+    const { stderr } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program])
+    expect(stderr).not.toContain('Fenbu')
     expect((await pool.query('select from orders union all select from attempts')).rowCount).toBe(200)
   })
 })
@@ -142,3 +143,36 @@ it.each(['manager', 'inbox'])(
       )
   },
 )
+
+it.each([
+  ['a guarded function', 0, (guarded) => guarded],
+  ['any other function', 2, (guarded) => () => guarded()],
+])('if %s gets no connection as an action, its cancel writes %i barrier rows', async (_, rows, actionOf) => {
+  const pool = await pgPool(1)
+  const transactions = await closing(connect({ log: pool.options.connectionString, databases: { pool } }))
+  const work = vi.fn(async () => {})
+  const guarded = transactions.guarded(pool, work)
+  const step = transactions.step('step', { action: actionOf(guarded), cancel: guarded })
+  const barrierRows = async () => (await pool.query('select from fenbu_barrier')).rowCount
+  const failure = new Error('given up')
+  const failAfter = (begin) =>
+    expect(transactions.run((tx) => begin(tx).then(() => Promise.reject(failure)))).rejects.toBe(failure)
+
+  await failAfter((tx) => tx.call(step, null))
+  await expect.poll(() => work).toHaveBeenCalledTimes(2)
+  const before = await barrierRows()
+
+  const request = vi.spyOn(PoolAdmission.prototype, 'request')
+  onTestFinished(() => request.mockRestore())
+  await failAfter(async (tx) => {
+    await tx.use(pool)
+    const called = tx.call(step, null)
+    await expect.poll(() => request.mock.results.at(-1).value.isGranted).toBe(false)
+    request.mock.results.at(-1).value.cancel(failure)
+    await expect(called).rejects.toThrow()
+  })
+  await transactions.close()
+
+  expect(work).toHaveBeenCalledTimes(2)
+  expect(await barrierRows()).toBe(before + rows)
+})

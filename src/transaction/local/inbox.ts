@@ -20,6 +20,7 @@ import { Barrier } from '../saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
 import { type IdempotentContext, type RunningStep, signalOf } from '../saga/step.ts'
+import { markGuarded } from '../saga/unstarted-actions.ts'
 import { NODE_WORLD } from '../world.ts'
 
 /** Options of `openInbox`. */
@@ -167,7 +168,7 @@ class LocalInbox<Client> implements Inbox<Client> {
     work: (tx: TransactionOf<Client>, ...values: Values) => Promise<Result>,
   ): (...values: Values) => Promise<Result> {
     checkFunction('inbox.guarded', 'work', work)
-    return async (...values) => {
+    return markGuarded(async (...values: Values) => {
       const step = currentStep()
       const result = await oncePerDatabase(step, this.#database, () =>
         this.#transaction(retryKeyOf(step), limitsOf(step), async (tx) =>
@@ -180,7 +181,7 @@ class LocalInbox<Client> implements Inbox<Client> {
       )
       // Only `confirm` and `cancel` are skipped, and their results are not used.
       return result as Result
-    }
+    })
   }
 
   async guard<Result>(tx: TransactionOf<Client>, work: () => Promise<Result>): Promise<Result | undefined> {

@@ -9,6 +9,7 @@ import {
 } from '../../platform/base/index.ts'
 import { isConflict, TransactionHolder, txError, waitingHolder } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
+import { runningCall } from '../../rpc/internal.ts'
 import { TxAborted } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'
@@ -127,6 +128,7 @@ export class RemoteBranches {
     const caller = this.#callerOf(name)
     const isRemote = !(caller instanceof TransactionHolder)
     const transaction = this.#host.open(name, new TransactionHolder(caller, isRemote))
+    transaction.holder.calledWith({ remainingMs: runningCall()?.remainingMs() })
     await this.#checkNotHeldByCaller(name)
     await this.table.open()
     const branch = await this.#begin(transaction, signal)

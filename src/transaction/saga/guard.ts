@@ -2,15 +2,18 @@ import type { TableDatabase, WorkLimits } from '../../platform/sql/internal.ts'
 import { txError } from '../../platform/sql/internal.ts'
 import { barrierOpsOf, barrierVerdict, type StepOperation } from '../core/index.ts'
 import { type RunningStep, signalOf } from './step.ts'
+import { noteStart } from './unstarted-actions.ts'
 
 /**
  * Whether the operation of a step must run: only once, no action after its compensation, and no empty compensation.
  * `insertRow` inserts a barrier row in the step's transaction, and returns false if it existed.
  */
 export async function passesBarrier(
-  { gid, number, operation }: RunningStep,
+  step: RunningStep,
   insertRow: (operation: StepOperation) => Promise<boolean>,
 ): Promise<boolean> {
+  noteStart(step)
+  const { gid, number, operation } = step
   const added: StepOperation[] = []
   for (const each of barrierOpsOf(operation)) if (await insertRow(each)) added.push(each)
   const verdict = barrierVerdict(operation, added)

@@ -31,6 +31,7 @@ import { runStep } from './running-step.ts'
 import { sagaResource } from './saga-resource.ts'
 import { type AnyStep, type Step, type StepFunctions, watchedFunctions } from './step.ts'
 import type { StepCalls } from './step-calls.ts'
+import { skippingEmptyCancels } from './unstarted-actions.ts'
 
 /** A failed confirm or cancel, as published on `STUCK_CHANNEL`. */
 export interface StuckStep {
@@ -114,7 +115,11 @@ export class Steps {
     checkFunction(`step ${name}`, 'action', functions.action)
     checkFunction(`step ${name}`, 'cancel', functions.cancel)
     if (functions.confirm !== undefined) checkFunction(`step ${name}`, 'confirm', functions.confirm)
-    const step = { name, functions: watchedFunctions(name, functions), ...traits }
+    const step = {
+      name,
+      functions: skippingEmptyCancels(functions, watchedFunctions(name, functions)),
+      ...traits,
+    }
     this.#known.set(name, step)
     // Recovery starts with the first definition.
     if (this.#known.size === 1) {

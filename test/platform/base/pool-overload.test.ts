@@ -4,6 +4,8 @@ import { ConnectionHolder, PoolAdmission } from '../../../src/platform/base/inde
 
 const TIMEOUT_MS = 3_000
 
+const stepOf = (saga) => Object.assign(new ConnectionHolder(saga), { isPartOfParent: true })
+
 function openPools(sizes: number[], isDeclared = true) {
   const time = new VirtualTime()
   const world = { timers: time.timers, clock: { monotonicMs: () => time.nowMs } }
@@ -35,7 +37,7 @@ function openPools(sizes: number[], isDeclared = true) {
     const permits = []
     const step = async (ms: number, pool = 0) => {
       if (root.hasEnded) return
-      const permit = ask(limited(new ConnectionHolder(root)), pool)
+      const permit = ask(limited(stepOf(root)), pool)
       permits.push(permit)
       await permit.granted
       await sleep(ms)
@@ -85,13 +87,22 @@ it('serves all of a fixed number of callers again after a pause, although their 
   expect(failedAtMs.at(-1)).toBeLessThan(60_000)
 })
 
-it('serves the oldest chain first, and not the oldest request', () => {
-  const { ask } = openPools([1])
-  const old = new ConnectionHolder()
-  const [running, young] = [ask(new ConnectionHolder()), ask(new ConnectionHolder())]
-  const step = ask(new ConnectionHolder(old))
-  running.release()
-  expect([step.isGranted, young.isGranted]).toEqual([true, false])
+it.each([
+  ['a newer transaction', true, {}],
+  ['one whose caller or pool has a limit of its own', false, { hasOtherLimit: true }],
+  ['one with a shorter limit', false, { timeLimit: { startMs: 0, timeoutMs: 1_000 } }],
+  ['work without a deadline', false, { timeLimit: undefined }],
+  ['a confirm or cancel', false, { keepsTurn: true }],
+])('the step of an older saga overtakes %s: %s', (_, overtakes, traits) => {
+  const { ask, limited } = openPools([1])
+  const [first, second, saga] = [ask(limited()), ask(limited()), limited()]
+  const newer = ask(Object.assign(limited(), traits))
+  const independent = ask(limited(new ConnectionHolder(saga)))
+  const step = ask(limited(stepOf(saga)))
+
+  first.release()
+  second.release()
+  expect([step, newer, independent].map(({ isGranted }) => isGranted)).toEqual([overtakes, !overtakes, false])
 })
 
 it.each([
@@ -104,8 +115,8 @@ it.each([
   ['work without a deadline', true, () => new ConnectionHolder()],
   ['a confirm or cancel', true, ({ limited }) => Object.assign(limited(), { keepsTurn: true })],
   [
-    'the nested work of another process',
-    true,
+    'the first call of a transaction of another process',
+    false,
     ({ limited }) => limited(new ConnectionHolder(undefined, true)),
   ],
   ['nested work', true, ({ limited, ask }) => limited(new ConnectionHolder(ask(limited(), 1).holder))],

@@ -38,6 +38,10 @@ export class ConnectionHolder {
   callerDeadlineMs: number | undefined
   /** True if an overloaded queue must not pass it over when it is late, as for a confirm or a cancel. */
   keepsTurn = false
+  /** True if something may give up on it before its own time limit, such as an RPC caller or the driver. */
+  hasOtherLimit = false
+  /** True for a step or a branch of its parent's transaction, and false for an independent transaction. */
+  isPartOfParent = false
   #parent: ConnectionHolder | undefined
   #hasEnded = false
   #children = 0
@@ -53,9 +57,9 @@ export class ConnectionHolder {
     return this.#parent?.hasEnded ? undefined : this.#parent
   }
 
-  /** The outermost holder of the chain. */
+  /** The holder of the transaction that it is a part of. */
   get root(): ConnectionHolder {
-    return this.parent?.root ?? this
+    return this.isPartOfParent && this.parent ? this.parent.root : this
   }
 
   get hasEnded(): boolean {

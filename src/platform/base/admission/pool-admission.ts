@@ -78,14 +78,18 @@ export class PoolAdmission implements PoolState {
   /** Number of callers of `keepLastConnection` that still need it. */
   #lastConnectionUsers = 0
   #ownGroup: Group = { contended: new Set() }
-  /** The roots of the chains that have been granted a connection after a wait. */
+  /** The transactions that have been granted a connection after a wait. */
   readonly #begun = new WeakSet<ConnectionHolder>()
-  /** All waiting requests, ranked by the age of their chains. */
+  /** All waiting requests, ranked by the age of their transactions. */
   readonly #queue = new WaitQueue<Request>((request) => this.#keepsTurn(request))
   /** Those whose chain has another permit, by the nearest holder of one. Requests under one holder are granted in order. */
   readonly #nested = new Map<ConnectionHolder, Set<Request>>()
   /** Those whose caller is in another process. */
   readonly #remote = new Set<Request>()
+  /** The rank of the latest request that must not be overtaken. */
+  #lowestRank = 0
+  /** The longest time limit of a queued transaction since the queue was last empty. */
+  #longestTimeoutMs = 0
   #tick: Timer | undefined
   /** The time since which requests have waited without a release. */
   #stalledSinceMs = 0
@@ -223,15 +227,21 @@ export class PoolAdmission implements PoolState {
 
   /** Passing over nested or begun work would waste what its chain has already done. */
   #keepsTurn({ holder }: Request): boolean {
-    const { root } = holder
-    return (
-      holder.keepsTurn ||
-      holder.hasRemoteCaller ||
-      root.keepsTurn ||
-      root.hasRemoteCaller ||
-      holder.held() > 0 ||
-      this.#begun.has(root)
-    )
+    return holder.keepsTurn || holder.held() > 0 || this.#begun.has(holder.root)
+  }
+
+  /**
+   * Older transactions go first, which turns the short waits of each step into one long wait before the first.
+   * That could exceed a shorter limit. Until work times out, no later request overtakes one that may have it.
+   */
+  #rankOf({ root, hasOtherLimit }: ConnectionHolder): number {
+    if (this.#queue.hasTimedOut) return root.number
+
+    const timeoutMs = root.timeLimit?.timeoutMs ?? 0
+    this.#longestTimeoutMs = Math.max(this.#longestTimeoutMs, timeoutMs)
+    const rank = Math.max(root.number, this.#lowestRank)
+    if (hasOtherLimit || root.keepsTurn || timeoutMs < this.#longestTimeoutMs) this.#lowestRank = rank
+    return rank
   }
 
   get #nowMs(): number {
@@ -294,7 +304,7 @@ export class PoolAdmission implements PoolState {
 
     // Lateness is measured from here, or all that have waited long for another pool would be equally late.
     request.timeLeft = request.holder.timeLeft(request.queuedAtMs)
-    this.#queue.add(request, request.timeLeft, request.holder.root.number)
+    this.#queue.add(request, request.timeLeft, this.#rankOf(request.holder))
     if (nearest) this.#nest(request, nearest)
     else if (request.holder.hasRemoteCaller) this.#remote.add(request)
     this.#update()
@@ -319,6 +329,8 @@ export class PoolAdmission implements PoolState {
 
     if (this.#queue.size > 0) return
     this.#hasStalled = false
+    this.#lowestRank = 0
+    this.#longestTimeoutMs = 0
     this.#tick?.cancel()
     this.#tick = undefined
   }
@@ -342,12 +354,12 @@ export class PoolAdmission implements PoolState {
     const { contended } = this.#group
     while (contended.size > 0) {
       const open = [...contended].filter((pool) => pool.#queue.size > 0 && freeIn(pool) > 0)
-      // Admitted work comes first. The oldest chain of the group follows, so that no pool starves another.
+      // Admitted work comes first. The pools then take turns by their oldest requests, so that no pool starves another.
       const next =
         open.flatMap((pool) => pool.#overtaking() ?? []).at(0) ??
         open
           .flatMap((pool) => pool.#queue.next(this.#nowMs) ?? [])
-          .sort((a, b) => a.holder.root.number - b.holder.root.number)
+          .sort((a, b) => firstOf(a.pool.#queue).number - firstOf(b.pool.#queue).number)
           .find((request) => request.pool.#mayGrantInTurn(request))
       if (next === undefined) return
       next.pool.#grant(next)
@@ -378,7 +390,8 @@ export class PoolAdmission implements PoolState {
 
     // Processes that call each other would deadlock unless each always runs one of the other's calls.
     if (this.#remote.size === 0 || [...this.granted].some(({ isRemote }) => isRemote)) return undefined
-    const remote = firstOf(this.#remote)
+    const next = this.#queue.next(this.#nowMs)
+    const remote = next && this.#remote.has(next) ? next : firstOf(this.#remote)
     return this.#isSafeAfter(remote, KNOWN_DEPTH) ? remote : undefined
   }
 

@@ -1,10 +1,14 @@
 import type { ConnectionHolder, Permit } from './holder.ts'
 import type { TimeLimit } from './wait-queue.ts'
 
+let requests = 0
+
 /** A request for one connection of a pool, from its arrival until its release. */
 export class PoolRequest<Pool extends { remove(request: PoolRequest<Pool>): void }> implements Permit {
   readonly pool: Pool
   readonly label: string
+  /** Numbers the requests of all pools in the order of their arrival. */
+  readonly number: number = ++requests
   /** The other pools that its chain was already using when it arrived. */
   readonly earlierPools: readonly Pool[]
   holder: ConnectionHolder

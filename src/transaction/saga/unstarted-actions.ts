@@ -1,0 +1,61 @@
+// A saga that times out in the queue of a pool must still cancel its step. That empty compensation takes a
+// connection for about as long as a short action does, so at twice its capacity a pool would do nothing else.
+// It is needless if the action is itself a guarded function and never reached its barrier, because nothing
+// can then take effect later. Any other action may have sent a call that is still under way.
+import { txError } from '../../platform/sql/internal.ts'
+import { runningStep } from './running-step.ts'
+import type { RunningStep, StepFunctions } from './step.ts'
+
+/** Bounds the entries whose cancel another process has run. Without its entry, a cancel runs as usual. */
+const UNSTARTED_MAX = 100_000
+
+const guardedFunctions = new WeakSet<object>()
+const states = new WeakMap<RunningStep, 'started' | 'withdrawn'>()
+
+/** Marks a function that has no effect before it calls `noteStart`. */
+export function markGuarded<Guarded extends object>(guarded: Guarded): Guarded {
+  guardedFunctions.add(guarded)
+  return guarded
+}
+
+/** Called before the first barrier row of a step is written. Fails if its cancel may have been skipped. */
+export function noteStart(step: RunningStep): void {
+  if (states.get(step) === 'withdrawn')
+    throw txError('TX_STEP_OVER', `step ${step.number} of ${step.gid} had failed before it got a connection`)
+  states.set(step, 'started')
+}
+
+/** Returns `watched`, the wrappers of `given`, with a cancel that is skipped after an unstarted action. */
+export function skippingEmptyCancels<Input, Result>(
+  given: StepFunctions<Input, Result>,
+  watched: StepFunctions<Input, Result>,
+): StepFunctions<Input, Result> {
+  const areGuarded = (): boolean => guardedFunctions.has(given.action) && guardedFunctions.has(given.cancel)
+  if (!areGuarded()) return watched
+
+  const unstarted = new Set<string>()
+  return {
+    ...watched,
+    async action(input, call) {
+      try {
+        return await watched.action(input, call)
+      } catch (error) {
+        const step = runningStep()
+        if (step && !states.has(step) && areGuarded()) {
+          states.set(step, 'withdrawn')
+          if (unstarted.size >= UNSTARTED_MAX) unstarted.clear()
+          unstarted.add(keyOf(step))
+        }
+        throw error
+      }
+    },
+    async cancel(input, call) {
+      const step = runningStep()
+      if (!step || !unstarted.delete(keyOf(step))) await watched.cancel(input, call)
+    },
+  }
+}
+
+function keyOf({ number, gid }: RunningStep): string {
+  return `${number} ${gid}`
+}
