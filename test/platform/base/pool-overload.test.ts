@@ -135,3 +135,16 @@ it.each([
   running.release()
   expect([late.isGranted, recent.isGranted]).toEqual([keepsTurn, !keepsTurn])
 })
+
+it('keeps its order after the timeout of work with a much shorter limit', async () => {
+  const { ask, limited, runUntil } = openPools([1])
+  const [running, late] = [ask(limited()), ask(limited())]
+  const impatient = ask(Object.assign(limited(), { callerDeadlineMs: 200 }))
+  await runUntil(200)
+  impatient.cancel(new Error('timed out'))
+
+  await runUntil(2_500)
+  ask(limited())
+  running.release()
+  expect(late.isGranted).toBe(true)
+})

@@ -2,8 +2,9 @@ import type { Clock } from '../world/clock.ts'
 import type { Timer, Timers } from '../world/timers.ts'
 import type { ConnectionHolder, Permit } from './holder.ts'
 import { PoolRequest } from './request.ts'
+import { RequestQueue } from './request-queue.ts'
 import { FULL_CLAIM, freeIn, isSafe, KNOWN_DEPTH, type PoolState, safeClaimIn } from './safety.ts'
-import { deadlineOf, isLate, LATE_SHARE, WaitQueue } from './wait-queue.ts'
+import { isLate, LATE_SHARE } from './wait-queue.ts'
 
 export interface AdmissionOptions {
   /** The number of connections of the pool. */
@@ -78,18 +79,11 @@ export class PoolAdmission implements PoolState {
   /** Number of callers of `keepLastConnection` that still need it. */
   #lastConnectionUsers = 0
   #ownGroup: Group = { contended: new Set() }
-  /** The transactions that have been granted a connection after a wait. */
-  readonly #begun = new WeakSet<ConnectionHolder>()
-  /** All waiting requests, ranked by the age of their transactions. */
-  readonly #queue = new WaitQueue<Request>((request) => this.#keepsTurn(request))
+  readonly #queue = new RequestQueue<Request>()
   /** Those whose chain has another permit, by the nearest holder of one. Requests under one holder are granted in order. */
   readonly #nested = new Map<ConnectionHolder, Set<Request>>()
   /** Those whose caller is in another process. */
   readonly #remote = new Set<Request>()
-  /** The rank of the latest request that must not be overtaken. */
-  #lowestRank = 0
-  /** The longest time limit of a queued transaction since the queue was last empty. */
-  #longestTimeoutMs = 0
   #tick: Timer | undefined
   /** The time since which requests have waited without a release. */
   #stalledSinceMs = 0
@@ -204,7 +198,7 @@ export class PoolAdmission implements PoolState {
 
   /** Takes back a permit or a request. Only `PoolRequest` calls it. */
   remove(request: Request): void {
-    if (this.#hasTimedOut(request)) this.#queue.noteTimeout(this.#nowMs, request)
+    if (request.granted) this.#queue.noteEnd(request, this.granted.has(request), this.#nowMs)
 
     // The end of a loan does not show that the other holders make progress.
     if (!this.granted.delete(request)) this.#dequeue(request)
@@ -214,34 +208,6 @@ export class PoolAdmission implements PoolState {
     this.#update()
     this.#dispatch()
     if (request.isLoan) this.#lendReserve()
-  }
-
-  /** Whether a request that is being removed has waited, and has then run out of time. */
-  #hasTimedOut(request: Request): boolean {
-    const { timeLeft } = request
-    if (!request.granted || !timeLeft) return false
-
-    // The timer that withdraws a waiting request may fire early, or run in the process of its caller.
-    return this.granted.has(request) ? this.#nowMs >= deadlineOf(timeLeft) : isLate(timeLeft, this.#nowMs)
-  }
-
-  /** Passing over nested or begun work would waste what its chain has already done. */
-  #keepsTurn({ holder }: Request): boolean {
-    return holder.keepsTurn || holder.held() > 0 || this.#begun.has(holder.root)
-  }
-
-  /**
-   * Older transactions go first, which turns the short waits of each step into one long wait before the first.
-   * That could exceed a shorter limit. Until work times out, no later request overtakes one that may have it.
-   */
-  #rankOf({ root, hasOtherLimit }: ConnectionHolder): number {
-    if (this.#queue.hasTimedOut) return root.number
-
-    const timeoutMs = root.timeLimit?.timeoutMs ?? 0
-    this.#longestTimeoutMs = Math.max(this.#longestTimeoutMs, timeoutMs)
-    const rank = Math.max(root.number, this.#lowestRank)
-    if (hasOtherLimit || root.keepsTurn || timeoutMs < this.#longestTimeoutMs) this.#lowestRank = rank
-    return rank
   }
 
   get #nowMs(): number {
@@ -301,10 +267,7 @@ export class PoolAdmission implements PoolState {
   #enqueue(request: Request, nearest: ConnectionHolder | undefined): void {
     request.queuedAtMs = this.#nowMs
     if (this.#queue.size === 0) this.#stalledSinceMs = request.queuedAtMs
-
-    // Lateness is measured from here, or all that have waited long for another pool would be equally late.
-    request.timeLeft = request.holder.timeLeft(request.queuedAtMs)
-    this.#queue.add(request, request.timeLeft, this.#rankOf(request.holder))
+    this.#queue.add(request)
     if (nearest) this.#nest(request, nearest)
     else if (request.holder.hasRemoteCaller) this.#remote.add(request)
     this.#update()
@@ -329,8 +292,6 @@ export class PoolAdmission implements PoolState {
 
     if (this.#queue.size > 0) return
     this.#hasStalled = false
-    this.#lowestRank = 0
-    this.#longestTimeoutMs = 0
     this.#tick?.cancel()
     this.#tick = undefined
   }
@@ -338,7 +299,7 @@ export class PoolAdmission implements PoolState {
   #grant(request: Request): void {
     this.#dequeue(request)
     this.granted.add(request)
-    if (request.granted) this.#begun.add(request.holder.root)
+    if (request.granted) this.#queue.noteGrant(request)
     this.#update()
     request.grant()
   }
