@@ -25,7 +25,7 @@ export type RoleName = keyof typeof ROLES
 
 const OPTIONS = [
   ...['role', 'data', 'server-port', 'port', 'mode', 'shards', 'lock', 'mail'],
-  ...['chaos-seed', 'chaos-share', 'store-at-once', 'each-ms', 'buyer-at-once'],
+  ...['chaos-seed', 'chaos-share', 'each-ms', 'buyer-at-once'],
 ]
 
 /**

@@ -1,5 +1,8 @@
 /** The service interfaces. Providers implement them, and callers import nothing else. */
 
+/** Timeout of a call of `OrderService` for which a customer waits, in ms. */
+export const ORDER_TIMEOUT_MS = 3_000
+
 /** Orders. The client's request id is the idempotency key of `buy`; a call without a key always places a new order. */
 export interface OrderService {
   /**

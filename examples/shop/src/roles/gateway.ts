@@ -1,7 +1,13 @@
 import { govern } from 'fenbu/governance'
 import { requestIdReused } from '../domain/errors.ts'
 import { PAY_WITHIN_MS } from '../domain/request.ts'
-import type { AcceptedOrder, OrderService, Progress, StockService } from '../domain/services.ts'
+import {
+  type AcceptedOrder,
+  ORDER_TIMEOUT_MS,
+  type OrderService,
+  type Progress,
+  type StockService,
+} from '../domain/services.ts'
 import { AcceptedOrders } from '../gateway/accepted-orders.ts'
 import { HttpEndpoint } from '../gateway/http-endpoint.ts'
 import { type Backend, route } from '../gateway/routes.ts'
@@ -15,8 +21,8 @@ import type { RoleContext, RunningRole } from './role-context.ts'
 const CONFIRM_TIMEOUT_MS = 3_000
 
 /**
- * Admission control for synchronous orders. More orders in flight would only wait for the databases, until they time out
- * with an unknown outcome and their work is lost. An order that is refused here has not run.
+ * Admission control for synchronous orders. A burst can wait longer here than at the providers, where the wait
+ * counts towards the timeout. An order that is refused here has not run.
  */
 const ADMISSION = { maxConcurrent: 64, maxQueued: 192, maxWaitMs: 5_000 }
 
@@ -33,7 +39,7 @@ export async function openGateway({
   traces.follow('order', 'stock')
   traces.listen((trace) => page.board.add(trace))
   const orders = app.service<OrderService>('order', {
-    timeoutMs: 3_000,
+    timeoutMs: ORDER_TIMEOUT_MS,
     idempotent: ['buy', 'pay', 'find'],
     limit: { type: 'token-bucket', perSecond: 20_000 },
   })

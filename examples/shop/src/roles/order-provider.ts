@@ -2,15 +2,19 @@ import { type FencedLease, fenced } from 'fenbu/lock'
 import { SESSION_MS } from '../child/connect-shop.ts'
 import { urlOf } from '../child/role.ts'
 import { Orders } from '../domain/orders.ts'
-import type { OrderService, StockService } from '../domain/services.ts'
+import { ORDER_TIMEOUT_MS, type OrderService, type StockService } from '../domain/services.ts'
 import { crashAtRandom, NO_CHAOS } from '../load/crash-points.ts'
 import { MODE_NAMES } from '../modes/mode.ts'
 import { MODES } from '../modes/modes.ts'
+import { CONNECTIONS_MAX } from '../stores/database.ts'
 import type { RoleContext, RunningRole } from './role-context.ts'
 
-/** Queue length and wait limit of the bulkhead. */
-const WAITING_MAX = 1_000
-const WAIT_MS_MAX = 3_000
+/**
+ * Calls beyond the size of the pool wait here, and not for a connection. A call that is admitted has half of its
+ * timeout left. With a longer wait, an overloaded provider would start each call too late to finish it. The
+ * queue holds the orders that one gateway admits. Further calls are refused at once, in time for a retry.
+ */
+const BULKHEAD = { maxConcurrent: CONNECTIONS_MAX, maxQueued: 64, maxWaitMs: ORDER_TIMEOUT_MS / 2 }
 
 /**
  * Duration of the worker id reservation, in ms. Order numbers survive a coordinator outage this long, and a killed
@@ -22,7 +26,6 @@ const RESERVE_MS = 300_000
 export async function provideOrders(roleContext: RoleContext): Promise<RunningRole> {
   const { options, folder, app, topics, traces } = roleContext
   const share = options.share('chaos-share')
-  const atOnce = options.number('store-at-once', 0)
   const stores = await roleContext.stores()
   traces.follow('stock')
   // These methods run behind the sub-transaction barrier, which makes them idempotent.
@@ -47,9 +50,7 @@ export async function provideOrders(roleContext: RoleContext): Promise<RunningRo
     metadata: { name: options.name, pid: String(process.pid) },
     // The database deduplicates by request id, and a retry after a failure must run the handler again.
     deduplicate: false,
-    ...(atOnce > 0 && {
-      bulkhead: { maxConcurrent: atOnce, maxQueued: WAITING_MAX, maxWaitMs: WAIT_MS_MAX },
-    }),
+    bulkhead: BULKHEAD,
   })
   return { url: urlOf(provided) }
 }

@@ -22,7 +22,7 @@ export interface Database extends Statements {
 }
 
 /** Pool size per database and process. */
-const CONNECTIONS_MAX = 8
+export const CONNECTIONS_MAX = 8
 
 /** Opens a database. A run has its own SQLite files, or its own schemas on a server. */
 export function openDatabase(url: string, schema: string): Promise<Database> {

@@ -204,10 +204,10 @@ export class Shop {
 const CRASH_SHARE = 0.04
 
 /**
- * Simulates a remote database during a burst: concurrency per provider, and delay per order. The buyer's concurrency
+ * Simulates a remote database during a burst, with a delay for each order. The buyer's concurrency
  * stays below the capacity of two providers.
  */
-const STORE = { 'store-at-once': 8, 'each-ms': 100, 'buyer-at-once': 12 }
+const STORE = { 'each-ms': 100, 'buyer-at-once': 12 }
 
 /** Drain timeout, in ms, after which a process is killed. */
 const DRAIN_MS_MAX = 10_000
