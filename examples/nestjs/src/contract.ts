@@ -1,4 +1,7 @@
-// The types that the services share.
+// The types and constants that the services share.
+
+/** The timeout of a call from one service to another. */
+export const CALL_TIMEOUT_MS = 10_000
 
 export interface OrderLine {
   readonly item: string

@@ -6,9 +6,10 @@ import { Test } from '@nestjs/testing'
 import type { App } from 'fenbu'
 import { FENBU_APP, FENBU_WORKFLOWS } from 'fenbu/nestjs'
 import { type TestWorkflows, testWorkflows } from 'fenbu/testing'
+import { declarePoolReserve } from 'fenbu/transaction'
 import request from 'supertest'
 import { DataSource } from 'typeorm'
-import type { Stock } from '../src/contract'
+import type { Deliveries, Stock } from '../src/contract'
 import { DeliveryModule } from '../src/delivery/delivery.module'
 import { configure } from '../src/orders/configure'
 import { KeepAliveDrain } from '../src/orders/keep-alive-drain'
@@ -96,6 +97,36 @@ test('the guard of the stock service refuses a caller without the token', async 
     code: 'RPC_HTTP_EXCEPTION',
     details: { status: 403 },
   })
+})
+
+/** Makes two calls while the only connection of the service's pool is taken. */
+async function expectOneRefusal(service: INestApplicationContext, call: () => Promise<unknown>) {
+  const runner = service.get(DataSource).createQueryRunner()
+  await runner.connect()
+  const calls = [call(), call()]
+  await expect(Promise.race(calls).finally(() => runner.release())).rejects.toMatchObject({
+    code: 'GOVERNANCE_BULKHEAD_FULL',
+    message: expect.stringContaining('within 5000 ms'),
+  })
+  await Promise.any(calls)
+}
+
+test('a busy service refuses the call that its pool has no room for, and finishes the other', async () => {
+  const app = orders.get<App>(FENBU_APP)
+  const options = { timeoutMs: 50_000, retries: 0 }
+  const metadata = { authorization: `Bearer ${process.env.STOCK_TOKEN}` }
+  const stocks = app.service<Stock>('stock', { ...options, metadata })
+  const deliveries = app.service<Deliveries>('delivery', options)
+  await Promise.all([
+    expectOneRefusal(stock, () => stocks.release(randomUUID(), { item: 'keyboard', quantity: 1 })),
+    expectOneRefusal(delivery, () => deliveries.trackingNumberOf(randomUUID())),
+  ])
+})
+
+test('the pool of the orders service has a reserve of one connection', () => {
+  // A pool that is in use accepts only the reserve that it already has.
+  expect(() => declarePoolReserve(orders.get(DataSource), 2)).toThrow('declarePoolReserve')
+  expect(() => declarePoolReserve(orders.get(DataSource), 1)).not.toThrow()
 })
 
 test('a keep-alive connection gets one more response during the shutdown', async () => {

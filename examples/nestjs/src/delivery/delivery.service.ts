@@ -3,12 +3,14 @@ import type { MessageContext, Queue } from 'fenbu/mq'
 import { Consume, InjectInbox, InjectQueue, Provide, Subscribe } from 'fenbu/nestjs'
 import type { Inbox } from 'fenbu/transaction'
 import { DataSource } from 'typeorm'
+import { bulkheadFor } from '../bulkhead'
 import { type Deliveries, ORDER_PAID, type OrderPaid } from '../contract'
+import { databases } from '../databases'
 import { Courier } from './courier'
 import { Delivery } from './delivery.entity'
 
 @Injectable()
-@Provide<Deliveries>('delivery', { methods: ['trackingNumberOf'] })
+@Provide<Deliveries>('delivery', { methods: ['trackingNumberOf'], bulkhead: bulkheadFor(databases.delivery) })
 export class DeliveryService implements Deliveries {
   constructor(
     private readonly source: DataSource,

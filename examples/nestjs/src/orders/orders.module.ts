@@ -2,8 +2,9 @@ import { Module } from '@nestjs/common'
 import { TerminusModule } from '@nestjs/terminus'
 import { TypeOrmModule } from '@nestjs/typeorm'
 import { FenbuModule } from 'fenbu/nestjs'
+import { declarePoolReserve } from 'fenbu/transaction'
 import { DataSource } from 'typeorm'
-import { ORDER_PAID } from '../contract'
+import { CALL_TIMEOUT_MS, ORDER_PAID } from '../contract'
 import { databases } from '../databases'
 import { HealthController } from './health.controller'
 import { KeepAliveDrain } from './keep-alive-drain'
@@ -16,7 +17,16 @@ import { ReportsService } from './reports.service'
 @Module({
   imports: [
     TerminusModule,
-    TypeOrmModule.forRoot(databases.orders),
+    TypeOrmModule.forRootAsync({
+      useFactory: () => databases.orders,
+      async dataSourceFactory() {
+        const source = await new DataSource(databases.orders).initialize()
+        // A saga with a key holds a connection from its start, and workflows need one to renew their leases.
+        // New transactions therefore leave one connection free.
+        declarePoolReserve(source, 1)
+        return source
+      },
+    }),
     FenbuModule.forRootAsync({
       inject: [DataSource],
       useFactory: (orders: DataSource) => ({
@@ -34,11 +44,11 @@ import { ReportsService } from './reports.service'
         // The token is the service's and not the customer's, because another process may have to compensate a step.
         {
           service: 'stock',
-          timeoutMs: 10_000,
+          timeoutMs: CALL_TIMEOUT_MS,
           // A factory runs at start-up, so it also sees variables that are loaded after this file.
           useFactory: () => ({ metadata: { authorization: `Bearer ${process.env.STOCK_TOKEN}` } }),
         },
-        { service: 'delivery', timeoutMs: 10_000 },
+        { service: 'delivery', timeoutMs: CALL_TIMEOUT_MS },
       ],
       topics: [ORDER_PAID],
       outbox: { client: DataSource },

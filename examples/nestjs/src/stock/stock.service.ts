@@ -2,13 +2,15 @@ import { ConflictException, Injectable, NotFoundException, UseGuards } from '@ne
 import { InjectInbox, Provide } from 'fenbu/nestjs'
 import type { Inbox } from 'fenbu/transaction'
 import { DataSource, type EntityManager } from 'typeorm'
+import { bulkheadFor } from '../bulkhead'
 import type { OrderLine, Stock } from '../contract'
+import { databases } from '../databases'
 import { Item } from './item.entity'
 import { TokenGuard } from './token.guard'
 
 @Injectable()
 @UseGuards(TokenGuard)
-@Provide<Stock>('stock', { methods: ['take', 'putBack', 'release'] })
+@Provide<Stock>('stock', { methods: ['take', 'putBack', 'release'], bulkhead: bulkheadFor(databases.stock) })
 export class StockService implements Stock {
   constructor(
     private readonly source: DataSource,
