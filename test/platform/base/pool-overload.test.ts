@@ -88,21 +88,26 @@ it('serves all of a fixed number of callers again after a pause, although their 
 })
 
 it.each([
-  ['a newer transaction', true, {}],
-  ['one whose caller or pool has a limit of its own', false, { hasOtherLimit: true }],
-  ['one with a shorter limit', false, { timeLimit: { startMs: 0, timeoutMs: 1_000 } }],
-  ['work without a deadline', false, { timeLimit: undefined }],
-  ['a confirm or cancel', false, { keepsTurn: true }],
-])('the step of an older saga overtakes %s: %s', (_, overtakes, traits) => {
-  const { ask, limited } = openPools([1])
-  const [first, second, saga] = [ask(limited()), ask(limited()), limited()]
-  const newer = ask(Object.assign(limited(), traits))
+  ['has just arrived', true, 100],
+  ['has waited, while the saga is in time', false, 1_000],
+  ['has waited, once the saga is late', true, 2_000],
+])('the step of an older saga overtakes a transaction that %s: %s', async (_, overtakes, atMs) => {
+  const { ask, limited, runUntil } = openPools([1])
+  const [running, saga] = [ask(limited()), limited()]
+  const newer = ask(limited())
+  await runUntil(atMs)
   const independent = ask(limited(new ConnectionHolder(saga)))
   const step = ask(limited(stepOf(saga)))
 
-  first.release()
-  second.release()
+  running.release()
   expect([step, newer, independent].map(({ isGranted }) => isGranted)).toEqual([overtakes, !overtakes, false])
+})
+
+it('completes a part of a burst of sagas that is twice as large as their time allows', async () => {
+  const { runUntil, saga } = openPools([10])
+  const outcomes = Array.from({ length: 300 }, () => saga((step) => step(100).then(() => step(100))))
+  await runUntil(2 * TIMEOUT_MS)
+  expect((await Promise.all(outcomes)).filter(Boolean).length).toBeGreaterThan(75)
 })
 
 it.each([

@@ -38,8 +38,6 @@ export class ConnectionHolder {
   callerDeadlineMs: number | undefined
   /** True if an overloaded queue must not pass it over when it is late, as for a confirm or a cancel. */
   keepsTurn = false
-  /** True if something may give up on it before its own time limit, such as an RPC caller or the driver. */
-  hasOtherLimit = false
   /** True for a step or a branch of its parent's transaction, and false for an independent transaction. */
   isPartOfParent = false
   #parent: ConnectionHolder | undefined

@@ -1,6 +1,9 @@
 import type { ConnectionHolder } from './holder.ts'
 import { deadlineOf, isLate, type TimeLimit, WaitQueue } from './wait-queue.ts'
 
+/** Wait after which older transactions overtake a request only under overload, in ms. */
+const OVERTAKEN_MS_MAX = 250
+
 interface QueuedRequest {
   readonly holder: ConnectionHolder
   readonly queuedAtMs: number
@@ -12,11 +15,7 @@ export class RequestQueue<Request extends QueuedRequest> {
   readonly #queue = new WaitQueue<Request>((request) => this.#keepsTurn(request))
   /** The transactions that have been granted a connection after a wait. */
   readonly #begun = new WeakSet<ConnectionHolder>()
-  /** The rank of the latest request that must not be overtaken. */
-  #lowestRank = 0
-  /** The longest time limit of a queued transaction since the queue was last empty. */
-  #longestTimeoutMs = 0
-  /** The most time that a request has had left, among those that have timed out since then. */
+  /** The longest limit of a request that has timed out since the queue was last empty. */
   #longestTimedOutMs = 0
 
   get size(): number {
@@ -34,23 +33,28 @@ export class RequestQueue<Request extends QueuedRequest> {
   }
 
   add(request: Request): void {
-    if (this.size === 0) {
-      this.#lowestRank = 0
-      this.#longestTimeoutMs = 0
-      this.#longestTimedOutMs = 0
-    }
+    if (this.size === 0) this.#longestTimedOutMs = 0
 
     // Lateness is measured from here, or all that have waited long for another pool would be equally late.
     request.timeLeft = request.holder.timeLeft(request.queuedAtMs)
-    this.#queue.add(request, request.timeLeft, this.#rankOf(request.holder))
+    this.#queue.add(request, request.timeLeft, request.holder.root.number)
   }
 
   delete(request: Request): boolean {
     return this.#queue.delete(request)
   }
 
+  /**
+   * Serving the oldest transaction makes a new one wait for all steps of the older sagas, and its caller may have
+   * a limit that the pool cannot see. That wait is therefore bounded while the older ones are in time anyway.
+   */
   next(nowMs: number): Request | undefined {
-    return this.#queue.next(nowMs)
+    const ofOldest = this.#queue.next(nowMs)
+    const limit = ofOldest?.holder.root.timeLimit
+    if (this.hasTimedOut || (limit && isLate(limit, nowMs))) return ofOldest
+
+    const [first] = this.#queue
+    return first && nowMs - first.queuedAtMs >= OVERTAKEN_MS_MAX ? first : ofOldest
   }
 
   /** Reports that a request has been granted after a wait. */
@@ -77,19 +81,5 @@ export class RequestQueue<Request extends QueuedRequest> {
 
     // Passing over nested or begun work would waste what its chain has already done.
     return holder.keepsTurn || holder.held() > 0 || this.#begun.has(holder.root)
-  }
-
-  /**
-   * Older transactions go first, which turns the short waits of each step into one long wait before the first.
-   * That could exceed a shorter limit. Until work times out, no later request overtakes one that may have it.
-   */
-  #rankOf({ root, hasOtherLimit }: ConnectionHolder): number {
-    if (this.#queue.hasTimedOut) return root.number
-
-    const timeoutMs = root.timeLimit?.timeoutMs ?? 0
-    this.#longestTimeoutMs = Math.max(this.#longestTimeoutMs, timeoutMs)
-    const rank = Math.max(root.number, this.#lowestRank)
-    if (hasOtherLimit || root.keepsTurn || timeoutMs < this.#longestTimeoutMs) this.#lowestRank = rank
-    return rank
   }
 }

@@ -89,7 +89,6 @@ export class ApplicationPool {
 
   /** Asks for the permit to take a connection. `name` is the database's, for messages. */
   request(holder: ConnectionHolder, name: string): Permit {
-    if (this.#waitMs) holder.hasOtherLimit = true
     const permit = this.admission.request(holder, name)
     permit.isConnecting = true
     if (permit.granted && this.#waitMs) this.#limitWait(permit, this.#waitMs)

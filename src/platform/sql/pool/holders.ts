@@ -1,6 +1,6 @@
 // Finds the transaction that waits for a new one, so that pool admission treats both as one chain.
 import { randomBytes } from 'node:crypto'
-import { incomingCalls, incomingHolders, nameHoldersWith } from '../../async-context/internal.ts'
+import { incomingHolders, nameHoldersWith } from '../../async-context/internal.ts'
 import { abortable, ConnectionHolder } from '../../base/index.ts'
 import { nodeClock } from '../../engines/index.ts'
 import type { ApplicationPool } from './application-pool.ts'
@@ -20,9 +20,7 @@ export class TransactionHolder extends ConnectionHolder {
     // Only now, so that the calls of a process without transactions look nothing up.
     nameHoldersWith(currentId)
     const parent = waitingHolder()
-    const holder = new TransactionHolder(parent, parent === undefined && incomingHolders() !== undefined)
-    holder.hasOtherLimit = incomingCalls.getStore()?.ended === false
-    return holder
+    return new TransactionHolder(parent, parent === undefined && incomingHolders() !== undefined)
   }
 
   /** The id for its calls. Undefined if its chain has no connection, unless `announce` was called. */
@@ -39,7 +37,6 @@ export class TransactionHolder extends ConnectionHolder {
   /** Tells the admission that it is a step, a branch or a handler, and how long its caller waits for it. */
   calledWith({ remainingMs, outlivesCaller = false }: WorkLimits): void {
     this.isPartOfParent = true
-    this.hasOtherLimit ||= remainingMs !== undefined
     this.keepsTurn = outlivesCaller
     if (remainingMs !== undefined && !outlivesCaller)
       this.callerDeadlineMs = nodeClock.monotonicMs() + remainingMs
