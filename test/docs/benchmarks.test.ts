@@ -87,10 +87,13 @@ it.each([
   ])
 })
 
-it('the plot shows the present summary', () => {
+it.each([
+  ['benchmarks.svg', 'benchmark-plot.js'],
+  ['surviving-overload.svg', 'overload-plot.js'],
+])('%s shows the present figures', (image, script) => {
   const directory = mkdtempSync(join(tmpdir(), 'fenbu-plot-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const plot = join(directory, 'plot.svg')
-  execFileSync(process.execPath, ['scripts/docs/benchmark-plot.js', plot])
-  expect(readFileSync('docs/images/benchmarks.svg', 'utf8')).toBe(readFileSync(plot, 'utf8'))
+  execFileSync(process.execPath, [`scripts/docs/${script}`, plot])
+  expect(readFileSync(`docs/images/${image}`, 'utf8')).toBe(readFileSync(plot, 'utf8'))
 })

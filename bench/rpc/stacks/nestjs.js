@@ -6,22 +6,26 @@ import { ClientProxyFactory, MessagePattern, Transport } from '@nestjs/microserv
 import { firstValueFrom } from 'rxjs'
 import { freePort } from '../../harness/ports.js'
 
-class EchoController {
-  echo(message) {
-    return message
-  }
+export function serve() {
+  return serveHandler((message) => message)
 }
-MessagePattern('echo')(
-  EchoController.prototype,
-  'echo',
-  Object.getOwnPropertyDescriptor(EchoController.prototype, 'echo'),
-)
-Controller()(EchoController)
 
-class EchoModule {}
-Module({ controllers: [EchoController] })(EchoModule)
+export async function serveHandler(handle) {
+  class EchoController {
+    echo(message) {
+      return handle(message)
+    }
+  }
+  MessagePattern('echo')(
+    EchoController.prototype,
+    'echo',
+    Object.getOwnPropertyDescriptor(EchoController.prototype, 'echo'),
+  )
+  Controller()(EchoController)
 
-export async function serve() {
+  class EchoModule {}
+  Module({ controllers: [EchoController] })(EchoModule)
+
   const port = await freePort()
   const options = { host: '127.0.0.1', port }
   const server = await NestFactory.createMicroservice(EchoModule, {
