@@ -1,7 +1,8 @@
 // The cases that depend on one driver or database. The deep run repeats those that use sharedMariaDb on MySQL.
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { openInbox } from '../../src/transaction/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
-import { openShop } from '../platform/orm/databases.ts'
+import { closing, openShop } from '../platform/orm/databases.ts'
 import { openDatabase } from './faults/databases.ts'
 import { HOUR_MS, latch, open, recordWarnings } from './setup.ts'
 
@@ -50,8 +51,9 @@ it('a result of mysql2 is stored without the packets of its columns', async () =
   expect(await order.result(1)).toEqual([[{ item: 'HHKB' }], [{ name: 'item', type: expect.any(Number) }]])
 })
 
-it("Prisma's maxWait ends neither a start nor a transaction that waits for a busy pool", async () => {
+it("Prisma's maxWait ends no start, transaction or inbox handler that waits for a busy pool", async () => {
   const { client, insert, ids } = await openShop('prismaShortWait', 'postgres')
+  const inbox = await closing(openInbox(client))
   const patient = { maxWait: 60_000 }
   const [released, stepBegun, stepEnded] = [latch(), latch(), latch()]
   const transaction = vi.spyOn(client, '$transaction')
@@ -72,13 +74,14 @@ it("Prisma's maxWait ends neither a start nor a transaction that waits for a bus
   transaction.mockClear()
   stepEnded.resolve()
   const starting = order.start(2, 2)
-  await expect.poll(() => transaction.mock.calls.length).toBeGreaterThan(1)
+  const handling = inbox.idempotent('without a signal', (id, tx) => insert(tx, id))(3, { messageId: 'a' })
+  await expect.poll(() => transaction.mock.calls.length).toBeGreaterThan(2)
   await expect(client.$transaction(async () => {})).rejects.toMatchObject({ code: 'P2028' })
 
   released.resolve()
-  await Promise.all([starting, ...holding])
+  await Promise.all([starting, handling, ...holding])
   await Promise.all([order.result(1), order.result(2)])
-  expect(await ids()).toEqual([1, 2])
+  expect(await ids()).toEqual([1, 2, 3])
 })
 
 it.each([

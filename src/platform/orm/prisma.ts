@@ -95,14 +95,10 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
     // The client of libsql closes a transaction that SQLite has rolled back.
     noticesRollback: dialect === 'sqlite',
     timeoutMs,
-    transaction(work, { isolation, signal, idleMs, guard: guardOf } = {}) {
-      // Prisma gives up on a busy pool after `maxWait`, two seconds by default, while its plain queries wait. That suits neither
-      // fenbu's own statements, such as the renewal of a lease, nor a handler whose caller has a deadline.
-      const waitsForPool = guardOf === undefined || signal !== undefined
-      const options = {
-        ...(isolation && { isolationLevel: LEVELS[isolation] }),
-        ...(waitsForPool && { maxWait: TIMER_MS_MAX }),
-      }
+    transaction(work, { isolation, idleMs, guard: guardOf } = {}) {
+      // Prisma gives up on a busy pool after `maxWait`, two seconds by default, while its plain queries wait.
+      // That suits neither fenbu's own statements, such as the renewal of a lease, nor a handler.
+      const options = { ...(isolation && { isolationLevel: LEVELS[isolation] }), maxWait: TIMER_MS_MAX }
 
       // At its timeout Prisma would roll back between the statements of a nested write, or behind a running statement.
       // On MySQL it would also return the connection to the pool with the idle limit.
