@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { VirtualTime } from '../../sim/simulator/index.ts'
 import { connect as connectApp } from '../../src/index.ts'
 import { mqClientError } from '../../src/mq/internal.ts'
+import { kafkaTopic } from '../../src/transaction/index.ts'
 import { InDoubtBranches } from '../../src/transaction/metrics.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'
@@ -76,11 +77,29 @@ describe.each([
     expect(logged).toEqual(['outbox.fallback'])
   })
 
-  it('backs off up to 5 s while the broker is unreachable', async () => {
-    const { store, retry } = await start(refusing(mqClientError('MQ_UNREACHABLE', 'down')))
+  const kafka = (fields) => {
+    const cause = Object.assign(new Error('failed'), fields)
+    const topic = kafkaTopic(
+      { send: () => Promise.reject(new Error('no more retries', { cause })) },
+      'placed',
+    )
+    return (event) => topic.publish(event, { messageId: 'a/1', headers: {}, timeoutMs: 20_000 })
+  }
+  it.each([
+    [5_000, 'the broker is unreachable', refusing(mqClientError('MQ_UNREACHABLE', 'down'))],
+    [
+      5_000,
+      'a webhook is unreachable',
+      refusing(new TypeError('failed', { cause: { code: 'ECONNREFUSED' } })),
+    ],
+    [5_000, 'Kafka is silent', kafka({ name: 'KafkaJSRequestTimeoutError' })],
+    [5_000, 'Kafka has no leader', kafka({ code: 5 })],
+    [60_000, 'Kafka refuses its size', kafka({ code: 10 })],
+  ])('backs off up to %i ms while %s', async (longestMs, _, answer) => {
+    const { store, retry } = await start(answer)
     await store(['bad'], key)
-    for (const fullMs of [500, 1_000, 2_000, 4_000, 5_000, 5_000, 5_000])
-      expectBackoff(await retry(table), fullMs)
+    for (const fullMs of [500, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000])
+      expectBackoff(await retry(table), Math.min(fullMs, longestMs))
   })
 
   it('does not delay other events while the broker leaves it unanswered, and is published once', async () => {

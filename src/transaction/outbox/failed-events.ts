@@ -3,19 +3,13 @@ import type { EventRow } from '../../platform/sql/internal.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import type { TransactionWorld } from '../world.ts'
 import { chunksOf, type EventStore, type EventTableName, type Failure, IDS_MAX } from './event-store.ts'
+import { isOutage } from './outage.ts'
 
 /** Backoff of an event, in ms. The longest is below the time beyond which `dueSql` assumes that the clock was set back. */
 const RETRY_MS = 500
 const RETRY_MS_MAX = 60_000
 /** Longest backoff after an error of the connection to the broker, in ms, so that events follow soon after an outage. */
 const OUTAGE_RETRY_MS_MAX = 5_000
-const OUTAGE_CODES: readonly string[] = [
-  'MQ_UNREACHABLE',
-  'MQ_CONNECTION_LOST',
-  'MQ_UNCONFIRMED',
-  'MQ_TOO_MUCH_WAITING',
-  'MQ_CLOSED',
-]
 /** Errors that are the broker's answer, which any other relay would get too. */
 const REFUSAL_CODES: readonly string[] = ['MQ_NO_ROUTE', 'MQ_NOT_TAKEN']
 /** Time after an event's backoff in which the relay that failed leaves it to others, in ms. It is above the default `pollMs`. */
@@ -170,11 +164,11 @@ export class FailedEvents {
   }
 
   #delayMsOf(event: FailedEvent | undefined, jitter: number): number {
-    const isOutage = isFenbuError(event?.error) && OUTAGE_CODES.includes(event.error.code)
+    const longestMs = isOutage(event?.error) ? OUTAGE_RETRY_MS_MAX : RETRY_MS_MAX
     // With the memory full, the earlier attempts of an event may have been forgotten.
     const isUncounted = !this.hasTable && this.#events.size >= REMEMBERED_MAX
     const doublings = event === undefined || isUncounted ? Number.POSITIVE_INFINITY : event.attempts - 1
-    return Math.ceil(backoffMs(RETRY_MS, isOutage ? OUTAGE_RETRY_MS_MAX : RETRY_MS_MAX, doublings, jitter))
+    return Math.ceil(backoffMs(RETRY_MS, longestMs, doublings, jitter))
   }
 
   #logFallback(): void {
