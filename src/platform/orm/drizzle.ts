@@ -108,6 +108,7 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
     insertIn: async (transaction) => insertOf(transaction as Drizzle),
     // The client of libsql closes a transaction that has ended, also if SQLite has rolled it back.
     noticesRollback: dialect === 'sqlite',
+    refusesAfterEnd: dialect === 'sqlite',
     transaction(work, options = {}) {
       const { isolation } = options
       const config = isolation && { isolationLevel: isolation }

@@ -57,6 +57,7 @@ export function knexOrm(where: string, knex: Knex): Orm {
   return {
     name: 'Knex',
     dialect,
+    refusesAfterEnd: true,
     async queryIn(given) {
       const transaction = given as Knex
       if (!isKnex(given) || !transaction.isTransaction || transaction.isCompleted()) return undefined

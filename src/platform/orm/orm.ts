@@ -21,6 +21,8 @@ export interface Orm {
    * Absent if the ORM itself refuses every statement once it has sent COMMIT or ROLLBACK.
    */
   readonly insertIn?: ((transaction: object) => Promise<Query>) | undefined
+  /** True if a transaction object refuses every statement once the application has ended it. */
+  readonly refusesAfterEnd?: boolean
   /** SQLite: true if the result of `queryIn` refuses statements after SQLite has rolled the transaction back. */
   readonly noticesRollback?: boolean
   /** SQLite: true if a transaction is the client's only connection, which accepts statements after a rollback too. */

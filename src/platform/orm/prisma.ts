@@ -81,6 +81,7 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
   return {
     name: 'Prisma',
     dialect,
+    refusesAfterEnd: true,
     queryIn: async (transaction) =>
       hasMethods(transaction, '$queryRawUnsafe') && !hasMethods(transaction, '$connect')
         ? async (text, values) => {

@@ -80,6 +80,7 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
   return {
     name: 'Sequelize',
     dialect,
+    refusesAfterEnd: true,
     checkout: [sequelize.connectionManager, 'getConnection'],
     queryIn: async (transaction) =>
       hasMethods(transaction, 'afterCommit', 'rollback') ? queryOf(sequelize, transaction) : undefined,

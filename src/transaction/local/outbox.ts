@@ -160,7 +160,7 @@ export class LocalOutbox implements Outbox<unknown> {
   readonly #idPrefix = randomBytes(12).toString('hex')
   /** By transaction: its last event with a key. The statements of two such events must not interleave. */
   readonly #lastKeyed = new WeakMap<object, Promise<void>>()
-  /** By transaction: the check of its last event, once a topic with an asynchronous schema was used. */
+  /** By transaction: the check of its last event, while an asynchronous check is pending. */
   readonly #lastChecks = new WeakMap<object, Promise<void>>()
   readonly #maxEventBytes: number
   #events = 0
@@ -209,11 +209,17 @@ export class LocalOutbox implements Outbox<unknown> {
       throw invalidOption(where, 'topic', topic.name, allowed)
     }
     const { text, stored, pending } = checkEvent(where, known, event, options, this.#maxEventBytes)
-    const checked = inCallOrder(this.#lastChecks.get(tx as object), pending)
-    if (checked) {
+    const ordered = inCallOrder(this.#lastChecks.get(tx as object), pending)
+    if (ordered) {
+      const checked = this.#database.awaitWithin(where, tx, ordered)
       this.#lastChecks.set(Object(tx), checked)
-      await checked
+      try {
+        await checked
+      } finally {
+        if (this.#lastChecks.get(tx as object) === checked) this.#lastChecks.delete(tx as object)
+      }
     }
+
     const row = { message_id: `${this.#idPrefix}-${++this.#events}/1`, topic: known.name, event: text }
     const session = await this.#database.within(where, tx)
     const store = async (): Promise<void> => {

@@ -21,6 +21,7 @@ import {
   driverErrorOf,
   driverOf,
   insertWhileOpen,
+  lastsThrough,
   type Orm,
   ormOf,
   plainRows,
@@ -204,6 +205,21 @@ export class LocalDatabase implements TableDatabase {
       isOwn,
       ...(isOwn && commitOf(orm, transaction as object)),
     }
+  }
+
+  /** Settles like `check`, but fails with `TX_NOT_IN_TRANSACTION` if the transaction has ended meanwhile. */
+  async awaitWithin(where: string, transaction: unknown, check: Promise<void>): Promise<void> {
+    const { orm } = this
+    if (orm.refusesAfterEnd) return check
+
+    const settled = check.catch(() => {})
+    const hasLasted = await this.within(where, transaction, true)
+      .then(({ query }) => lastsThrough(orm.dialect, query, settled))
+      .finally(() => check)
+    if (hasLasted) return
+
+    const text = `${where}: the transaction has ended during an asynchronous check, so nothing was stored: await this call before the transaction ends`
+    throw txError('TX_NOT_IN_TRANSACTION', text)
   }
 
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */

@@ -101,7 +101,7 @@ export function kafkaTopic<Event = unknown>(
         refuse(cause)
       }
 
-      // The check is synchronous if `serialize` is, because the transaction can end during an asynchronous one.
+      // The check is synchronous if `serialize` is, because an asynchronous one costs further statements.
       return isThenable(serialized)
         ? Promise.resolve(serialized).then(checkSize, refuse)
         : checkSize(serialized)

@@ -1,0 +1,58 @@
+// The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+import { setImmediate } from 'node:timers/promises'
+import { describe, expect, it } from 'vitest'
+import { openInbox, openOutbox } from '../../src/transaction/index.ts'
+import { repeatsInDeepRun } from '../effort.ts'
+import { closing, openShop, recordingTopic } from '../platform/orm/databases.ts'
+import { gate } from './manual-timeout.ts'
+import { openVirtualOutbox } from './virtual-outbox.ts'
+
+const on = (...names) => names.flatMap((name) => ['postgres', 'mysql', 'sqlite'].map((each) => [name, each]))
+
+describe.each([
+  ...on('driver'),
+  ...repeatsInDeepRun(...on('prisma', 'drizzle', 'typeorm', 'kysely', 'knex', 'sequelize'), [
+    'drizzlePostgresJs',
+    'postgres',
+  ]),
+])('an asynchronous check with %s on %s', (name, dialect) => {
+  it('stores nothing in the next transaction of the connection, and does not fail that', async () => {
+    const { client, transaction, insert, ids } = await openShop(name, dialect)
+    const checked = gate()
+    const topic = { ...recordingTopic(), checkOutboxEvent: () => checked.opened }
+    const plain = { ...recordingTopic(), name: 'plain' }
+    const { outbox } = await openVirtualOutbox(client, [topic, plain])
+
+    let results: Promise<{ status: string }[]>
+    const failing = transaction(async (tx) => {
+      results = Promise.allSettled([topic, plain].map((each) => outbox.publish(tx, each, 'rolled back')))
+      await insert(tx, 1)
+      await setImmediate()
+      throw new Error('declined')
+    })
+    await expect(failing).rejects.toThrow('declined')
+    await transaction(async (tx) => {
+      await insert(tx, 2)
+      checked.open()
+      await Promise.all([results, outbox.publish(tx, topic, 'committed')])
+    })
+
+    await outbox.close()
+    expect([topic.events(), plain.events(), await ids()]).toEqual([['committed'], [], [2]])
+    expect(await results).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }])
+  })
+
+  it('keeps the order of concurrent calls, also in an inbox handler', async () => {
+    const { client, transaction } = await openShop(name, dialect)
+    const checks = [() => Promise.resolve(), () => setImmediate(), () => undefined]
+    const topic = { ...recordingTopic(true), checkOutboxEvent: (event) => checks[event % 3]() }
+    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const inbox = await closing(openInbox(client))
+    const publish = (events, tx) =>
+      Promise.all(events.map((event) => outbox.publish(tx, topic, event, { key: 'k' })))
+
+    await transaction((tx) => publish([0, 1, 2, 3, 4], tx))
+    await inbox.idempotent('forward', publish)([5, 6, 7, 8], { messageId: 'a' })
+    await expect.poll(topic.events).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8])
+  })
+})
