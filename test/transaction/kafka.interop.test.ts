@@ -92,7 +92,7 @@ it.each([true, false])(
   },
 )
 
-it('the programs of the guide for kafkajs, NestJS and BullMQ compile and print the documented output', async () => {
+it('the programs of the guide for kafkajs, NestJS and BullMQ compile and print the documented output despite faults', async () => {
   const programs = codeBlocks('docs/guide/transaction/kafka.md').flatMap(({ language, code }, at, blocks) =>
     language === 'typescript' && blocks[at + 1]?.language === 'text'
       ? { name: `guide-${at}`, code, output: `${blocks[at + 1].code}\n` }
@@ -108,7 +108,8 @@ it('the programs of the guide for kafkajs, NestJS and BullMQ compile and print t
   copyFileSync('package.json', `${cwd}/node_modules/fenbu/package.json`)
   symlinkSync(resolve('dist'), `${cwd}/node_modules/fenbu/dist`)
 
-  for (const { name, code } of programs) writeFileSync(`${cwd}/${name}.ts`, code)
+  for (const { name, code } of programs)
+    writeFileSync(`${cwd}/${name}.ts`, code.replace('8_000, logLevel', '2_000, logLevel'))
   const flags =
     '--ignoreConfig --strict --skipLibCheck --preserveSymlinks --types node --target es2023 --module nodenext --experimentalDecorators --emitDecoratorMetadata'
   run(
@@ -123,9 +124,15 @@ it('the programs of the guide for kafkajs, NestJS and BullMQ compile and print t
     DATABASE_URL: (await sharedPostgres()).url,
     REDIS_URL: (await sharedRedis()).url,
   }
-  for (const { name, output } of programs) {
-    const args = ['--preserve-symlinks', `${name}.js`]
-    const { stdout } = await promisify(execFile)(process.execPath, args, { cwd, env, timeout: 60_000 })
-    expect(stdout, name).toBe(output)
-  }
+  const faults = [['connection', 'handler'], ['handler'], []]
+  const preload = ['--import', resolve('test/transaction/kafka-guide-faults.mjs')]
+  await Promise.all(
+    programs.map(async ({ name, output }, at) => {
+      const args = ['--preserve-symlinks', ...preload, `${name}.js`]
+      const options = { cwd, env: { ...env, ...(at === 0 && { SILENCE: '1' }) }, timeout: 60_000 }
+      const { stdout, stderr } = await promisify(execFile)(process.execPath, args, options)
+      expect(stdout, name).toBe(output)
+      expect(stderr.match(/(?<=^fault: )\w+/gm) ?? []).toEqual(faults[at])
+    }),
+  )
 })
