@@ -12,6 +12,7 @@ import type { PostgresClient } from '../platform/engines/index.ts'
 import { isSameObject } from '../platform/frameworks/index.ts'
 import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
 import type { EventTopic } from './outbox/event-topic.ts'
+import { RELAY_OPTIONS, resolveRelayOptions } from './outbox/relay-options.ts'
 import type { DatabaseHandle } from './resource/handle.ts'
 import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
 
@@ -48,6 +49,16 @@ export interface TransactionsOptions {
    * broker's limit, an event is committed and cannot be published.
    */
   readonly maxEventBytes?: number
+  /**
+   * Most events that one batch of the relay publishes concurrently, from 1 to 1 000. Default 100. A batch also
+   * ends at 8 MiB. Too large: a slow destination times out. Too small: a backlog drains slowly.
+   */
+  readonly batchSize?: number
+  /**
+   * False to store events without publishing any, as in a script or a serverless function. Another process must
+   * then relay these topics. Default true.
+   */
+  readonly relay?: boolean
   /** Whether missing tables are created. Default true. If false, they are reported with `ENGINE_TABLE_MISSING`. */
   readonly createTables?: boolean
   /**
@@ -116,6 +127,7 @@ const TIMES = { timeoutMs: 30_000, lockTimeoutMs: 3_000, commitTimeoutMs: 10_000
 const NAME = /^[\w-]{1,60}$/
 /** Excludes characters that databases reject or change: control characters and lone surrogates. */
 const KEY = /^[^\p{Cc}\p{Cs}]{1,200}$/u
+const BATCH_SIZE = 100
 const DAY_MS = 24 * 3_600_000
 
 export function resolveTransactionsOptions(options: TransactionsOptions): ResolvedTransactionsOptions {
@@ -125,6 +137,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     'lastAgent',
     'topics',
     'maxEventBytes',
+    ...RELAY_OPTIONS,
     'keys',
     'createTables',
     'schema',
@@ -163,6 +176,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     lastAgent,
     topics,
     maxEventBytes: resolveMaxEventBytes(WHERE, options.maxEventBytes),
+    ...resolveRelayOptions(WHERE, options, BATCH_SIZE),
     createTables: booleanOption(WHERE, 'createTables', options.createTables, true),
     ...(options.keys !== undefined && { keys: resolveKeys(options.keys, databases) }),
     timeoutMs: time('timeoutMs', 1),

@@ -49,6 +49,8 @@ describe('the task of a relay', () => {
     const source = {
       batchSize: 2,
       mayHaveDue: () => true,
+      hasUntried: async () => due.length > 0,
+      bytesOf: () => 1,
       leaseDue: vi.fn(async (_signal) => {
         leases.push(world.clock.monotonicMs())
         return due.splice(0, 2)
@@ -163,7 +165,7 @@ it('the events of a key are published once on a broker that is too slow for all 
   const [world, { database }, published] = [virtualWorld(), await openMemory(), []]
   const publish = (event) => sleep(world.timers, 1_000).then(() => void published.push(event))
   const topics = new Map([['steps', { name: 'steps', ordered: true, publish }]])
-  const relay = new TableRelay(database, topics, { pollMs: 1_000, leaseMs: 1_000 }, world)
+  const relay = new TableRelay(database, topics, { pollMs: 1_000, leaseMs: 1_000, batchSize: 100 }, world)
   await relay.open()
   const [session, events] = [await database.open(), Array.from({ length: 50 }, (_, at) => at)]
   for (const event of events) {

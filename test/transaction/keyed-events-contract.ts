@@ -90,7 +90,7 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
     for (const sql of [sqliteEventSql, postgresEventSql, mysqlEventSql]) {
       const { markLeased } = sql
       const spy = vi.spyOn(sql, 'markLeased').mockImplementationOnce(async (session, table, ids) => {
-        await markLeased(session, table, ids.slice(1))
+        await markLeased(session, table, ids)
         return markLeased(session, table, ids)
       })
       onTestFinished(() => spy.mockRestore())

@@ -121,8 +121,9 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
       const { leaseDue } = new EventStore(database).events
       const table = { name: 'fenbu_outbox', by: () => 'fenbu_outbox' }
       const selection = { topics: [name], skippedIds: [] }
+      const limits = { events: 10, bytes: 1_000 }
       const other = () =>
-        withSession(database, (session) => leaseDue(session, table, selection, 10, workLeaseMsOf(DAY_MS)))
+        withSession(database, (session) => leaseDue(session, table, selection, limits, workLeaseMsOf(DAY_MS)))
       let overtaking: ReturnType<typeof other> | undefined
       const own = await withSession(database, (session) => {
         // The other relay runs right after this one has read the events.
@@ -133,9 +134,9 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
               await overtaking
             }
           })
-        return leaseDue({ ...session, query }, table, selection, 10, workLeaseMsOf(DAY_MS))
+        return leaseDue({ ...session, query }, table, selection, limits, workLeaseMsOf(DAY_MS))
       })
-      return [...own, ...(await overtaking!)]
+      return [...own.rows, ...(await overtaking!).rows]
     }
     expect(await takeAtOnce(topic.name)).toEqual([])
     expect(await takeAtOnce('other')).toEqual([{ message_id: '1', topic: 'other', event: '1' }])

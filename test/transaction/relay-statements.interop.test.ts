@@ -21,7 +21,7 @@ it('two relays share a backlog behind PgBouncer, and leave its connection with t
 
 it.each([
   [1, 'fenbu_outbox', {}],
-  [3, 'fenbu_event', { key: 'k' }],
+  [2, 'fenbu_event', { key: 'k' }],
 ])(
   'with pg, the relay needs %i round trips before it publishes an event of %s',
   async (trips, table, options) => {

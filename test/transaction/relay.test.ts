@@ -12,6 +12,9 @@ function openRelay() {
   const timers = new Set()
   const relay = new Relay<string>({
     batchSize: 2,
+    batchBytes: 100,
+    bytesOf: () => 1,
+    hasUntried: (_dueMs, _unfinished, answer) => answer.resolve(false),
     lateMs: 1,
     publishTimeoutMs: 10,
     nowMs: () => 0,

@@ -9,7 +9,14 @@ export async function openVirtualOutbox(client, topics, options = {}) {
   const { world, advance } = virtualWorld()
   const database = await LocalDatabase.open('test', client, options)
   const byName = new Map(topics.map((topic) => [topic.name, topic]))
-  const settings = { pollMs: 1_000, leaseMs: 120_000, maxEventBytes: 1_000 }
+  const settings = {
+    pollMs: 1_000,
+    leaseMs: 120_000,
+    maxEventBytes: 1_000,
+    batchSize: 500,
+    relay: true,
+    ...options,
+  }
   const outbox = await new LocalOutbox(database, byName, settings, world).open('test')
   return { outbox, advance }
 }

@@ -25,6 +25,7 @@ interface Unconfirmed {
 /** The outbox table and the broker, as seen by one process's production relay. */
 export class FileOutbox implements RelayHost<number> {
   readonly batchSize = 6
+  readonly batchBytes: number = Number.POSITIVE_INFINITY
   readonly lateMs = 15
   readonly publishTimeoutMs = 150
   readonly relay: Relay<number> = new Relay(this)
@@ -78,6 +79,14 @@ export class FileOutbox implements RelayHost<number> {
 
   topicOf(id: number): string {
     return String(id % TOPICS)
+  }
+
+  bytesOf(): number {
+    return 1
+  }
+
+  hasUntried(): void {
+    this.#lifetime.machine.run.violated('a relay looks for untried events only for a flush')
   }
 
   requestBatch(): void {

@@ -69,7 +69,9 @@ export interface ShardedOptions extends DialectOptions {
    * Makes a write to several sources atomic. Either the options of `connect` of `fenbu/transaction` without `databases`, or
    * its result, whose databases include the sources under their names.
    */
-  readonly transactions?: Transactions | Omit<TransactionsOptions, 'databases' | 'keys' | 'topics'>
+  readonly transactions?:
+    | Transactions
+    | Omit<TransactionsOptions, 'databases' | 'keys' | 'topics' | 'batchSize' | 'relay'>
   /** Without `transactions`: commit in one source after the other. A crash between the commits leaves a partial write. */
   readonly crossSourceWrites?: 'best-effort'
   /** Most rows that one merge holds in memory. Default 100 000. It does not limit `stream()` without aggregates. */

@@ -13,6 +13,8 @@ export type Urgency = 'now' | 'soon' | 'after-pause'
 export interface RelayHost<Event> {
   /** Most events in one batch. */
   readonly batchSize: number
+  /** A topic with this many bytes in late publishes gets no further ones. */
+  readonly batchBytes: number
   /** Time after which a batch goes on without its pending publishes, in ms. */
   readonly lateMs: number
   /** Time after which a pending publish counts as failed, in ms. It is longer than `lateMs`. */
@@ -21,10 +23,16 @@ export interface RelayHost<Event> {
   after(delayMs: number, callback: () => void): Timer
   idOf(event: Event): string
   topicOf(event: Event): string
+  bytesOf(event: Event): number
   /** Asks for a call of `runBatch`, which may come before this returns. It is repeated only to raise the urgency to `now`. */
   requestBatch(urgency: Urgency): void
   /** Takes a work lease on due events of durably committed transactions, except those of `skippedTopics`. */
   leaseDue(skippedTopics: readonly string[], waiter: Waiter<readonly Event[]>): void
+  /**
+   * Whether an event that has been due since `dueMs` can be leased, or waits only for one of the `unfinished`
+   * events of this relay. A lease and a backoff both make an event due later.
+   */
+  hasUntried(dueMs: number, unfinished: readonly Event[], waiter: Waiter<boolean>): void
   /** Resolves when the broker has confirmed the event. */
   publish(event: Event, waiter: Waiter): void
   /** Reports a publish that has not ended within `publishTimeoutMs`. Its result is then ignored. */
@@ -47,6 +55,20 @@ interface Publishes<Event> {
   resume: (() => void) | undefined
 }
 
+/** The calls of `flush` that begin with the same batch. */
+interface Flush {
+  readonly waiters: Waiter[]
+  readonly firstBatch: number
+  /** The time of the last of these calls. */
+  calledMs: number
+  /** The last batch whose publishes they wait for. It is set once all of their events have been leased. */
+  lastBatch?: number
+}
+
+/** Number of batches after which a busy relay asks whether a flush has untried events, also in a backlog. */
+const FLUSH_CHECK_BATCHES = 2
+const FLUSH_CHECK_FULL_BATCHES = 8
+
 /**
  * The message relay of the transactional outbox. A batch leases committed events, publishes them, and stores the results: it
  * deletes the confirmed events and postpones the failed ones. After a crash before that, they are published again.
@@ -63,8 +85,8 @@ export class Relay<Event> {
   /** Results that no batch has begun to store. */
   readonly #confirmed: Event[] = []
   readonly #failed: Event[] = []
-  /** `batch`: the last one whose publishes the flush waits for. It is set when the relay is first idle. */
-  readonly #flushes: { readonly waiter: Waiter; batch?: number }[] = []
+  /** Oldest first. */
+  readonly #flushes: Flush[] = []
   readonly #closeWaiters: Waiter[] = []
   #state: 'idle' | 'requested' | 'running' = 'idle'
   #batches = 0
@@ -78,17 +100,19 @@ export class Relay<Event> {
     this.#host = host
   }
 
-  /** The start time and the topic of the oldest pending publish. */
-  get oldestPublish(): { readonly startedMs: number; readonly topic: string } | undefined {
+  /** The start time and the topic of the oldest pending publish, and the number of pending ones in its batch. */
+  get oldestPublish():
+    | { readonly startedMs: number; readonly topic: string; readonly count: number }
+    | undefined {
     const oldest = this.#oldest
     const [event] = oldest?.pending ?? []
     if (oldest === undefined || event === undefined) return undefined
-    return { startedMs: oldest.startedMs, topic: this.#host.topicOf(event) }
+    return { startedMs: oldest.startedMs, topic: this.#host.topicOf(event), count: oldest.pending.size }
   }
 
   /** True while a flush waits for a batch. */
   get isFlushing(): boolean {
-    return this.#flushes.some(({ batch }) => batch === undefined)
+    return this.#flushes.some(({ lastBatch }) => lastBatch === undefined)
   }
 
   /** Treats the batch in flight as full, so that the next one follows without a pause. */
@@ -110,29 +134,39 @@ export class Relay<Event> {
     this.#batches++
     this.#isFull = false
     let publishError: unknown
+    let unstoredBatch: number | undefined
 
     const ended = (problem: unknown): void => {
       this.problem = problem
+      this.#endFlushesBefore(unstoredBatch ?? this.#oldestBatch)
       this.#state = 'idle'
       this.#advance(this.#isFull ? 'soon' : 'after-pause')
     }
     const batch: Waiter = {
       resolve: () => {
-        // A full batch suggests more events. Failed ones wait for a later poll.
-        if (this.#isFull) this.#isDue = true
         ended(publishError)
         waiter.resolve()
       },
       reject: (error) => {
+        // A flush does not wait for the database to recover.
+        for (const flush of this.#flushes)
+          if (flush.firstBatch <= this.#batches) flush.lastBatch ??= this.#batches
         ended(error)
         waiter.reject(error)
       },
     }
+    const stored = andThen(batch, () => {
+      // A full batch suggests more events. Failed ones wait for a later poll.
+      if (this.#isFull) this.#isDue = true
+      if (this.#needsFlushCheck()) this.#checkFlushes(batch)
+      else batch.resolve()
+    })
     const leased = andThen<readonly Event[]>(batch, (events) => {
       this.#isFull ||= events.length === this.#host.batchSize
       this.#publish(this.#withoutKnown(events), (error) => {
         publishError = error
-        this.#storeResults(batch)
+        unstoredBatch = this.#oldestBatch
+        this.#storeResults(stored)
       })
     })
 
@@ -140,9 +174,17 @@ export class Relay<Event> {
     else this.#host.leaseDue(this.#saturatedTopics(), leased)
   }
 
-  /** Resolves when every batch requested by `wake` has been attempted, including its late publishes. */
+  /** Resolves when the events that are due now have been attempted, or else when the relay has no more work. */
   flush(waiter: Waiter): void {
-    this.#flushes.push({ waiter })
+    const firstBatch = this.#isDue ? this.#batches + 1 : this.#batches
+    const calledMs = this.#host.nowMs()
+
+    // Calls share their checks, but only until the first one can have begun.
+    const last = this.#flushes.at(-1)
+    if (this.#isDue && last?.firstBatch === firstBatch) {
+      last.waiters.push(waiter)
+      last.calledMs = calledMs
+    } else this.#flushes.push({ waiters: [waiter], firstBatch, calledMs })
     this.#hurry()
   }
 
@@ -181,6 +223,11 @@ export class Relay<Event> {
     return this.#publishing.values().next().value
   }
 
+  /** The number of the oldest batch with a pending publish. */
+  get #oldestBatch(): number {
+    return this.#oldest?.batch ?? Number.POSITIVE_INFINITY
+  }
+
   #hurry(): void {
     if (this.#state === 'requested') this.#host.requestBatch('now')
     else this.#advance('now')
@@ -197,14 +244,49 @@ export class Relay<Event> {
       return
     }
 
-    // A flush does not wait for the publishes of later batches: with a topic that never answers, some are always pending.
-    const oldestBatch = this.#oldest?.batch ?? Number.POSITIVE_INFINITY
-    for (const flush of this.#flushes.splice(0)) {
-      flush.batch ??= this.#batches
-      if (flush.batch < oldestBatch) flush.waiter.resolve()
-      else this.#flushes.push(flush)
+    // The end of a late publish requests a batch.
+    if (this.#publishing.size > 0) return
+    for (const waiter of this.#flushes.splice(0).flatMap(({ waiters }) => waiters)) waiter.resolve()
+    for (const waiter of this.#closeWaiters.splice(0)) waiter.resolve()
+  }
+
+  /** The oldest flush that has had its first batch, and may have untried events. */
+  #openFlush(): Flush | undefined {
+    return this.#flushes.find((flush) => flush.lastBatch === undefined && flush.firstBatch <= this.#batches)
+  }
+
+  /** A relay that runs out of work ends its flushes without a check. Under steady traffic it never does. */
+  #needsFlushCheck(): boolean {
+    const flush = this.#openFlush()
+    if (flush === undefined) return false
+    if (!this.#isDue) return this.#publishing.size > 0
+
+    const batches = this.#batches - flush.firstBatch + 1
+    return batches % (this.#isFull ? FLUSH_CHECK_FULL_BATCHES : FLUSH_CHECK_BATCHES) === 0
+  }
+
+  /** Sets `lastBatch` of the flushes without untried events. Those of one flush belong to all later ones too. */
+  #checkFlushes(batch: Waiter): void {
+    const flush = this.#openFlush()
+    if (flush === undefined || this.#isClosing) {
+      batch.resolve()
+      return
     }
-    if (this.#publishing.size === 0) for (const waiter of this.#closeWaiters.splice(0)) waiter.resolve()
+
+    const checked = andThen<boolean>(batch, (hasUntried) => {
+      if (hasUntried) return batch.resolve()
+      flush.lastBatch = this.#batches
+      this.#checkFlushes(batch)
+    })
+    this.#host.hasUntried(flush.calledMs, [...this.#pendingEvents(), ...this.#confirmed], checked)
+  }
+
+  /** A flush does not wait for later batches: with a topic that never answers, some publishes are always pending. */
+  #endFlushesBefore(batch: number): void {
+    for (const flush of this.#flushes.splice(0)) {
+      if (flush.lastBatch === undefined || flush.lastBatch >= batch) this.#flushes.push(flush)
+      else for (const waiter of flush.waiters) waiter.resolve()
+    }
   }
 
   #pendingEvents(): readonly Event[] {
@@ -213,12 +295,16 @@ export class Relay<Event> {
 
   /** The topics with a whole batch of late publishes. Leasing no more of their events bounds the memory. */
   #saturatedTopics(): readonly string[] {
-    const counts = new Map<string, number>()
+    const host = this.#host
+    const loads = new Map<string, { readonly events: number; readonly bytes: number }>()
     for (const event of this.#pendingEvents()) {
-      const topic = this.#host.topicOf(event)
-      counts.set(topic, (counts.get(topic) ?? 0) + 1)
+      const topic = host.topicOf(event)
+      const { events = 0, bytes = 0 } = loads.get(topic) ?? {}
+      loads.set(topic, { events: events + 1, bytes: bytes + host.bytesOf(event) })
     }
-    return [...counts].flatMap(([topic, count]) => (count >= this.#host.batchSize ? topic : []))
+    return [...loads].flatMap(([topic, { events, bytes }]) =>
+      events >= host.batchSize || bytes >= host.batchBytes ? topic : [],
+    )
   }
 
   /** Leaves out the events of late publishes, which are leased again when their work lease has expired. */

@@ -24,6 +24,7 @@ import type { MetricSource } from '../../platform/telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
 import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'
 import { type EventTopic, haveDifferentRoutes } from '../outbox/event-topic.ts'
+import { RELAY_OPTIONS, resolveRelayOptions } from '../outbox/relay-options.ts'
 import { type PublishOptions, storeEventStatements, withKeyNamed } from '../outbox/stored-event.ts'
 import { TableRelay } from '../outbox/table-relay.ts'
 import { stuckWorkTask } from '../stuck-work-logger.ts'
@@ -45,6 +46,16 @@ export interface OutboxOptions extends LocalOptions {
    * broker's limit, an event is committed and cannot be published.
    */
   readonly maxEventBytes?: number
+  /**
+   * Most events that one batch of the relay publishes concurrently, from 1 to 1 000. Default 500. A batch also
+   * ends at 8 MiB. Too large: a slow destination times out. Too small: a backlog drains slowly.
+   */
+  readonly batchSize?: number
+  /**
+   * False to store events without publishing any, as in a script or a serverless function. Another process must
+   * then relay these topics. Default true.
+   */
+  readonly relay?: boolean
 }
 
 /** A transactional outbox in the application's own transactions, with its relay. */
@@ -67,7 +78,10 @@ export interface Outbox<Client> extends AsyncClosable {
   readonly problems: readonly string[]
   /** The number and age of the waiting events, for `prometheusText` or the option `metrics` of a server. */
   readonly metrics: MetricSource
-  /** Resolves when the relay has tried to publish the events that are committed and due now. */
+  /**
+   * Resolves when this relay has tried to publish the events that are committed and due now, except those that
+   * another relay has leased. `problems` reports failures. With `relay: false` it resolves at once.
+   */
   flush(): Promise<void>
   /**
    * Flushes for up to 2 s, and takes up to 3 s more to end the batch in flight and return its leases. Call it before closing the
@@ -106,7 +120,14 @@ export async function openOutbox<Client extends object>(
   options: OutboxOptions,
 ): Promise<Outbox<Client>> {
   const where = 'openOutbox'
-  checkKnownOptions(where, options, ['topics', 'pollMs', 'leaseMs', 'maxEventBytes', ...LOCAL_OPTIONS])
+  checkKnownOptions(where, options, [
+    'topics',
+    'pollMs',
+    'leaseMs',
+    'maxEventBytes',
+    ...RELAY_OPTIONS,
+    ...LOCAL_OPTIONS,
+  ])
   const { topics } = options
   if (
     !Array.isArray(topics) ||
@@ -123,11 +144,12 @@ export async function openOutbox<Client extends object>(
   const maxEventBytes = resolveMaxEventBytes(where, options.maxEventBytes)
   const pollMs = wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, TIMER_MS_MAX)
   const leaseMs = wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 5_000, 120_000)
+  const settings = { pollMs, leaseMs, maxEventBytes, ...resolveRelayOptions(where, options, BATCH_SIZE) }
   const database = await LocalDatabase.open(where, client, options, ['fenbu_outbox', 'fenbu_event'])
   await reaching(where, () => checkReadsEvents(database))
 
   const byName = new Map<string, EventTopic>(topics.map((topic) => [topic.name, topic]))
-  const outbox = new LocalOutbox(database, byName, { pollMs, leaseMs, maxEventBytes }, NODE_WORLD)
+  const outbox = new LocalOutbox(database, byName, settings, NODE_WORLD)
   try {
     outbox.onClosed = registerOutbox(where, client, options)
   } catch (error) {
@@ -169,7 +191,13 @@ export class LocalOutbox implements Outbox<unknown> {
   constructor(
     database: LocalDatabase,
     topics: ReadonlyMap<string, EventTopic>,
-    { pollMs, leaseMs, maxEventBytes }: Required<Pick<OutboxOptions, 'pollMs' | 'leaseMs' | 'maxEventBytes'>>,
+    {
+      pollMs,
+      leaseMs,
+      maxEventBytes,
+      batchSize,
+      relay,
+    }: Required<Omit<OutboxOptions, 'topics' | keyof LocalOptions>>,
     world: TransactionWorld,
   ) {
     this.#database = database
@@ -177,7 +205,7 @@ export class LocalOutbox implements Outbox<unknown> {
     this.#maxEventBytes = maxEventBytes
     this.#logging = stuckWorkTask(() => this.#problems(), world, Math.min(pollMs, LOG_MS))
     // A work lease lasts three coordinator leases.
-    const options = { pollMs, leaseMs: Math.ceil(leaseMs / 3), batchSize: BATCH_SIZE }
+    const options = { pollMs, leaseMs: Math.ceil(leaseMs / 3), batchSize, relay }
     this.#relay = new TableRelay(database, topics, options, world)
   }
 

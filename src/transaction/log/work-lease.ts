@@ -17,12 +17,13 @@ export function isDue(dueMs: number, nowMs: number): boolean {
   return dueMs <= nowMs || dueMs > nowMs + AHEAD_MS_MAX
 }
 
-/** SQL condition under which a row with the column `due_ms` may be leased. */
-export function dueSql(nowMs: string): string {
-  return `(${dueRangesSql(nowMs).join(' or ')})`
+/** SQL condition under which a row with the column `due_ms` may be leased, and has been due for `ageMs`. */
+export function dueSql(nowMs: string, ageMs = 0): string {
+  return `(${dueRangesSql(nowMs, ageMs).join(' or ')})`
 }
 
 /** The two ranges of `dueSql`. An ordered index scan for both at once would also read the rows between them. */
-export function dueRangesSql(nowMs: string): readonly string[] {
-  return [`due_ms <= ${nowMs}`, `due_ms > ${nowMs} + ${AHEAD_MS_MAX}`]
+export function dueRangesSql(nowMs: string, ageMs = 0): readonly string[] {
+  const latestMs = ageMs === 0 ? nowMs : `${nowMs} - ${ageMs}`
+  return [`due_ms <= ${latestMs}`, `due_ms > ${nowMs} + ${AHEAD_MS_MAX}`]
 }

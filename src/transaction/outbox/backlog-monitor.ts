@@ -19,6 +19,7 @@ export class BacklogMonitor {
   readonly #failures: FailedEvents
   readonly #tables: () => readonly EventTableName[]
   readonly #topics: readonly EventTopic[]
+  readonly #isRelaying: boolean
   readonly #world: TransactionWorld
   readonly #task: BackgroundTask
   #measured: readonly TopicBacklog[] = []
@@ -31,12 +32,14 @@ export class BacklogMonitor {
     failures: FailedEvents,
     tables: () => readonly EventTableName[],
     topics: readonly EventTopic[],
+    isRelaying: boolean,
     world: TransactionWorld,
   ) {
     this.#store = store
     this.#failures = failures
     this.#tables = tables
     this.#topics = topics
+    this.#isRelaying = isRelaying
     this.#world = world
     this.#task = new BackgroundTask(world, {
       run: (signal) => this.#run(signal),
@@ -55,7 +58,7 @@ export class BacklogMonitor {
     if (this.#overdue.size === 0) return undefined
 
     const names = [...this.#overdue].map((topic) => shown(topic)).join(', ')
-    const text = `no process has published the events of ${names} within ${OVERDUE_MS} ms, and this one does not relay them: add the name to the option topics of a process, with the routing options of its publisher, or see fenbu outbox list`
+    const text = `no process has published the events of ${names} within ${OVERDUE_MS} ms, and this one does not relay them: add the name to the option topics of a process that runs a relay, with the routing options of its publisher, or see fenbu outbox list`
     return txError('TX_UNAVAILABLE', text)
   }
 
@@ -95,7 +98,7 @@ export class BacklogMonitor {
     this.#measured = [...byTopic.values()]
 
     // The relay reports the failures of this process's own topics.
-    const relayed = this.#topics.flatMap(relayedTopicsOf)
+    const relayed = this.#isRelaying ? this.#topics.flatMap(relayedTopicsOf) : []
     const overdue = stored.filter(({ topic, ageMs }) => ageMs > OVERDUE_MS && !relayed.includes(topic))
     this.#overdue = new Set(overdue.map(({ topic }) => topicNameOf(topic)))
     return MEASURE_MS

@@ -11,6 +11,8 @@ export interface EventSource<Event> {
     skippedTopics: readonly string[],
     isFlushing: boolean,
   ): Promise<readonly Event[]>
+  hasUntried(dueMs: number, unfinished: readonly Event[], signal: AbortSignal): Promise<boolean>
+  bytesOf(event: Event): number
   publish(event: Event, signal: AbortSignal): Promise<void>
   remove(events: readonly Event[], signal: AbortSignal): Promise<void>
   postpone(events: readonly Event[], signal: AbortSignal): Promise<void>

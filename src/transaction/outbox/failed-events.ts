@@ -1,4 +1,10 @@
-import { backoffMs, describeError, isFenbuError, STORED_ERROR_LENGTH_MAX } from '../../platform/base/index.ts'
+import {
+  backoffMs,
+  describeError,
+  isFenbuError,
+  propertyOf,
+  STORED_ERROR_LENGTH_MAX,
+} from '../../platform/base/index.ts'
 import type { EventRow } from '../../platform/sql/internal.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import type { TransactionWorld } from '../world.ts'
@@ -20,10 +26,13 @@ const REPORT_MS = 10_000
 const REMEMBERED_MAX = 10_000
 /** Time after which a failure of `fenbu_outbox_failure` is followed by another try, in ms. */
 const TABLE_RETRY_MS = 60_000
+/** A publish that fails after this time counts as timed out, in ms. Each client has its own error for that. */
+const TIMED_OUT_MS = 5_000
 
 interface FailedEvent {
   readonly topic: string
   readonly error: unknown
+  readonly hasTimedOut: boolean
   attempts: number
   /** Monotonic times: the start of the first attempt, and the next attempt. */
   readonly sinceMs: number
@@ -63,10 +72,31 @@ export class FailedEvents {
     return this.#tableFailure === undefined
   }
 
+  /** Whether this is the error of one of several reported events that have timed out. */
+  isBatchTimeout(problem: unknown): boolean {
+    const timedOut = [...this.#reported()].filter(([, event]) => event.hasTimedOut)
+    return timedOut.length > 1 && timedOut.some(([, { error }]) => error === problem)
+  }
+
+  /** Whether the event has failed or been in a backoff since this monotonic time. */
+  hasFailedSince({ message_id: id }: EventRow, sinceMs: number): boolean {
+    const event = this.#events.get(id)
+    return event !== undefined && event.retryAtMs > sinceMs
+  }
+
   failed({ message_id: id, topic }: EventRow, error: unknown, startedMs: number): void {
     const { attempts = 0, sinceMs = startedMs } = this.#events.get(id) ?? {}
     this.#events.delete(id)
-    this.#events.set(id, { topic, error, attempts: attempts + 1, sinceMs, retryAtMs: this.#nowMs() })
+    const hasTimedOut =
+      this.#nowMs() - startedMs >= TIMED_OUT_MS || propertyOf(error, 'name') === 'TimeoutError'
+    this.#events.set(id, {
+      topic,
+      error,
+      hasTimedOut,
+      attempts: attempts + 1,
+      sinceMs,
+      retryAtMs: this.#nowMs(),
+    })
     if (this.#events.size > REMEMBERED_MAX) this.#events.delete(this.#events.keys().next().value!)
   }
 

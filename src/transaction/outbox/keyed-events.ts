@@ -3,12 +3,13 @@ import type { EventRow, KeyedEventRow, Session, TableDatabase } from '../../plat
 import { closeTask, ensureTable, IN_PROBLEM_LIST, withSession } from '../../platform/sql/internal.ts'
 import { createSweep } from '../resource/sweep.ts'
 import type { TransactionWorld } from '../world.ts'
+import { bytesOf } from './batch-limit.ts'
 import type { EventSource } from './event-source.ts'
 import { chunksOf, type EventStore } from './event-store.ts'
 import type { FailedEvents } from './failed-events.ts'
 import { KeySearch } from './key-search.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
-import type { Selection } from './sql/event-sql.ts'
+import { idsOf, optionsOf, type Selection } from './sql/event-sql.ts'
 import { KeyQueries } from './sql/key-queries.ts'
 import { keyedTablesIn, type StoredOptions } from './stored-event.ts'
 import { withTopicName } from './stored-topic.ts'
@@ -16,6 +17,7 @@ import { withTopicName } from './stored-topic.ts'
 export interface KeyedEventsSetup extends PollOptions {
   /** The events to lease; undefined if there are none. */
   select(skippedTopics: readonly string[], isFlushing: boolean): Selection | undefined
+  selectDueSince(dueMs: number): Selection
   readonly store: EventStore
   readonly workLeaseMs: number
   /** Most keys in one batch. */
@@ -71,6 +73,8 @@ export class KeyedEvents {
       batchSize: setup.batchSize,
       mayHaveDue: setup.mayHaveDue,
       leaseDue: (signal, skipped, isFlushing) => this.#lease(setup.select(skipped, isFlushing), signal),
+      hasUntried: (dueMs, unfinished, signal) => this.#hasUntried(dueMs, unfinished, signal),
+      bytesOf: ({ rows }) => bytesOf(rows),
       publish: (batch, signal) => this.#publish(batch, signal),
       remove: (batches, signal) => this.#remove(batches, signal),
       postpone: (batches, signal) => setup.failures.postpone('fenbu_event', batches.map(firstRowOf), signal),
@@ -130,14 +134,18 @@ export class KeyedEvents {
       store.nameOf('fenbu_event'),
       async (session, table) => {
         const leaseEndMs = this.#world.clock.monotonicMs() + workLeaseMs
+        const originals = new Set<string>()
         const { rowsOfKeys, hasMore } = await this.#search.lease(
           new KeyQueries(store.events, session, table, selection),
-          async (ids) => (ids.length === 0 ? [] : store.events.leaseByIds(session, table, ids, workLeaseMs)),
+          async (ids, bytesMax) => {
+            const heads = await store.events.leaseByIds(session, table, ids, bytesMax, workLeaseMs)
+            for (const head of heads) if (head.original !== null) originals.add(head.message_id)
+            return heads
+          },
         )
         if (hasMore) this.relay.expectMore()
 
-        const originals = new Set<string>()
-        for (const ids of chunksOf(rowsOfKeys.flat().map((row) => row.message_id)))
+        for (const ids of chunksOf(idsOf(rowsOfKeys.flatMap((rows) => rows.slice(1)))))
           for (const row of await store.events.markLeased(session, table, ids)) originals.add(row.message_id)
         return rowsOfKeys.map((rows) => ({
           rows: rows.map(withTopicName),
@@ -150,6 +158,22 @@ export class KeyedEvents {
     )
   }
 
+  #hasUntried(dueMs: number, unfinished: readonly KeyBatch[], signal: AbortSignal): Promise<boolean> {
+    const { store, failures } = this.#setup
+    // A key that has failed has been tried. In an outage, some of its retries are always pending.
+    const hashes = unfinished.flatMap(({ rows: [head] }) =>
+      head?.key_hash && !failures.hasFailedSince(head, dueMs) ? head.key_hash : [],
+    )
+    return store.withTable(
+      store.nameOf('fenbu_event'),
+      async (session, table) => {
+        const queries = new KeyQueries(store.events, session, table, this.#setup.selectDueSince(dueMs))
+        return (await this.#search.hasReady(queries)) || queries.hasDueSuccessor(hashes)
+      },
+      signal,
+    )
+  }
+
   /** Fails only if no event was confirmed. A later event that failed is the first of its key in the next batch. */
   async #publish(batch: KeyBatch, signal: AbortSignal): Promise<void> {
     const { clock } = this.#world
@@ -157,7 +181,7 @@ export class KeyedEvents {
     try {
       for (const row of batch.rows) {
         const isOriginal = batch.originals.has(row.message_id) && clock.monotonicMs() < batch.leaseEndMs
-        await this.#setup.publish(row, JSON.parse(row.options) as StoredOptions, !isOriginal)
+        await this.#setup.publish(row, optionsOf(row.options), !isOriginal)
         batch.confirmed++
         if (this.#isClosing || signal.aborted || clock.monotonicMs() >= untilMs) return
       }

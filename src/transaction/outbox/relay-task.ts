@@ -3,6 +3,7 @@ import { IN_PROBLEM_LIST, PollDelay, RUN_TIMEOUT_MS, txError } from '../../platf
 import { Relay, type Urgency, type Waiter } from '../core/index.ts'
 import { toPromise, toWaiter } from '../waiters.ts'
 import type { TransactionWorld } from '../world.ts'
+import { BATCH_ADVICE, BATCH_BYTES } from './batch-limit.ts'
 import type { EventSource } from './event-source.ts'
 import { chunksOf } from './event-store.ts'
 
@@ -52,14 +53,18 @@ export class RelayTask<Event> {
     this.#delay = new PollDelay(options.pollMs)
     this.#relay = new Relay<Event>({
       batchSize: source.batchSize,
+      batchBytes: BATCH_BYTES,
       lateMs: LATE_MS,
       publishTimeoutMs: RUN_TIMEOUT_MS,
       nowMs: () => world.clock.monotonicMs(),
       after: (delayMs, callback) => world.timers.after(delayMs, callback),
       idOf: (event) => source.firstRowOf(event).message_id,
       topicOf: (event) => source.firstRowOf(event).topic,
+      bytesOf: (event) => source.bytesOf(event),
       requestBatch: (urgency) => this.#requested(urgency),
       leaseDue: (skipped, waiter) => this.#query(waiter, (signal) => this.#lease(skipped, signal)),
+      hasUntried: (dueMs, unfinished, waiter) =>
+        this.#query(waiter, (signal) => source.hasUntried(dueMs, unfinished, signal)),
       publish: (event, waiter) => toWaiter(waiter, source.publish(event, this.#running.signal)),
       timedOut: (event, startedMs) => this.#timedOut(event, startedMs),
       remove: (events, waiter) => this.#query(waiter, (signal) => this.#remove(events, signal)),
@@ -88,13 +93,12 @@ export class RelayTask<Event> {
 
     const isStalled = (startedMs: number | undefined): boolean =>
       startedMs !== undefined && this.#world.clock.monotonicMs() - startedMs >= STALLED_MS
-    const silent = (what: string): Error =>
-      txError('TX_UNAVAILABLE', `${what} has not answered for ${STALLED_MS} ms`)
+    const silent = (what: string, advice = ''): Error =>
+      txError('TX_UNAVAILABLE', `${what} has not answered for ${STALLED_MS} ms${advice}`)
     if (isStalled(this.#batch?.startedMs)) return silent('the database')
     const oldest = this.#relay.oldestPublish
-    return oldest && isStalled(oldest.startedMs)
-      ? silent(this.#source.destinationOf(oldest.topic))
-      : undefined
+    if (oldest === undefined || !isStalled(oldest.startedMs)) return undefined
+    return silent(this.#source.destinationOf(oldest.topic), oldest.count > 1 ? `; ${BATCH_ADVICE}` : '')
   }
 
   /** Polls after `delayMs`, and from then on at intervals. */
@@ -124,7 +128,7 @@ export class RelayTask<Event> {
     if (this.#delay.stored()) this.#task.schedule(this.#delay.ms)
   }
 
-  /** Resolves when every batch requested by `wake` has been attempted. It ends a pause or a backoff. */
+  /** See `Relay.flush`. It ends a pause or a backoff. */
   flush(): Promise<void> {
     return toPromise((waiter) => this.#relay.flush(waiter))
   }

@@ -27,8 +27,6 @@ export interface StoredOptions {
   /** Earliest time of delivery, in ms since 1970. */
   readonly atMs?: number
   readonly headers?: StoredHeaders
-  /** Added by a relay before it publishes the event, so that the next one flags its copy. */
-  readonly leased?: true
 }
 
 interface StoreSettings {

@@ -1,4 +1,4 @@
-import { isFenbuError, shown, withTimeout } from '../../platform/base/index.ts'
+import { describeError, isFenbuError, shown, withTimeout } from '../../platform/base/index.ts'
 import type { TableDatabase } from '../../platform/sql/internal.ts'
 import {
   type EventRow,
@@ -10,6 +10,7 @@ import {
 import { workLeaseMsOf } from '../log/work-lease.ts'
 import type { TransactionWorld } from '../world.ts'
 import { BacklogMonitor } from './backlog-monitor.ts'
+import { BATCH_ADVICE, BATCH_BYTES, bytesOf, candidatesAfter } from './batch-limit.ts'
 import { EventPublisher } from './event-publisher.ts'
 import type { EventSource } from './event-source.ts'
 import { EventStore, type EventTableName, type TopicBacklog } from './event-store.ts'
@@ -18,7 +19,7 @@ import { EventTraces } from './event-traces.ts'
 import { FailedEvents } from './failed-events.ts'
 import { KeyedEvents, type KeyedEventsSetup } from './keyed-events.ts'
 import { type PollOptions, RelayTask } from './relay-task.ts'
-import type { Selection } from './sql/event-sql.ts'
+import { idsOf, oldestDueSql, type Selection, selectionValues } from './sql/event-sql.ts'
 import { configureStore } from './stored-event.ts'
 import { relayedTopicsOf, withTopicName } from './stored-topic.ts'
 
@@ -27,8 +28,6 @@ const TABLE = 'fenbu_outbox'
 /** Times for which `close` waits for the broker's confirms, and then for the database, in ms. */
 const CLOSE_CONFIRM_MS = 1_000
 const CLOSE_STORE_MS = 2_000
-/** Default of `batchSize`. */
-const SENDING_MAX = 100
 /** Poll intervals for which an idle poll of both tables replaces that of `fenbu_event`. The timers of the two relays are not exactly in step. */
 const KEYED_POLL_SLACK = 1.1
 
@@ -36,7 +35,9 @@ export interface TableRelayOptions extends PollOptions {
   /** Duration of a coordinator lease, from which that of a work lease follows. */
   readonly leaseMs: number
   /** Most events in one batch. The following events of a key do not count. */
-  readonly batchSize?: number
+  readonly batchSize: number
+  /** False to publish nothing. The waiting events are still measured. */
+  readonly relay?: boolean
 }
 
 /**
@@ -54,6 +55,9 @@ export class TableRelay {
   readonly #relay: RelayTask<EventRow>
   readonly #keyed: KeyedEvents
   readonly #traces = EventTraces.find()
+  readonly #isRelaying: boolean
+  /** See `candidatesAfter`. */
+  #candidates: number
   /** False while the tables of `#keyed` are not known to exist. */
   #hasKeyedTables = false
   #isPolling = false
@@ -67,17 +71,19 @@ export class TableRelay {
     options: TableRelayOptions,
     world: TransactionWorld,
   ) {
-    const { batchSize = SENDING_MAX } = options
+    const { batchSize, relay = true } = options
     const workLeaseMs = workLeaseMsOf(options.leaseMs)
     const handles = [...topics.values()]
     this.#database = database
+    this.#isRelaying = relay
+    this.#candidates = batchSize
     this.#topics = topics
     this.#world = world
     this.#store = new EventStore(database)
     this.#failures = new FailedEvents(this.#store, options.pollMs, world)
     this.#publisher = new EventPublisher(topics, this.#failures, this.#traces, world.clock)
     const tables = (): readonly EventTableName[] => (this.#hasKeyedTables ? [TABLE, 'fenbu_event'] : [TABLE])
-    this.#monitor = new BacklogMonitor(this.#store, this.#failures, tables, handles, world)
+    this.#monitor = new BacklogMonitor(this.#store, this.#failures, tables, handles, relay, world)
     const source: EventSource<EventRow> = {
       batchSize,
       mayHaveDue: (signal) => this.#pollBoth(tables(), signal),
@@ -85,13 +91,18 @@ export class TableRelay {
         const selection = this.#select(skipped, isFlushing)
         if (selection === undefined) return []
 
-        const rows = await this.#store.withTable(
+        const limits = { events: this.#candidates, bytes: BATCH_BYTES }
+        const { rows, hasMore } = await this.#store.withTable(
           this.#store.nameOf(TABLE),
-          (session, table) => this.#store.events.leaseDue(session, table, selection, batchSize, workLeaseMs),
+          (session, table) => this.#store.events.leaseDue(session, table, selection, limits, workLeaseMs),
           signal,
         )
+        if (hasMore) this.#relay.expectMore()
+        if (rows.length > 0) this.#candidates = candidatesAfter(rows, batchSize)
         return rows.map(withTopicName)
       },
+      hasUntried: (dueMs, _unfinished, signal) => this.#hasDue(this.#selectDueSince(dueMs), signal),
+      bytesOf: (row) => bytesOf([row]),
       publish: (row) => this.#publisher.publish(row),
       remove: (rows, signal) => this.#store.remove(this.#store.nameOf(TABLE), idsOf(rows), signal),
       postpone: (rows, signal) => this.#failures.postpone(TABLE, rows, signal),
@@ -103,6 +114,7 @@ export class TableRelay {
     const setup: KeyedEventsSetup = {
       ...options,
       select: (skipped, isFlushing) => this.#select(skipped, isFlushing),
+      selectDueSince: (dueMs) => this.#selectDueSince(dueMs),
       destinationOf: source.destinationOf,
       store: this.#store,
       workLeaseMs,
@@ -144,13 +156,14 @@ export class TableRelay {
 
   /** Error of the last batch, of an event that is still waiting after a failure, or of the connection to the broker. */
   get problem(): unknown {
-    return (
-      this.#relay.problem ??
-      this.#keyed.relay.problem ??
-      this.#failures.problem ??
-      this.#connectionProblem ??
-      this.#monitor.problem
-    )
+    if (!this.#isRelaying) return this.#monitor.problem
+
+    const problem = this.#relay.problem ?? this.#keyed.relay.problem ?? this.#failures.problem
+    if (problem === undefined) return this.#connectionProblem ?? this.#monitor.problem
+    if (this.#connectionProblem || !this.#failures.isBatchTimeout(problem)) return problem
+
+    const text = `several publishes have timed out (${describeError(problem)}); ${BATCH_ADVICE}`
+    return txError('TX_UNAVAILABLE', text, { cause: problem })
   }
 
   /** See `BacklogMonitor.read`. */
@@ -165,9 +178,11 @@ export class TableRelay {
 
   /** Starts to poll for events after `delayMs`, including those of dead processes. */
   startPolling(delayMs = 0): void {
+    this.#monitor.start()
+    if (!this.#isRelaying) return
+
     this.#isPolling = true
     this.#relay.startPolling(delayMs)
-    this.#monitor.start()
     if (this.#hasKeyedTables) this.#keyed.start(delayMs)
   }
 
@@ -179,6 +194,8 @@ export class TableRelay {
 
   /** Checks for events to publish. After a commit, `hasOptions` says whether it stored any in `fenbu_event`. */
   wake(hasOptions: boolean = this.#hasKeyedTables): void {
+    if (!this.#isRelaying) return
+
     this.#relay.wake()
     if (!hasOptions) return
     if (this.#isPolling && !this.#hasKeyedTables) this.#keyed.start(0)
@@ -189,16 +206,17 @@ export class TableRelay {
   /** Polls early for an event whose commit will not be reported. */
   expectEvent(hasOptions: boolean): void {
     const relay = hasOptions ? this.#keyed.relay : this.#relay
-    relay.expectEvent()
+    if (this.#isRelaying) relay.expectEvent()
   }
 
-  /** Resolves when every batch requested by `wake` has been attempted. */
+  /** Like `flushDue`, but requests no batch from an idle relay. */
   async flush(): Promise<void> {
     await Promise.all([this.#relay.flush(), this.#keyed.relay.flush()])
   }
 
   /** Resolves when all events that are due now have been attempted. */
   async flushDue(): Promise<void> {
+    if (!this.#isRelaying) return
     await Promise.all([this.#relay.flushDue(), this.#hasKeyedTables && this.#keyed.relay.flushDue()])
   }
 
@@ -238,6 +256,25 @@ export class TableRelay {
     return { topics, skippedIds: isFlushing ? [] : this.#failures.leftToOthers() }
   }
 
+  /** The events that have been due since a monotonic time. An age does not depend on this process's wall clock. */
+  #selectDueSince(dueMs: number): Selection {
+    const topics = [...this.#topics.values()].flatMap(relayedTopicsOf)
+    return { topics, skippedIds: [], ageMs: Math.floor(this.#world.clock.monotonicMs() - dueMs) }
+  }
+
+  async #hasDue(selection: Selection, signal: AbortSignal): Promise<boolean> {
+    const { events } = this.#store
+    const rows = await this.#store.withTable(
+      this.#store.nameOf(TABLE),
+      (session, table) => {
+        const text = oldestDueSql(events, table, selection, 'message_id', 1)
+        return events.query(session, text, selectionValues(events, selection))
+      },
+      signal,
+    )
+    return rows.length > 0
+  }
+
   /** Reads both tables with one statement, and returns whether `fenbu_outbox` may have due events. */
   async #pollBoth(tables: readonly EventTableName[], signal: AbortSignal): Promise<boolean> {
     // After a failure the relay tries its own table once, so that a locked or missing `fenbu_event` does not stop it.
@@ -257,8 +294,4 @@ export class TableRelay {
 
 function connectionProblemOf(topic: EventTopic): string | undefined {
   return topicCheckOf(topic)?.connectionProblem?.()
-}
-
-function idsOf(rows: readonly EventRow[]): readonly string[] {
-  return rows.map(({ message_id }) => message_id)
 }

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { Session } from '../../../platform/sql/internal.ts'
+import type { EventRow, Session } from '../../../platform/sql/internal.ts'
 import {
   BY_KEY,
   inOwnTransaction,
@@ -8,11 +8,13 @@ import {
   removeByKeys,
 } from '../../../platform/sql/internal.ts'
 import { dueSql } from '../../log/work-lease.ts'
+import { type SizedRow, withinBytes } from '../batch-limit.ts'
 import {
   EVENT_COLUMNS,
   type EventSql,
-  type IdRow,
+  findCandidates,
   type IndexedTable,
+  idsOf,
   LEASED_PREFIX,
   oldestDueSql,
   type QueryFragments,
@@ -22,12 +24,14 @@ import {
 } from './event-sql.ts'
 
 const { nowMs } = mysqlTables
+const MARKED_OPTIONS = `concat(${LEASED_PREFIX}, substr(options, 2))`
 /** Schema, table. A table has at most 64 indexes. */
 const INDEXES = `select column_name as first_column, index_name as name from information_schema.statistics
   where table_schema = $1 and table_name = $2 and seq_in_index = 1 limit 64`
 
 const fragments: QueryFragments = {
   nowMs,
+  eventBytes: 'length(event)',
   // `in ()` is a syntax error, and no id or key hash is empty.
   list: (values) => (values.length === 0 ? [''] : values),
   isIn: (column, parameter) => `${column} in ${parameter}`,
@@ -40,7 +44,7 @@ export const mysqlEventSql: EventSql = {
   // For `order by key_hash`, these servers would sort all rows without a key.
   orderWithoutKey: 'seq',
   query: inOwnTransaction,
-  oldestOfKeys: (table, limits) => unionOfKeysSql(fragments, table, limits),
+  oldestOfKeys: (table, columns, limits) => unionOfKeysSql(fragments, table, columns, limits),
   asText: (expression) => `concat(${expression})`,
 
   async indexHints(session, name) {
@@ -62,21 +66,30 @@ export const mysqlEventSql: EventSql = {
   select key_hash from ${table.by('key_hash')} where key_hash > $3 and key_hash not in $4 and due_ms - due_ms = 0 order by key_hash limit ${limit}
 ) as scan group by key_hash`,
 
-  async leaseDue(session, table, selection, limit, workLeaseMs) {
-    const text = oldestDueSql(fragments, table, 'message_id', limit)
-    const due = await inOwnTransaction<IdRow>(session, text, selectionValues(fragments, selection))
-    if (due.length === 0) return []
+  async leaseDue(session, table, selection, limits, workLeaseMs) {
+    const columns = `message_id, concat(${fragments.eventBytes}) as bytes`
+    const text = oldestDueSql(fragments, table, selection, columns, limits.events)
+    const due = await inOwnTransaction<SizedRow>(session, text, selectionValues(fragments, selection))
 
-    const ids = due.map((row) => row.message_id)
-    return update(session, table, ids, leasing(workLeaseMs), EVENT_COLUMNS)
+    const ids = idsOf(withinBytes(due, limits.bytes))
+    const change = { assignments: `taker = $2, due_ms = ${nowMs} + ${workLeaseMs}`, condition: dueSql(nowMs) }
+    const rows = await update<EventRow>(session, table, ids, change, EVENT_COLUMNS)
+    return { rows, hasMore: due.length === limits.events || ids.length < due.length }
   },
 
-  leaseByIds: (session, table, ids, workLeaseMs) =>
-    update(session, table, ids, leasing(workLeaseMs), KEYED_EVENT_COLUMNS),
+  async leaseByIds(session, table, ids, bytesMax, workLeaseMs) {
+    const candidates = await findCandidates(mysqlEventSql, session, table, ids, bytesMax)
+
+    // `taker` comes first, because an assignment sees the results of the earlier ones.
+    const assignments = `taker = if(${UNMARKED_SQL}, $2, $3), due_ms = ${nowMs} + ${workLeaseMs},
+  options = if(${UNMARKED_SQL}, ${MARKED_OPTIONS}, options)`
+    const columns = `${KEYED_EVENT_COLUMNS}, case when taker = $2 then 'yes' end as original`
+    return update(session, table, idsOf(candidates), { assignments, condition: dueSql(nowMs) }, columns)
+  },
 
   markLeased(session, table, ids) {
-    const assignment = `options = concat(${LEASED_PREFIX}, substr(options, 2))`
-    return update(session, table, ids, { assignment, condition: UNMARKED_SQL }, 'message_id')
+    const assignments = `taker = $2, options = ${MARKED_OPTIONS}`
+    return update(session, table, ids, { assignments, condition: UNMARKED_SQL }, 'message_id')
   },
 
   find(session, table, columns, ids) {
@@ -93,12 +106,9 @@ export const mysqlEventSql: EventSql = {
 }
 
 interface Change {
-  readonly assignment: string
+  /** They set `taker` to one of the random values `$2` and `$3`. */
+  readonly assignments: string
   readonly condition: string
-}
-
-function leasing(workLeaseMs: number): Change {
-  return { assignment: `due_ms = ${nowMs} + ${workLeaseMs}`, condition: dueSql(nowMs) }
 }
 
 /** There is no `update … returning`, so the column `taker` shows which update has changed a row. */
@@ -106,13 +116,15 @@ async function update<Row>(
   session: Session,
   table: IndexedTable,
   ids: readonly string[],
-  { assignment, condition }: Change,
+  { assignments, condition }: Change,
   returning: string,
 ): Promise<readonly Row[]> {
-  const values = [ids, randomUUID()]
-  const change = `update ${table.name} ${BY_KEY} set ${assignment}, taker = $2 where message_id in $1 and ${condition}`
+  if (ids.length === 0) return []
+
+  const values = [ids, randomUUID(), randomUUID()]
+  const change = `update ${table.name} ${BY_KEY} set ${assignments} where message_id in $1 and ${condition}`
   await inOwnTransaction(session, change, values)
 
-  const changed = `select ${returning} from ${table.name} ${BY_KEY} where message_id in $1 and taker = $2 limit ${ids.length}`
+  const changed = `select ${returning} from ${table.name} ${BY_KEY} where message_id in $1 and taker in ($2, $3) limit ${ids.length}`
   return inOwnTransaction(session, changed, values)
 }

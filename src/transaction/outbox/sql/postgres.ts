@@ -8,11 +8,14 @@ import {
   type IdRow,
   type IndexedTable,
   LEASED_PREFIX,
+  type LeaseLimits,
+  leasedEventsOf,
   looseKeyScanSql,
   oldestDueSql,
   type QueryFragments,
   selectionValues,
   UNMARKED_SQL,
+  withinBytesSql,
 } from './event-sql.ts'
 
 const { nowMs } = postgresTables
@@ -28,11 +31,16 @@ const IS_TARGET = `ctid = any (array(select ctid from target)) and (message_id i
 
 const fragments: QueryFragments = {
   nowMs,
+  // This does not read a value that is stored out of line.
+  eventBytes: 'octet_length(event)',
   list: (values) => JSON.stringify(values),
   isIn: (column, parameter) =>
     `${column} = any (array(select jsonb_array_elements_text(${parameter}::jsonb)))`,
   operand: (query) => `select * from (${query}) as operand`,
 }
+
+const SIZED_COLUMNS = `ctid, message_id, due_ms, ${fragments.eventBytes} as bytes`
+const MARKED_OPTIONS = `${LEASED_PREFIX} || substr(options, 2)`
 
 export const postgresEventSql: EventSql = {
   ...fragments,
@@ -42,33 +50,36 @@ export const postgresEventSql: EventSql = {
   asText: (expression) => `${expression}::text`,
   keysAfter: (table, limit) => looseKeyScanSql(fragments, table, limit),
 
-  oldestOfKeys(table, limits) {
+  oldestOfKeys(table, columns, limits) {
     const keys = limits.map((limit, at) => `($${at + 1}::text, ${limit})`)
     return `select found.* from (values ${keys}) as wanted (hash, most),
-  lateral (select * from ${table.name} where key_hash = hash order by seq limit most) as found`
+  lateral (select ${columns} from ${table.name} where key_hash = hash order by seq limit most) as found`
   },
 
-  leaseDue(session, table, selection, limit, workLeaseMs) {
-    const search = (locking: string): string =>
-      oldestDueSql(fragments, table, 'ctid, message_id', locking ? limit : CANDIDATE_BATCHES * limit, locking)
+  async leaseDue(session, table, selection, limits, workLeaseMs) {
+    const lease = { ...limits, columns: SIZED_COLUMNS }
+    const search = (locking: string): string => {
+      const limit = locking ? limits.events : CANDIDATE_BATCHES * limits.events
+      return oldestDueSql(fragments, table, selection, lease.columns, limit, locking)
+    }
     const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs} where ${IS_TARGET} returning ${EVENT_COLUMNS}`
-    return write(
-      session,
-      table,
-      { search, values: selectionValues(fragments, selection), leases: limit },
-      text,
-    )
+    const values = selectionValues(fragments, selection)
+    return leasedEventsOf(await write(session, table, { search, values, lease }, text), limits)
   },
 
-  leaseByIds(session, table, ids, workLeaseMs) {
+  leaseByIds(session, table, ids, bytes, workLeaseMs) {
+    const lease = { events: ids.length, bytes, columns: `${SIZED_COLUMNS}, ${UNMARKED_SQL} as is_unmarked` }
     const search = (locking: string): string =>
-      `select ctid, message_id from ${lookup(table, locking)} where ${dueSql(nowMs)}`
-    const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs} where ${IS_TARGET} returning ${KEYED_EVENT_COLUMNS}`
-    return write(session, table, { search, values: [fragments.list(ids)], leases: ids.length }, text)
+      `select ${lease.columns} from ${lookup(table, locking)} where ${dueSql(nowMs)}`
+    const text = `update ${table.name} set due_ms = ${nowMs} + ${workLeaseMs},
+  options = case when ${UNMARKED_SQL} then ${MARKED_OPTIONS} else options end
+where ${IS_TARGET} returning ${KEYED_EVENT_COLUMNS},
+  case when message_id not in (select message_id from target where not is_unmarked) then 'yes' end as original`
+    return write(session, table, { search, values: [fragments.list(ids)], lease }, text)
   },
 
   markLeased(session, table, ids) {
-    const text = `update ${table.name} set options = ${LEASED_PREFIX} || substr(options, 2) where ${IS_TARGET} and ${UNMARKED_SQL} returning message_id`
+    const text = `update ${table.name} set options = ${MARKED_OPTIONS} where ${IS_TARGET} and ${UNMARKED_SQL} returning message_id`
     return write(session, table, withIds(table, ids), text)
   },
 
@@ -88,8 +99,8 @@ interface Target {
   /** The query for their `ctid` and `message_id`, with this locking clause. */
   search(locking: string): string
   readonly values: readonly unknown[]
-  /** For a lease: the most rows to take. They must be due, and locked ones are skipped. */
-  readonly leases?: number
+  /** For a lease: its limits, and the columns of `search`. The rows must be due, and locked ones are skipped. */
+  readonly lease?: LeaseLimits & { readonly columns: string }
 }
 
 function withIds(table: IndexedTable, ids: readonly string[]): Target {
@@ -106,10 +117,12 @@ function withIds(table: IndexedTable, ids: readonly string[]): Target {
 async function write<Row>(
   session: Session,
   table: IndexedTable,
-  { search, values, leases }: Target,
+  { search, values, lease }: Target,
   rest: string,
 ): Promise<readonly Row[]> {
-  const whole = `with target as (${search(UNLOCKED)})\n${rest}`
+  const statementOn = (rows: string): string =>
+    `with target as (${lease ? withinBytesSql('*', rows, lease.bytes) : rows})\n${rest}`
+  const whole = statementOn(search(UNLOCKED))
   if (!session.crashesOnDisconnect) return query(session, whole, values)
 
   const found = await query(
@@ -121,17 +134,15 @@ async function write<Row>(
 
   const given = 'json_to_recordset($1::text::json) as given (address tid, id text)'
   const target =
-    leases === undefined
+    lease === undefined
       ? `select address as ctid, id as message_id from ${given}`
       : `select locked.* from ${given}, lateral (
-  select ctid, message_id from ${table.name} where ctid = address and (message_id = id and ${dueSql(nowMs)}) is true ${UNLOCKED}
-) as locked limit ${leases}`
-  const rows = await postgresTables.queryAlone<Row>(session, `with target as (${target})\n${rest}`, [
-    JSON.stringify(found),
-  ])
+  select ${lease.columns} from ${table.name} where ctid = address and (message_id = id and ${dueSql(nowMs)}) is true ${UNLOCKED}
+) as locked limit ${lease.events}`
+  const rows = await postgresTables.queryAlone<Row>(session, statementOn(target), [JSON.stringify(found)])
 
   // If all candidates stay locked, each search would find the same ones, and never the events behind them.
-  const mayHaveMore = leases !== undefined && found.length === CANDIDATE_BATCHES * leases
+  const mayHaveMore = lease !== undefined && found.length === CANDIDATE_BATCHES * lease.events
   return rows.length === 0 && mayHaveMore
     ? postgresTables.queryAlone(session, whole, values.map(String))
     : rows

@@ -1,0 +1,23 @@
+import { booleanOption, wholeNumberOption } from '../../platform/base/index.ts'
+
+/** The options of the relay that `openOutbox` and `connect` share. */
+export interface RelayOptions {
+  readonly batchSize?: number
+  readonly relay?: boolean
+}
+
+export const RELAY_OPTIONS: readonly string[] = ['batchSize', 'relay']
+
+/** The ids of a batch are listed in one statement. */
+const BATCH_SIZE_MAX = 1_000
+
+export function resolveRelayOptions(
+  where: string,
+  { batchSize, relay }: RelayOptions,
+  defaultBatchSize: number,
+): Required<RelayOptions> {
+  return {
+    batchSize: wholeNumberOption(where, 'batchSize', batchSize, defaultBatchSize, 1, BATCH_SIZE_MAX),
+    relay: booleanOption(where, 'relay', relay, true),
+  }
+}

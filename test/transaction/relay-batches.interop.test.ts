@@ -1,0 +1,71 @@
+// The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+import { setImmediate } from 'node:timers/promises'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { openOutbox } from '../../src/transaction/index.ts'
+import { repeatsInDeepRun } from '../effort.ts'
+import { closing, openShop } from '../platform/orm/databases.ts'
+import { gate } from './manual-timeout.ts'
+import { openVirtualOutbox } from './virtual-outbox.ts'
+
+const on = (...names) => names.flatMap((name) => ['postgres', 'mysql', 'sqlite'].map((each) => [name, each]))
+const SHAPES = [
+  ['no key', () => undefined],
+  ['a key for each', String],
+  ['one key', () => 'k'],
+]
+
+describe.each([
+  ...on('driver'),
+  ...repeatsInDeepRun(...on('prisma', 'drizzle', 'typeorm', 'kysely', 'knex', 'sequelize')),
+])('the relay with %s on %s', (name, dialect) => {
+  /** Stores events with these texts. `store` adds further ones. */
+  async function leave(keyOf, texts, publish) {
+    const shop = await openShop(name, dialect)
+    const topic = { name: 'placed', ordered: keyOf(0) !== undefined, publish }
+    const writer = await closing(openOutbox(shop.client, { topics: [topic], relay: false }))
+    let count = 0
+    const store = (texts) =>
+      shop.transaction(async (tx) => {
+        for (const text of texts)
+          await writer.publish(tx, topic, { at: count, text }, { key: keyOf(count++) })
+      })
+    await store(texts)
+    return { ...shop, topic, store }
+  }
+
+  it.each(SHAPES)('ends a batch at 8 MiB, with %s', async (_, keyOf) => {
+    const confirm = gate()
+    onTestFinished(confirm.open)
+    const sent = []
+    const large = '键'.repeat(1_000_000)
+    const { client, topic, query } = await leave(keyOf, Array(4).fill(large), ({ text }) => {
+      sent.push(text === large)
+      return confirm.opened
+    })
+    const { outbox } = await openVirtualOutbox(client, [topic])
+
+    const flushed = outbox.flush()
+    await expect.poll(() => sent.length).toBe(keyOf(0) === 'k' ? 1 : 3)
+    expect((await query(`select 1 from fenbu_event where options like '%leased%'`)).length).toBeLessThan(4)
+    confirm.open()
+    await flushed
+    expect([sent, outbox.problems]).toEqual([Array(4).fill(true), []])
+  })
+
+  it.each(SHAPES)('ends a flush although every batch is full, with %s', async (_, keyOf) => {
+    const sent = []
+    let storing = Promise.resolve()
+    const { client, topic, store } = await leave(keyOf, Array(20).fill('before'), async ({ text }) => {
+      await setImmediate()
+      if (sent.push(text) < 1_000) storing = storing.then(() => store(['later']))
+      await storing
+    })
+    const outbox = await closing(openOutbox(client, { topics: [topic], batchSize: 2 }))
+
+    await outbox.flush()
+    topic.publish = () => storing
+    expect(sent.filter((text) => text === 'before')).toHaveLength(20)
+    expect(sent.length).toBeLessThan(1_000)
+    expect(outbox.problems).toEqual([])
+  })
+})
