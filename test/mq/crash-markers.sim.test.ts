@@ -1,4 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { partitionOf } from '../../src/mq/topology/partitions.ts'
+import { sentMethods } from './sent-methods.ts'
 import { virtualScene } from './virtual-scene.ts'
 
 const ORDERED = { ordered: true, partitions: 1 }
@@ -157,4 +159,38 @@ it('suspects run together again if their records are withdrawn while they wait f
   expect(runningMax, 'the first has run alone').toBeLessThan(3)
   await until(() => handled === 3)
   expect(runningMax).toBe(2)
+})
+
+describe('a backlog that is flagged as redelivered', () => {
+  const BACKLOG = 40
+  const [OLD_KEY, NEW_KEY] = [0, 1].map((at) => [...'abcdef'].find((key) => partitionOf(key, 2) === at))
+
+  /** Drains the backlog of one partition while messages arrive in the other. */
+  async function drain() {
+    const { client, run, until } = await start()
+    const mq = client()
+    const queue = mq.queue('q', { ordered: true, partitions: 2 })
+    await run(Promise.all(Array.from({ length: BACKLOG }, () => queue.send('old', { key: OLD_KEY }))))
+    const channel = await run(mq.channel())
+    await run(Promise.all(Array.from({ length: BACKLOG }, () => channel.get('q.part.0'))))
+    await run(channel.close())
+
+    const sent = sentMethods()
+    await run(
+      queue.consume((body) => body === 'old' && queue.send('new', { key: NEW_KEY }), { concurrency: 2 }),
+    )
+    await until(() => mq.status.consumers[0].handled === 2 * BACKLOG)
+    return sent
+  }
+
+  it('gets markers only for its first messages, whatever arrives in another partition', async () => {
+    const sent = await drain()
+    expect(sent('queue.declare').filter(({ queue }) => queue.includes('.run.'))).toHaveLength(2 + 16)
+  })
+
+  it('has its records acknowledged, because a policy could dead-letter rejected ones', async () => {
+    const sent = await drain()
+    expect(sent('basic.reject', 'basic.nack')).toEqual([])
+    expect(sent('basic.ack')).toHaveLength(2 + 16)
+  })
 })

@@ -173,7 +173,8 @@ export class CrashMarker {
 
     const shared = this.#shared
     // The channel outlives the marker, and an unsettled record would run into the broker's consumer timeout.
-    this.#rejectHeld({ requeue: false })
+    // A rejected one would reach the dead-letter exchange of an operator's policy.
+    this.#settleHeld('ack')
     if (!exists) return
 
     const queue = this.#name
@@ -184,12 +185,15 @@ export class CrashMarker {
 
   /** Leaves the recorded runs for the next consumer of the message. */
   async release(): Promise<void> {
-    this.#rejectHeld({ requeue: true })
+    this.#settleHeld('requeue')
   }
 
-  #rejectHeld({ requeue }: { readonly requeue: boolean }): void {
-    for (const { channel, deliveryTag } of this.#held)
-      if (channel.isOpen) channel.send('basic.reject', { deliveryTag, requeue })
+  #settleHeld(how: 'ack' | 'requeue'): void {
+    for (const { channel, deliveryTag } of this.#held) {
+      if (!channel.isOpen) continue
+      if (how === 'ack') channel.send('basic.ack', { deliveryTag })
+      else channel.send('basic.reject', { deliveryTag, requeue: true })
+    }
     this.#held = []
     this.#ownRecord = undefined
     this.#shared = undefined

@@ -41,8 +41,11 @@ export class CrashMarkers implements MarkerOwner {
   /** Names of the markers that wait to be deleted. */
   readonly #obsolete = new Set<string>()
   readonly #deleting: BackgroundTask
-  /** Number of consecutive redelivered messages without a recorded run. */
-  #unsuspected = 0
+  /**
+   * Number of consecutive redelivered messages without a recorded run, by the signal of their channel. Each
+   * partition of an ordered queue has its own channel, and its own backlog.
+   */
+  #unsuspected = new WeakMap<AbortSignal, number>()
   #mayWarn = true
 
   constructor(queue: string, dependencies: MarkerDependencies, warn: (problem: string) => void) {
@@ -66,10 +69,13 @@ export class CrashMarkers implements MarkerOwner {
   /** Returns a marker if the delivery may have crashed a consumer that runs `concurrency` handlers. */
   markerIfNeeded(delivery: Delivery, concurrency: number): CrashMarker | undefined {
     if (!delivery.wasDelivered) {
-      this.#unsuspected = 0
+      this.#unsuspected.delete(delivery.channelClosed)
       return undefined
     }
-    const isAmongFirst = this.#unsuspected++ < Math.min(concurrency, MARKED_CONCURRENCY_MAX) + MARKED_EXTRA
+
+    const earlier = this.#unsuspected.get(delivery.channelClosed) ?? 0
+    this.#unsuspected.set(delivery.channelClosed, earlier + 1)
+    const isAmongFirst = earlier < Math.min(concurrency, MARKED_CONCURRENCY_MAX) + MARKED_EXTRA
     return isAmongFirst ? this.marker(delivery) : undefined
   }
 
@@ -77,9 +83,9 @@ export class CrashMarkers implements MarkerOwner {
     return new CrashMarker(this.#queue, delivery, this)
   }
 
-  /** Gives markers to the next redelivered messages again: on a new channel, and after a suspect. */
+  /** Gives markers to the next redelivered messages of every channel again, after a suspect. */
   markNext(): void {
-    this.#unsuspected = 0
+    this.#unsuspected = new WeakMap()
   }
 
   /** Called for each new connection. */
