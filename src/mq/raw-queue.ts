@@ -55,7 +55,7 @@ export class RawQueue {
   }
 
   /** See `waitForReply`. */
-  waitForReply(replyTo: string, sent: Promise<void>): Promise<void> {
-    return waitForReply(this.#core, replyTo, sent)
+  waitForReply(request: Delivery, sent: Promise<void>): Promise<void> {
+    return waitForReply(this.#core, request, sent)
   }
 }

@@ -24,6 +24,8 @@ export interface ConnectionListener {
   opened(link: BrokerLink): void
   /** The broker refused the client. The connection keeps retrying, but waiting callers should fail now. */
   refused(reason: FenbuError): void
+  /** The broker has blocked publishers. */
+  blocked?(): void
   /** The broker has unblocked publishers. */
   unblocked?(): void
 }
@@ -242,6 +244,7 @@ export class RecoveringConnection {
   #blocked(reason: string | undefined): void {
     this.#blockedBy = reason
     if (reason === undefined) for (const listener of this.#listeners) listener.unblocked?.()
+    else for (const listener of this.#listeners) listener.blocked?.()
   }
 
   #lost(host: Address, reason: FenbuError): void {

@@ -169,7 +169,7 @@ export abstract class BaseConsumer implements ConnectionListener {
   protected abstract stop(): Promise<void>
   protected abstract abortHandlers(reason: FenbuError): void
   protected abstract closeChannels(): Promise<void>
-  /** Called when a failed message has to stay unacknowledged. */
+  /** Called when a message has to stay unacknowledged. */
   protected held(): void {}
 
   /** Reports that the broker has accepted the consumer. */
@@ -274,7 +274,7 @@ export abstract class BaseConsumer implements ConnectionListener {
     await this.#drain(timeoutMs)
     this.processor.abandonAll()
     if (this.running > 0) runDetached(() => this.abortHandlers(closedError()))
-    await this.#drain(SETTLE_TIMEOUT_MS)
+    await this.#drain(SETTLE_TIMEOUT_MS, this.processor.whenPublished())
     await this.#awaitBroker(this.closeChannels())
     this.processor.close()
   }
@@ -295,8 +295,9 @@ export abstract class BaseConsumer implements ConnectionListener {
     })
   }
 
-  /** Resolves when no delivery is being processed, or after `timeoutMs`. */
-  #drain(timeoutMs: number): Promise<void> {
-    return withTimeout(this.dependencies.world.timers, timeoutMs, this.whenIdle(), () => undefined)
+  /** Resolves when no delivery is being processed and `other` has resolved, or after `timeoutMs`. */
+  #drain(timeoutMs: number, other?: Promise<unknown>): Promise<unknown> {
+    const drained: Promise<unknown> = Promise.all([this.whenIdle(), other])
+    return withTimeout(this.dependencies.world.timers, timeoutMs, drained, () => undefined)
   }
 }

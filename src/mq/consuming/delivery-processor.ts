@@ -23,6 +23,7 @@ import type { Publisher } from '../publishing/publisher.ts'
 import type { Lifetime } from '../topology/temporary-queues.ts'
 import type { MqClientWorld } from '../world.ts'
 import type { Delivery } from './delivery.ts'
+import { HeldDeliveries } from './held-deliveries.ts'
 import { SeenMessages } from './seen-messages.ts'
 
 export interface ProcessorSetup {
@@ -96,6 +97,8 @@ export class DeliveryProcessor {
   readonly #clock: Clock
   readonly #policy: RetryPolicy
   readonly #failed: FailedMessages
+  /** Messages that have not failed, and whose reply or copy waits for a blocked broker. */
+  readonly #blocked: HeldDeliveries
   readonly #isolation: Isolation
   readonly #onHeld: () => void
   /** Runs whose handler is executing, oldest first. */
@@ -107,7 +110,7 @@ export class DeliveryProcessor {
   #hasWarnedOfBlocking = false
   #isStopped = false
 
-  /** `onHeld` is called when a failed message has to stay unacknowledged. */
+  /** `onHeld` is called when a message has to stay unacknowledged. */
   constructor(setup: ProcessorSetup, dependencies: ConsumerDependencies, onHeld: () => void) {
     const { publisher, isolation, world } = dependencies
     this.#setup = setup
@@ -121,18 +124,26 @@ export class DeliveryProcessor {
       setup.lifetime,
     )
     this.#failed = new FailedMessages(this.#policy, publisher, world.timers, (problem) => this.#warn(problem))
+    this.#blocked = new HeldDeliveries('message(s) cannot be answered or republished', publisher, (problem) =>
+      this.#warn(problem),
+    )
     this.#markers = new CrashMarkers(setup.queue, dependencies, (problem) => this.#warn(problem))
     this.#isolation = new Isolation(isolation)
     this.#onHeld = onHeld
   }
 
   get problem(): string | undefined {
-    return this.#failed.problem ?? this.#markers.problem
+    return this.#failed.held.problem ?? this.#blocked.problem ?? this.#markers.problem
   }
 
-  /** Failed messages that stay unacknowledged because no copy can be published. */
+  /** Messages that stay unacknowledged because their copy or reply cannot be published. */
   get held(): readonly Delivery[] {
-    return [...this.#failed.held.keys()]
+    return [...this.#failed.held.deliveries, ...this.#blocked.deliveries]
+  }
+
+  /** Resolves when the copies and replies that the broker has blocked so far are confirmed or have failed. */
+  whenPublished(): Promise<unknown> {
+    return Promise.all([this.#failed.held.whenPublished(), this.#blocked.whenPublished()])
   }
 
   /**
@@ -159,7 +170,7 @@ export class DeliveryProcessor {
 
   /** Moves a message to the tail of its queue without using an attempt. Resolves with false if that failed. */
   requeue(delivery: Delivery): Promise<boolean> {
-    return this.#failed.requeue(delivery).then(
+    return this.#blocked.holdIfBlocked(delivery, this.#failed.requeue(delivery), this.#onHeld).then(
       () => true,
       (error) => {
         if (delivery.canSettle)
@@ -176,7 +187,6 @@ export class DeliveryProcessor {
 
   /** Called before the handlers' signal aborts. `signal` is the one of the deliveries of that channel. */
   channelClosed(signal: AbortSignal, reason: FenbuError): void {
-    this.#markers.markNext()
     // The only precondition that fails on a consumer's channel is the acknowledgement timeout.
     if (reason.code === 'MQ_PRECONDITION_FAILED') this.#chargeTimeout(signal)
 
@@ -430,7 +440,7 @@ export class DeliveryProcessor {
     return new Promise((resolve) => {
       const onHeld = (): void => {
         // The marker is a queue too, and may be the one that keeps the broker at its limit.
-        if (queueLimitOf(this.#failed.held.get(delivery)) !== undefined) void marker?.remove()
+        if (queueLimitOf(this.#failed.held.reasonOf(delivery)) !== undefined) void marker?.remove()
         this.#onHeld()
         resolve()
       }
@@ -448,7 +458,11 @@ export class DeliveryProcessor {
   }
 
   #finish(delivery: Delivery): void {
-    delivery.settle()
+    if (delivery.blockedReply === undefined) delivery.settle()
+    else {
+      const settled = delivery.blockedReply.then(() => delivery.settle())
+      void this.#blocked.holdIfBlocked(delivery, settled, this.#onHeld)
+    }
     // The redelivery of a rejected message must not be acknowledged without a run.
     if (delivery.rejection) return
     if (delivery.identity) this.#attempts.finished(delivery.identity)

@@ -1,6 +1,7 @@
 import { backoffMs, describeError, isFenbuError, sleep, type Timers } from '../../platform/base/index.ts'
 import { isUnavailable, queueLimitOf } from '../connection/refusals.ts'
 import type { Delivery } from '../consuming/delivery.ts'
+import { HeldDeliveries } from '../consuming/held-deliveries.ts'
 import { HEADER, withHeaders, withShortError } from '../messages/message-headers.ts'
 import type { Publisher } from '../publishing/publisher.ts'
 import type { Failure, MessageCopy, RetryPolicy } from './retry-policy.ts'
@@ -20,53 +21,26 @@ const TRANSIENT_CODES = ['MQ_UNCONFIRMED', 'MQ_TOO_MUCH_WAITING', 'MQ_CLOSED']
  * without counting the attempt, and would use up the delivery limit of a quorum queue.
  */
 export class FailedMessages {
+  readonly held: HeldDeliveries
   readonly #policy: RetryPolicy
   readonly #publisher: Publisher
   readonly #timers: Timers
   readonly #warn: (problem: string) => void
-  /** The last publish error of each held message. */
-  readonly #held = new Map<Delivery, unknown>()
 
   constructor(policy: RetryPolicy, publisher: Publisher, timers: Timers, warn: (problem: string) => void) {
+    this.held = new HeldDeliveries('failed message(s) cannot be retried or dead-lettered', publisher, warn)
     this.#policy = policy
     this.#publisher = publisher
     this.#timers = timers
     this.#warn = warn
   }
 
-  get held(): ReadonlyMap<Delivery, unknown> {
-    return this.#held
-  }
-
-  get problem(): string | undefined {
-    const [error] = this.#held.values()
-    if (this.#held.size === 0) return undefined
-    return `${this.#held.size} failed message(s) cannot be retried or dead-lettered and stay unacknowledged: ${describeError(error)}`
-  }
-
   /**
    * Resolves when a copy is confirmed, or with undefined when the delivery's channel closes first. Calls `onHeld` once if
-   * the first publish fails.
+   * the first publish fails, or if the broker blocks publishers.
    */
-  async dispose(delivery: Delivery, failure: Failure, onHeld: () => void): Promise<Disposition | undefined> {
-    try {
-      for (let failures = 0; delivery.canSettle; failures++) {
-        try {
-          return await this.#publishFailure(delivery, failure)
-        } catch (error) {
-          if (!delivery.canSettle) break
-          const isFirst = !this.#held.has(delivery)
-          this.#held.set(delivery, error)
-          if (isFirst && this.#held.size === 1) this.#warn(this.problem!)
-          if (isFirst) onHeld()
-          const delayMs = backoffMs(BACKOFF_MS_MIN, BACKOFF_MS_MAX, failures)
-          await sleep(this.#timers, delayMs, delivery.channelClosed).catch(() => undefined)
-        }
-      }
-      return undefined
-    } finally {
-      this.#held.delete(delivery)
-    }
+  dispose(delivery: Delivery, failure: Failure, onHeld: () => void): Promise<Disposition | undefined> {
+    return this.held.holdIfBlocked(delivery, this.#publishWithBackoff(delivery, failure, onHeld), onHeld)
   }
 
   /** Moves a message to the tail of its queue. Rejects as `Publisher.send` does. */
@@ -75,7 +49,29 @@ export class FailedMessages {
     delivery.ack()
   }
 
+  async #publishWithBackoff(
+    delivery: Delivery,
+    failure: Failure,
+    onHeld: () => void,
+  ): Promise<Disposition | undefined> {
+    for (let failures = 0; delivery.canSettle; failures++) {
+      try {
+        return await this.#publishFailure(delivery, failure)
+      } catch (error) {
+        if (!delivery.canSettle) break
+        this.held.hold(delivery, error, onHeld)
+        const delayMs = backoffMs(BACKOFF_MS_MIN, BACKOFF_MS_MAX, failures)
+        await sleep(this.#timers, delayMs, delivery.channelClosed).catch(() => undefined)
+      }
+    }
+    return undefined
+  }
+
   async #publishFailure(delivery: Delivery, failure: Failure): Promise<Disposition> {
+    // The rest of the send buffer is for replies and for the application, whose messages have no original.
+    const { blockedError, isHalfFull } = this.#publisher
+    if (blockedError && isHalfFull) throw this.held.reasonOf(delivery) ?? blockedError
+
     const retry = failure.copy ?? this.#policy.retry(delivery, failure)
     let refusal: unknown
     try {
@@ -107,7 +103,7 @@ export class FailedMessages {
   }
 
   async #publish(delivery: Delivery, copy: MessageCopy): Promise<void> {
-    const last = this.#held.get(delivery)
+    const last = this.held.reasonOf(delivery)
     const mayBeDuplicate =
       isFenbuError(last) && (last.code === 'MQ_UNCONFIRMED' || last.outcome === 'unknown')
     const message = {
@@ -115,6 +111,7 @@ export class FailedMessages {
       properties: mayBeDuplicate ? withHeaders(copy.properties, [[HEADER.RESENT, true]]) : copy.properties,
       body: delivery.message.body,
       timeoutMs: PUBLISH_TIMEOUT_MS,
+      outlastsBlocking: true,
       signal: delivery.channelClosed,
     }
     try {

@@ -36,6 +36,8 @@ export interface Envelope {
   readonly properties: MessageProperties
   readonly body: Uint8Array
   readonly timeoutMs: number
+  /** True if the message does not time out while the broker blocks publishers. */
+  readonly outlastsBlocking?: boolean
   readonly signal?: AbortSignal | undefined
   /** The message keeps its position, but is sent only once this has resolved. A rejection fails it. */
   readonly ready?: Promise<unknown> | undefined
@@ -47,7 +49,7 @@ export class OutgoingMessage {
   /** Bytes that count against the publisher's limits. */
   readonly cost: number
   /** Deadline on the monotonic clock. */
-  readonly dueMs: number
+  dueMs: number
   /** True once it has been written to a channel, so that the broker may have it. */
   wasWritten = false
   /** True if the answer to an earlier write was lost, so that a refusal of the resend proves nothing. */

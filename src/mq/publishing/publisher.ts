@@ -67,6 +67,7 @@ export class Publisher implements ConnectionListener {
   #suspects = 0
   /** Fires no later than the earliest deadline of a message. */
   readonly #deadline: Alarm
+  readonly #blockedListeners = new Set<(reason: FenbuError) => void>()
   #isClosed = false
   #drained: (() => void) | undefined
 
@@ -84,6 +85,17 @@ export class Publisher implements ConnectionListener {
   /** True while the broker has blocked publishers (`connection.blocked`). */
   get isBlocked(): boolean {
     return this.#connection.state === 'blocked'
+  }
+
+  /** The broker's reason, while it has blocked publishers. */
+  get blockedError(): FenbuError | undefined {
+    if (!this.isBlocked) return undefined
+    return mqClientError('MQ_NOT_TAKEN', this.#connection.problem || 'the broker is blocked')
+  }
+
+  /** True if the unconfirmed messages take at least half of `maxWaitingBytes`. */
+  get isHalfFull(): boolean {
+    return 2 * this.#bytes >= this.#limits.maxWaitingBytes
   }
 
   get waitingBytes(): number {
@@ -116,6 +128,14 @@ export class Publisher implements ConnectionListener {
     })
   }
 
+  /** Calls `listener` now if publishers are blocked, and at each later block. Returns a function that removes it. */
+  onBlocked(listener: (reason: FenbuError) => void): () => void {
+    const reason = this.blockedError
+    if (reason) listener(reason)
+    this.#blockedListeners.add(listener)
+    return () => void this.#blockedListeners.delete(listener)
+  }
+
   /** True if a recent message with this id has failed, but may have arrived. */
   mayHaveSent(messageId: string): boolean {
     return this.#inDoubt.has(messageId)
@@ -144,7 +164,13 @@ export class Publisher implements ConnectionListener {
     for (const message of this.#unsettled()) if (!message.wasWritten) message.settle(reason)
   }
 
+  blocked(): void {
+    const reason = this.blockedError
+    if (reason) for (const listener of [...this.#blockedListeners]) listener(reason)
+  }
+
   unblocked(): void {
+    this.#extendDeadlines()
     this.#pump()
   }
 
@@ -328,8 +354,18 @@ export class Publisher implements ConnectionListener {
     if (this.#messages === 0) this.#drained?.()
   }
 
+  /** Restarts the time limits of the messages that wait for the end of a block. */
+  #extendDeadlines(): void {
+    const nowMs = this.#world.clock.monotonicMs()
+    for (const message of this.#unsettled()) {
+      if (message.envelope.outlastsBlocking) message.dueMs = nowMs + message.envelope.timeoutMs
+    }
+  }
+
   #expire(): void {
     const nowMs = this.#world.clock.monotonicMs()
+    if (this.isBlocked) this.#extendDeadlines()
+
     let nextMs = Number.POSITIVE_INFINITY
     for (const message of this.#unsettled()) {
       if (message.dueMs <= nowMs) message.settle(this.#unconfirmed(message))

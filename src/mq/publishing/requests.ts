@@ -194,11 +194,33 @@ export async function replyWithResult(
     const error = new Error(`${what}: ${shownError(cause)}`)
     replyWithFailure(core, format, delivery, Object.assign(error, { code: codeOf(cause) }))
   })
-  await waitForReply(core, delivery.message.properties.replyTo!, sent)
+  await waitForReply(core, delivery, sent)
 }
 
-/** Waits for `sent`, the confirm of a reply to `queue`, unless that queue alone is stalled. `sent` must not reject. */
-export async function waitForReply(core: ClientCore, queue: string, sent: Promise<void>): Promise<void> {
+/**
+ * Waits for `sent`, the confirm of the reply to `request`, which must not reject. If the broker blocks
+ * publishers, the wait ends and the consumer holds the request until that confirm.
+ */
+export function waitForReply(core: ClientCore, request: Delivery, sent: Promise<void>): Promise<void> {
+  const { publisher } = core
+  const confirmed = waitForConfirm(core, request.message.properties.replyTo ?? '', sent)
+
+  return new Promise((resolve) => {
+    const stopListening = publisher.onBlocked(() => {
+      // An acknowledged request has no slot to free, and a full send buffer would refuse further replies.
+      if (request.isAcknowledged || publisher.isHalfFull) return
+      request.blockedReply = sent
+      resolve()
+    })
+    void confirmed.then(() => {
+      stopListening()
+      resolve()
+    })
+  })
+}
+
+/** Waits for `sent`, the confirm of a reply to `queue`, unless that queue alone is stalled. */
+async function waitForConfirm(core: ClientCore, queue: string, sent: Promise<void>): Promise<void> {
   // A reply queue on a node that hangs confirms nothing, and the requests of other clients must not wait for it.
   const { stalledReplyQueues, publishing, world } = core
   // While the whole connection is down or blocked, the wait keeps replies from filling the send buffer.
@@ -266,6 +288,7 @@ export function publishReply(
     properties,
     body,
     timeoutMs: core.timeoutMs(destination.name, {}),
+    outlastsBlocking: true,
   })
 }
 

@@ -70,7 +70,7 @@ export class Replies {
 
   /** Sends the last reply. Never rejects, because the handler has done its work and must not run again. */
   end(packet: WritePacket & { readonly id?: unknown }): Promise<void> {
-    return this.#queue.waitForReply(this.#replyTo, this.#sendLast(packet))
+    return this.#queue.waitForReply(this.#delivery, this.#sendLast(packet))
   }
 
   /** Sends `error`, if given, without waiting for earlier replies, and nothing after it. */
