@@ -75,7 +75,7 @@ export interface MqClient extends AsyncClosable {
    */
   channel(handlers?: ChannelHandlers, options?: WaitOptions): Promise<Channel>
   /**
-   * Returns the queues, exchanges, bindings and permissions that the running consumers and the senders in `sendsTo` need, as
+   * Returns the queues, exchanges, bindings, permissions and policy that the running consumers and the senders in `sendsTo` need, as
    * the content of a RabbitMQ definitions file. Does no I/O. Throws `OPTION_…`.
    */
   definitions(options: DefinitionsOptions): Definitions

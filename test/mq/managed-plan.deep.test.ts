@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { describeManagedPlan, open } from './managed-plan.ts'
+import { describeManagedPlan, open, printDefinitions } from './managed-plan.ts'
 
 const plan = describeManagedPlan('conda')
 
@@ -21,4 +21,20 @@ it.each([
 
   const other = open(url).queue('steps', { ordered: true, partitions: 1 })
   await expect(other.send(1, { key: 'k' })).rejects.toMatchObject({ code: 'MQ_PARTITIONS_MISMATCH' })
+})
+
+it('dead letters survive any number of looks under the definitions, also if quorum is the default type', async () => {
+  const { api, name, url } = await plan()
+  await api('PUT', `vhosts/${name}`, { default_queue_type: 'quorum' })
+  await api('POST', 'definitions', await printDefinitions({ user: name, virtualHost: name }))
+  const mq = open(url)
+  const channel = await mq.channel()
+
+  for (const queue of ['jobs (eu).dead', 'created:mailer.dead']) {
+    await mq.queue(queue, { declare: false }).send(1)
+    for (let looks = 0; looks < 25; looks++) {
+      await expect.poll(() => channel.get(queue)).toBeDefined()
+      channel.send('basic.nack', { deliveryTag: 0, multiple: true, requeue: true })
+    }
+  }
 })

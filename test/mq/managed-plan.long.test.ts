@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { startServer } from '../../src/testing/index.ts'
+import { apiAt } from '../server/admin/api.ts'
 import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
 import { emittedWarnings } from './emitted-warnings.ts'
 import { open, printDefinitions, runUnderDefinitions } from './managed-plan.ts'
@@ -18,6 +19,27 @@ it('an application runs under the definitions that it has printed', async () => 
   const server = await startServer({ only: ['mq'], definitions })
   onTestFinished(() => server.close())
   await runUnderDefinitions(`amqp://shop:secret@${new URL(server.amqpUrl).host}`)
+})
+
+it('definitions lift the delivery limit of only the dead-letter queues, and allow their replay', async () => {
+  const { policies, permissions } = await printDefinitions({ user: 'shop' })
+  expect(policies).toMatchObject([{ priority: -1_000, definition: { 'delivery-limit': 2 ** 31 - 1 } }])
+  const dead = ['jobs (eu).dead', 'created:mailer.dead', 'created:cache-7.dead', 'steps:ledger.dead']
+  const names = [...dead, 'jobs (eu)', 'jobs (eu).retry.10', 'other.dead', 'created:cache-7']
+  expect(names.filter((name) => name.match(policies[0].pattern))).toEqual(dead)
+
+  const [{ read, write }] = permissions
+  for (const name of dead) {
+    expect(name).toMatch(new RegExp(read))
+    // Since RabbitMQ 4.2.7, the passive declarations of a replay need a permission.
+    for (const suffix of ['.members', '.dead.members'])
+      expect(name.replace('.dead', suffix)).toMatch(new RegExp(write))
+  }
+
+  const server = await startServer({ only: ['mq'], managementPort: 0 })
+  onTestFinished(() => server.close())
+  const imported = await apiAt(new URL(server.managementUrl).port)('POST definitions', { policies })
+  expect(imported.status, 'an import into fenbu has no warning').toBe(204)
 })
 
 it('definitions refuse invalid options, and leave out what another application declares', async () => {

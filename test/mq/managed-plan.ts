@@ -3,6 +3,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { connect, nonRetryable, retryAfter } from '../../src/mq/index.ts'
 import { sharedRabbitMq } from '../interop/shared-engines.ts'
 import { startEmbeddedBroker } from '../server/broker/embedded-broker.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 import { emittedWarnings } from './emitted-warnings.ts'
 
 const WAIT = { timeout: 60_000 }
@@ -79,6 +80,13 @@ export async function runUnderDefinitions(url) {
   expect(warnings.filter(({ problem }) => problem.includes('queue "jobs (eu)",'))).toMatchObject([
     { type: 'FenbuTopology', problem: expect.stringContaining('options are unchecked') },
   ])
+  await events.publish('invalid')
+  const command = (...args) => fenbu('mq', ...args, '--url', url)
+  await expect.poll(() => command('get', 'created:mailer.dead')).toMatchObject({ stdout: '"invalid"\n' })
+  await expect
+    .poll(() => command('replay', 'created:mailer'))
+    .toMatchObject({ stdout: '1 message(s) replayed\n' })
+
   const repartitioned = open(url).topic('steps', { ordered: true, partitions: 4 })
   await expect(repartitioned.subscribe('ledger', () => {})).rejects.toMatchObject({
     code: 'MQ_PARTITIONS_MISMATCH',

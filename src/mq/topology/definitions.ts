@@ -9,9 +9,9 @@ import { resolveKeyAndDelay } from '../messages/key-and-delay.ts'
 import { type Destination, TARGET, type Target } from '../publishing/outgoing-message.ts'
 import { REPLIES_PREFIX } from '../publishing/reply-queue.ts'
 import { partitionName } from './partitions.ts'
-import { ALL_ACCESS, PermissionPatterns } from './permission-patterns.ts'
+import { ALL_ACCESS, escaped, PermissionPatterns } from './permission-patterns.ts'
 import { SUBSCRIPTION_HASH_PATTERN } from './subscription-claim.ts'
-import type { Step } from './topology.ts'
+import { DELIVERY_LIMIT_NONE, type Step } from './topology.ts'
 
 export interface DefinitionsOptions {
   /** The broker's user that gets the permissions. The definitions do not create it. */
@@ -34,6 +34,8 @@ export interface Definitions {
   readonly exchanges: readonly Readonly<Record<string, unknown>>[]
   readonly queues: readonly Readonly<Record<string, unknown>>[]
   readonly bindings: readonly Readonly<Record<string, unknown>>[]
+  /** Present if there are dead-letter queues: a policy that lifts the delivery limit of the quorum queues among them. */
+  readonly policies?: readonly Readonly<Record<string, unknown>>[]
 }
 
 type Entry = Readonly<Record<string, unknown>>
@@ -42,6 +44,11 @@ type Fields<Name extends Step['name']> = Extract<Step, { readonly name: Name }>[
 const WHERE = 'mq.definitions'
 /** The name of the default exchange in permissions. */
 const DEFAULT_EXCHANGE = 'amq.default'
+const DEAD_SUFFIX = '.dead'
+/** Before it reads dead letters, `fenbu mq` looks for `.members` to learn whether either queue is ordered. */
+const DEAD_LOOKUPS_PATTERN = '\\.(dead|members|dead\\.members)'
+/** RabbitMQ applies only the policy with the highest priority, and this one must not displace an operator's. */
+const POLICY_PRIORITY = -1_000
 
 /** Throws `OPTION_…`. */
 export function definitionsOf(
@@ -70,6 +77,8 @@ class DefinitionsBuilder {
   readonly #bindings = new Map<string, Entry>()
   /** The queues that the broker deletes by itself, and that the application must therefore create. */
   readonly #temporary = new Set<string>()
+  /** Patterns for the names of the dead-letter queues, without their suffix. */
+  readonly #deadStems = new Set<string>()
   readonly #permissions = new PermissionPatterns()
 
   constructor(vhost: string) {
@@ -94,6 +103,7 @@ class DefinitionsBuilder {
     // The name of a temporary subscription usually ends with the id of its process.
     if (lifetime) {
       this.#permissions.grant(ALL_ACCESS, queue, '.*')
+      if (lifetime.deadExpiresMs === undefined) this.#deadStems.add(`${escaped(queue)}.*`)
       return
     }
 
@@ -107,7 +117,8 @@ class DefinitionsBuilder {
     const onDemandMs = [SHORTEST_DELAY_MS, ...POSTPONE_DELAYS_MS].filter((ms) => !delaysMs.includes(ms))
     const postponing = isOrdered ? partitionName(queue, 0) : queue
     this.#permissions.grant(['configure', 'read'], postponing, `\\.retry\\.(${onDemandMs.join('|')})`)
-    this.#permissions.grant(['configure', 'read'], queue, MARKER_SUFFIX_PATTERN)
+    this.#permissions.grant(['configure'], queue, MARKER_SUFFIX_PATTERN)
+    this.#permissions.grant(['read'], queue, `(${MARKER_SUFFIX_PATTERN}|${escaped(DEAD_SUFFIX)})`)
 
     if (claim === undefined) return
     for (const name of claim.names) this.#permissions.grant(['configure', 'read'], name, '\\.owner')
@@ -120,6 +131,24 @@ class DefinitionsBuilder {
       exchanges: [...this.#exchanges.values()],
       queues: [...this.#queues.values()],
       bindings: [...this.#bindings.values()],
+      ...(this.#deadStems.size > 0 && { policies: [this.#deadLetterPolicy(user)] }),
+    }
+  }
+
+  /**
+   * Each look at a dead letter is a delivery, and RabbitMQ 4 drops a message of a quorum queue after 20. The
+   * pattern includes queues without a type, because the virtual host's default may be quorum; RabbitMQ does
+   * not apply this key to a classic queue. RabbitMQ 3.10 would refuse `quorum_queues`, and a limit of -1.
+   */
+  #deadLetterPolicy(user: string): Entry {
+    return {
+      vhost: this.#vhost,
+      // An import replaces the policy of the same name, and each application has its own user.
+      name: `fenbu-dead-letters-${user}`,
+      pattern: `^(${[...this.#deadStems].join('|')})${escaped(DEAD_SUFFIX)}$`,
+      'apply-to': 'queues',
+      priority: POLICY_PRIORITY,
+      definition: { 'delivery-limit': DELIVERY_LIMIT_NONE },
     }
   }
 
@@ -139,9 +168,12 @@ class DefinitionsBuilder {
     { queue = '', passive, durable, arguments: args = EMPTY_TABLE }: Fields<'queue.declare'>,
     needsClient: boolean,
   ): void {
+    const deadStem = queue.endsWith(DEAD_SUFFIX) ? queue.slice(0, -DEAD_SUFFIX.length) : undefined
     // Since RabbitMQ 4.2.7, a passive declaration needs some permission. This one allows nothing else but a binding.
-    this.#permissions.grant(['write'], queue)
+    if (deadStem) this.#permissions.grant(['write'], deadStem, DEAD_LOOKUPS_PATTERN)
+    else this.#permissions.grant(['write'], queue)
     if (passive) return
+    if (deadStem) this.#deadStems.add(escaped(deadStem))
 
     const isPermanent = durable && !args.has('x-expires')
     if (isPermanent) addOnce(this.#queues, queue, this.#declared(queue, args))

@@ -40,6 +40,6 @@ export class PermissionPatterns {
   }
 }
 
-function escaped(name: string): string {
+export function escaped(name: string): string {
   return name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
 }

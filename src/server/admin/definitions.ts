@@ -196,7 +196,7 @@ class ImportPlan {
 
     const ignore = (section: string, effect = '', reason = ''): void => {
       const labels: string[] = []
-      each(section, (_entry, label) => labels.push(label))
+      each(section, (entry, label) => onlyLiftsDeliveryLimit(entry) || labels.push(label))
       if (labels.length > 0)
         this.warnings.push(
           `${section} are not supported, and were ignored${effect}: ${labels.join(', ')}${reason}`,
@@ -416,6 +416,12 @@ class ImportPlan {
   #kept(label: string): void {
     this.warnings.push(`${label} exists with other properties, which were kept`)
   }
+}
+
+/** True for a policy like that of `mq.definitions`. This broker has no default limit, so it needs no warning. */
+function onlyLiftsDeliveryLimit({ definition }: Fields): boolean {
+  const { 'delivery-limit': limit, ...others } = Object(definition)
+  return typeof limit === 'number' && (limit < 0 || limit >= 2 ** 31 - 1) && Object.keys(others).length === 0
 }
 
 function keyOf(section: string, host: unknown, name: unknown): string {
