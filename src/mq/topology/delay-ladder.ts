@@ -37,6 +37,7 @@ export class DelayLadder {
       exchange: this.#level(digits.length - 1),
       routingKey: digits.join('.'),
       steps: this.#declarations[digits.length]!,
+      group: this.#name,
       // The highest declaration contains the lower ones.
       downstream: { steps: this.#declarations.at(-1)! },
     }

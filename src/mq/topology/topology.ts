@@ -38,6 +38,8 @@ export type RunStep = (step: Step) => Promise<void>
  */
 export interface Declaration {
   readonly steps: readonly Step[]
+  /** Declarations of one group run their common steps once, as the delays of one destination do. */
+  readonly group?: string
   /** A queue with `x-expires`, which a publish does not renew. It counts as declared for `FRESH_MS`. */
   readonly expires?: { readonly queue: string; readonly isQuorum: boolean }
   /** Translates the broker's refusal to declare `queue`. */
@@ -45,6 +47,12 @@ export interface Declaration {
   /** Runs after `steps`, for further steps whose refusal is no failure. */
   readonly after?: (run: RunStep) => Promise<void>
   readonly onDeclared?: (link: TopologyLink) => void
+}
+
+/** The steps that the declarations of one group have begun, and those that have succeeded, by their keys. */
+interface SharedSteps {
+  readonly begun: Map<string, Promise<'unchecked' | undefined>>
+  readonly done: Set<string>
 }
 
 /** The part of a `BrokerLink` that declarations use. */
@@ -101,6 +109,7 @@ export class Topology {
   readonly #completed = new Map<string, number>()
   /** When each declaration may be verified next; infinite while it is being verified. */
   readonly #verifyAtMs = new Map<string, number>()
+  readonly #groups = new Map<string, SharedSteps>()
   readonly #channels: DeclarationChannels
   readonly #warned: RecentSet<string>
   /** The subjects of the queues that were declared as quorum queues. */
@@ -152,6 +161,7 @@ export class Topology {
   forget(declaration: Declaration): void {
     this.#completed.delete(keyOf(declaration))
     this.#declared.delete(keyOf(declaration))
+    if (declaration.group !== undefined) this.#groups.delete(declaration.group)
   }
 
   /**
@@ -166,13 +176,13 @@ export class Topology {
     if (atMs === undefined) end()
     if (atMs === undefined || nowMs < atMs) return
     this.#verifyAtMs.set(key, Number.POSITIVE_INFINITY)
-    const passive = declaration.steps.filter(({ name }) => name.endsWith('.declare')).map(passiveOf)
-    void this.#call({ steps: passive })
+    void this.#call({ steps: checksOf(declaration.steps) })
       .catch(() => this.#call(declaration))
       // The next message to each destination declares it, and fails with the broker's refusal.
       .catch(() => {
         this.#completed.clear()
         this.#declared.clear()
+        this.#groups.clear()
       })
       .then(end)
   }
@@ -184,11 +194,41 @@ export class Topology {
   }
 
   async #run(declaration: Declaration): Promise<void> {
-    await this.#call(declaration)
+    const { group, steps } = declaration
+    await this.#call(declaration, group === undefined ? undefined : await this.#sharedSteps(group, steps))
     if (declaration.expires?.isQuorum) await this.#renewQuorumQueue(declaration.expires.queue)
     await declaration.after?.(this.#runStep)
     declaration.onDeclared?.(this.#link)
     this.#completed.set(keyOf(declaration), this.#clock.monotonicMs())
+  }
+
+  /** Returns the group's steps. It starts anew if something that they declared for `steps` has been deleted. */
+  async #sharedSteps(group: string, steps: readonly Step[]): Promise<SharedSteps> {
+    const known = this.#groups.get(group)
+    const isIntact = await this.#allExist(steps.filter((step) => known?.done.has(keyOf({ steps: [step] }))))
+    if (!isIntact && this.#groups.get(group) === known) this.#groups.delete(group)
+
+    const shared = this.#groups.get(group) ?? { begun: new Map(), done: new Set() }
+    this.#groups.set(group, shared)
+    return shared
+  }
+
+  /** Checks the queues and exchanges of the steps in one round trip: it does not matter which is missing. */
+  async #allExist(steps: readonly Step[]): Promise<boolean> {
+    const checks = checksOf(steps)
+    const [first] = checks
+    if (first === undefined) return true
+
+    try {
+      await this.#channels.run(subjectOf(first), (channel) =>
+        Promise.all(checks.map((check) => send(channel, check))),
+      )
+      return true
+    } catch (error) {
+      // A declaration would take as long to fail again.
+      if (isUnavailable(error)) throw error
+      return false
+    }
   }
 
   /** RabbitMQ restarts the `x-expires` of a quorum queue for `basic.get`, but not for a declaration. */
@@ -199,12 +239,13 @@ export class Topology {
     })
   }
 
-  async #call(declaration: Declaration): Promise<void> {
+  async #call(declaration: Declaration, shared?: SharedSteps): Promise<void> {
     const unchecked: string[] = []
     for (const step of declaration.steps) {
       if (step.fields.arguments?.get('x-queue-type') === 'quorum') this.#quorumQueues.add(subjectOf(step))
       try {
-        if ((await this.#ensure(step)) === 'unchecked') unchecked.push(subjectOf(step))
+        const result = await (shared ? this.#ensureOnce(step, shared) : this.#ensure(step))
+        if (result === 'unchecked') unchecked.push(subjectOf(step))
       } catch (error) {
         throw explained(error as FenbuError, step, declaration)
       }
@@ -214,6 +255,16 @@ export class Topology {
       unchecked,
       'the user lacks the configure permission, so the client uses what exists, and its options are unchecked',
     )
+  }
+
+  async #ensureOnce(step: Step, { begun, done }: SharedSteps): Promise<'unchecked' | undefined> {
+    const key = keyOf({ steps: [step] })
+    const running = begun.get(key) ?? this.#ensure(step)
+    begun.set(key, running)
+
+    const result = await running
+    done.add(key)
+    return result
   }
 
   /** Runs a step, and uses the existing queue or exchange if the refusal shows no conflict with the application's options. */
@@ -261,10 +312,11 @@ export class Topology {
     if (fresh.length > 0) warnOfTopology(`${fresh.join(', ')}: ${problem}`)
   }
 
-  readonly #runStep: RunStep = (step) =>
-    this.#channels.run(subjectOf(step), (channel) =>
-      channel.call(step.name, step.fields as GivenFields<typeof step.name>),
-    )
+  readonly #runStep: RunStep = (step) => this.#channels.run(subjectOf(step), (channel) => send(channel, step))
+}
+
+function send(channel: Channel, step: Step): Promise<unknown> {
+  return channel.call(step.name, step.fields as GivenFields<typeof step.name>)
 }
 
 function warnOfTopology(problem: string): void {
@@ -279,6 +331,11 @@ function explained(cause: FenbuError, step: Step, { explain }: Declaration): Fen
   }
   if (step.explain) return step.explain(cause)
   return step.name === 'queue.declare' && explain ? explain(cause, step.fields.queue!) : cause
+}
+
+/** The passive declarations for the queues and exchanges of `steps`. AMQP cannot check a binding. */
+function checksOf(steps: readonly Step[]): readonly Step[] {
+  return steps.filter(({ name }) => name.endsWith('.declare')).map(passiveOf)
 }
 
 function passiveOf({ name, fields }: Step): Step {
