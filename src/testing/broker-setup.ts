@@ -1,4 +1,12 @@
-import { FenbuError, invalidOption, parseExactJson, stringifyExactJson } from '../platform/base/index.ts'
+import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
+import {
+  assert,
+  FenbuError,
+  invalidOption,
+  parseExactJson,
+  stringifyExactJson,
+} from '../platform/base/index.ts'
 
 /** A broker user for a test. */
 export interface TestUser {
@@ -65,16 +73,11 @@ export async function definitionsOf(setup: BrokerSetup): Promise<Definitions | u
 
 /** Imports definitions as `guest`. Throws `OPTION_INVALID` with the broker's reason. */
 export async function importDefinitions(managementPort: number, definitions: Definitions): Promise<void> {
-  const response = await fetch(`http://127.0.0.1:${managementPort}/api/definitions`, {
-    method: 'POST',
-    headers: { authorization: `Basic ${btoa('guest:guest')}`, connection: 'close' },
-    body: stringifyExactJson(definitions)!.text,
-  })
-  const body = await response.text()
-  if (response.ok) return
+  const { status, body } = await postDefinitions(managementPort, stringifyExactJson(definitions)!.text)
+  if (status < 300) return
   const { reason } = JSON.parse(body) as { reason: string }
   const cause =
-    response.status === 401
+    status === 401
       ? `${reason}; in the data folder, guest must be an administrator with the password guest`
       : reason
   throw new FenbuError(
@@ -82,6 +85,25 @@ export async function importDefinitions(managementPort: number, definitions: Def
     'not-executed',
     `${WHERE}: cannot load users, virtualHosts or definitions: ${cause}`,
   )
+}
+
+/**
+ * Uses a plain socket, because test suites stub `fetch`, and nock and MSW intercept `node:http` too. A response
+ * to HTTP/1.0 has no chunks, and ends with the connection.
+ */
+async function postDefinitions(port: number, json: string): Promise<{ status: number; body: string }> {
+  const head = [
+    'POST /api/definitions HTTP/1.0',
+    `Host: 127.0.0.1:${port}`,
+    `Authorization: Basic ${btoa('guest:guest')}`,
+    `Content-Length: ${Buffer.byteLength(json)}`,
+  ]
+  const socket = connect(port, '127.0.0.1')
+  socket.write(`${head.join('\r\n')}\r\n\r\n${json}`)
+
+  const [, status, body] = /^\S+ (\d+) .*?\r\n\r\n(.*)$/s.exec(await text(socket)) ?? []
+  assert(body !== undefined, 'the test server has not answered the import of its definitions')
+  return { status: Number(status), body }
 }
 
 async function read(definitions: object | string | URL): Promise<Definitions> {

@@ -1,9 +1,9 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { startServer } from '../../src/testing/index.ts'
 import { freePort } from '../free-port.ts'
 import { APP, apiAt, channelAt, DEFINITIONS } from '../server/admin/api.ts'
 
-it('starts with users, virtual hosts and definitions on fixed ports, and returns to that state at a reset', async () => {
+it('starts with users, virtual hosts and definitions on fixed ports, and returns to that state at a reset, with fetch stubbed', async () => {
   const [port, amqpPort, managementPort] = [await freePort(), await freePort(), await freePort()]
   const users = [{ name: 'ci', password: 'secret' }]
   const setup = { users, virtualHosts: ['billing'], definitions: DEFINITIONS }
@@ -20,7 +20,8 @@ it('starts with users, virtual hosts and definitions on fixed ports, and returns
   expect(await channel.count('orders')).toBe(1)
   expect((await api('PUT queues/billing/invoices')).status).toBe(201)
   server.faults.refuseConnections()
-  await server.reset()
+  const stub = vi.spyOn(globalThis, 'fetch').mockImplementation(async () => Response.json({}))
+  await server.reset().finally(() => stub.mockRestore())
   expect((await api('GET queues')).body).toMatchObject([{ name: 'orders', messages: 0 }])
   expect(await (await channelAt(port, APP)).count('orders')).toBe(0)
 })

@@ -1,5 +1,12 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 
+/** A resource that only carries a context. `jest --detectOpenHandles` reports every one that lacks `hasRef`. */
+class ContextResource extends AsyncResource {
+  hasRef(): boolean {
+    return false
+  }
+}
+
 /** Registering a `destroy` hook for each call would cost more than the call. */
 const WITHOUT_DESTROY_HOOK = { requireManualDestroy: true }
 /** The global `process` is a getter, which is too slow to call for each resource. */
@@ -64,7 +71,7 @@ function copyOf(resource: AsyncResource): AsyncResource {
 
 function currentResource(): AsyncResource {
   // cls-hooked keeps an entry for each resource until that is destroyed.
-  return new AsyncResource('fenbu', clsNamespaces() === undefined ? WITHOUT_DESTROY_HOOK : undefined)
+  return new ContextResource('fenbu', clsNamespaces() === undefined ? WITHOUT_DESTROY_HOOK : undefined)
 }
 
 /**
