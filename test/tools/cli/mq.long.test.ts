@@ -5,6 +5,7 @@ import { Channel } from '../../../src/mq/connection/channel.ts'
 import { connect } from '../../../src/mq/index.ts'
 import { partitionOf } from '../../../src/mq/topology/partitions.ts'
 import { startServer } from '../../../src/server/index.ts'
+import { FaultProxy } from '../../../src/testing/index.ts'
 import { findQueue, measureQueue, Transfer, trendOf } from '../../../src/tools/inspect/queues/index.ts'
 import { refusedAddress } from '../../free-port.ts'
 import { scriptedBroker } from '../../mq/scripted-broker.ts'
@@ -27,6 +28,32 @@ describe('fenbu mq', () => {
     const server = await startServer({ temporary: true, port: 0, only: ['mq'], managementPort: 0 })
     onTestFinished(() => server.close())
     await useMq(server)
+  })
+
+  it('runs the examples of publish and watch beside a consumer with default options', async () => {
+    const { mq, run } = await startBroker()
+    const { stdout: help } = await fenbu('mq', '--help')
+    const received = []
+    await mq.queue('orders').consume((body) => void received.push(body))
+
+    const watched = /mq watch (\S+) (\S+)/.exec(help).slice(1)
+    expect((await run('watch', ...watched, '--count', '1')).stdout).toContain('orders.dead\t0\t0')
+    expect((await run('watch', 'typo.dead', '--count', '1')).stderr).toContain('MQ_NOT_FOUND')
+    await run('publish', .../mq publish (\S+) '(.*)'/.exec(help).slice(1))
+    await expect.poll(() => received).toEqual([{ item: 'HHKB键盘' }])
+  })
+
+  it('keeps the timeout of publish while the broker blocks publishers', async () => {
+    const { server } = await startBroker()
+    const proxy = await FaultProxy.open({ host: '127.0.0.1', port: server.port })
+    onTestFinished(() => proxy.close())
+    proxy.blockPublishers()
+
+    const flags = ['--url', `amqp://127.0.0.1:${proxy.address.port}`, '--timeout-ms', '300']
+    // On a slow machine, the same limit can end the command while it connects.
+    await expect
+      .poll(() => fenbu('mq', 'publish', 'orders', '1', ...flags))
+      .toMatchObject({ exitCode: EXIT.FAILED, stderr: expect.stringContaining('MQ_UNCONFIRMED') })
   })
 
   it('derives rates and the time to empty from two measurements', () => {

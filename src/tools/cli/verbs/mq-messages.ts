@@ -1,8 +1,9 @@
 import { Command } from 'commander'
 import { connect, type MqClient } from '../../../mq/index.ts'
-import { tlsTargetsOf } from '../../../mq/internal.ts'
-import { isFenbuError } from '../../../platform/base/index.ts'
+import { mqClientError, tlsTargetsOf } from '../../../mq/internal.ts'
+import { isFenbuError, withTimeout } from '../../../platform/base/index.ts'
 import { unlessTlsRefused } from '../../../platform/engines/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
 import { mqError } from '../../../protocols/amqp/index.ts'
 import { errorTextOf, getMessages, partitionsOf, type Read } from '../../inspect/queues/index.ts'
 import { cliError } from '../errors.ts'
@@ -29,7 +30,7 @@ export function mqMessageCommands(): readonly Command[] {
     messageCommand('publish')
       .description('Publish a persistent text message and wait for the publisher confirm.')
       .argument('<key>', 'queue name, or routing key if --exchange is given')
-      .argument('<body>', 'message body')
+      .argument('<body>', "message body; fenbu's consumers expect JSON unless they have a codec")
       .option('--exchange <name>', 'exchange to publish to', '')
       .action(publish),
     messageCommand('get')
@@ -60,25 +61,29 @@ async function publish(
   body: string,
   { exchange, ...flags }: MessageFlags & { readonly exchange: string },
 ): Promise<void> {
+  const to = `${exchange === '' ? 'queue' : `exchange ${exchange}, key`} ${routingKey}`
+  const timedOut = (): never => {
+    const what = `${to}: no confirm within ${flags.timeoutMs} ms; the broker may have blocked publishers, and can still take the message later`
+    throw mqClientError('MQ_UNCONFIRMED', what)
+  }
+
   await withClient(flags, async (client) => {
-    await new Promise<void>((resolve, reject) => {
-      let isReturned = false
-      const confirmed = (_tag: number, _multiple: boolean, isAck: boolean): void => {
-        const to = `${exchange === '' ? 'queue' : `exchange ${exchange}, key`} ${routingKey}`
-        if (isReturned) reject(mqError('MQ_NO_ROUTE', `${to}: the message was not routed to any queue`))
-        else if (isAck) resolve()
-        else reject(mqError('MQ_RESOURCE_ERROR', `${to}: the broker nacked the message`))
-      }
-      const returned = (): void => {
-        isReturned = true
-      }
-      client.channel({ returned, confirmed, closed: reject }).then(async (channel) => {
-        await channel.call('confirm.select')
-        const bytes = new TextEncoder().encode(body)
-        const properties = { contentType: 'text/plain', deliveryMode: PERSISTENT }
-        channel.publish({ exchange, routingKey, mandatory: true }, bytes, properties)
-      }, reject)
+    let settle = (_failure?: Error): void => {}
+    const settled = new Promise<Error | undefined>((resolve) => {
+      settle = resolve
     })
+    const channel = await client.channel({
+      returned: () => settle(mqError('MQ_NO_ROUTE', `${to}: the message was not routed to any queue`)),
+      confirmed: (_tag, _multiple, isAck) =>
+        settle(isAck ? undefined : mqError('MQ_RESOURCE_ERROR', `${to}: the broker nacked the message`)),
+      closed: settle,
+    })
+    await channel.call('confirm.select')
+
+    const properties = { contentType: 'text/plain', deliveryMode: PERSISTENT }
+    channel.publish({ exchange, routingKey, mandatory: true }, new TextEncoder().encode(body), properties)
+    const failure = await withTimeout(nodeTimers, flags.timeoutMs, settled, timedOut)
+    if (failure) throw failure
   })
 }
 
@@ -94,7 +99,7 @@ async function get(queue: string, { count, remove, errors, ...flags }: GetFlags)
     const { moved, mayBeReordered } = await getMessages(
       client,
       queue,
-      { count, remove: remove === true },
+      { count, remove: remove === true, confirmMs: flags.timeoutMs },
       show,
     )
     if (moved > 0)

@@ -1,8 +1,17 @@
 import type { Command } from 'commander'
+import type { MqClient } from '../../../mq/index.ts'
 import { parseMqUrl } from '../../../mq/internal.ts'
 import { isFenbuError, sleep } from '../../../platform/base/index.ts'
 import { nodeTimers } from '../../../platform/host/index.ts'
-import { type FoundQueue, findQueue, measureQueue, type Sample, trendOf } from '../../inspect/queues/index.ts'
+import {
+  DEAD,
+  type FoundQueue,
+  findDeadLetterQueue,
+  findQueue,
+  measureQueue,
+  type Sample,
+  trendOf,
+} from '../../inspect/queues/index.ts'
 import { fetchList } from '../clients/management.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { printJson, printMessage, printRow } from '../output/output.ts'
@@ -53,8 +62,8 @@ async function watch(names: readonly string[], flags: WatchFlags): Promise<void>
   // The reader of stdout has exited.
   process.stdout.once('error', stop)
   await withClient(flags, async (client) => {
-    const watched: { queue: FoundQueue; samples: Sample[] }[] = []
-    for (const name of names) watched.push({ queue: await findQueue(client, name), samples: [] })
+    const watched: { name: string; queue: FoundQueue | undefined; samples: Sample[] }[] = []
+    for (const name of names) watched.push({ name, queue: await findWatched(client, name), samples: [] })
     const width = Math.max(5, ...names.map(({ length }) => length))
     const row = (queue: string, ...cells: readonly string[]): void =>
       printRow(
@@ -68,21 +77,23 @@ async function watch(names: readonly string[], flags: WatchFlags): Promise<void>
       const listed = management
         ? await fetchList<readonly Listed[]>(management, 'queues', flags, { columns: COLUMNS })
         : undefined
-      for (const { queue, samples } of watched) {
-        const { ready, consumers } = await measureQueue(client, queue)
+      for (const one of watched) {
+        one.queue ??= await findWatched(client, one.name)
+        const { name, queue, samples } = one
+        const { ready, consumers } = queue ? await measureQueue(client, queue) : { ready: 0, consumers: 0 }
         const atMs = performance.now()
         samples.push({
           atMs,
           ready,
-          ...(listed && totalsOf(listed, queue, parseMqUrl(flags.url).virtualHost)),
+          ...(listed && totalsOf(listed, queue?.queues ?? [], parseMqUrl(flags.url).virtualHost)),
         })
         while (samples.length > 2 && atMs - samples[1]!.atMs >= AVERAGE_MS) samples.shift()
         const trend = trendOf(samples[0]!, samples.at(-1)!)
         const rates = [...(management ? [trend.inPerSecond, trend.outPerSecond] : []), trend.changePerSecond]
-        if (json) printJson({ queue: queue.name, ready, consumers, ...trend }, 0)
+        if (json) printJson({ queue: name, ready, consumers, ...trend }, 0)
         else
           row(
-            queue.name,
+            name,
             `${ready}`,
             `${consumers}`,
             ...rates.map((rate) => `${rate ?? '-'}`),
@@ -109,9 +120,16 @@ async function watch(names: readonly string[], flags: WatchFlags): Promise<void>
   })
 }
 
+/** Undefined for the dead-letter queue of a queue that has had no dead letter yet. */
+function findWatched(client: MqClient, name: string): Promise<FoundQueue | undefined> {
+  return name.endsWith(DEAD)
+    ? findDeadLetterQueue(client, name.slice(0, -DEAD.length))
+    : findQueue(client, name)
+}
+
 function totalsOf(
   listed: readonly Listed[],
-  { queues }: FoundQueue,
+  queues: readonly string[],
   virtualHost: string,
 ): Pick<Sample, 'published' | 'acknowledged'> {
   const own = listed.filter(({ name, vhost }) => vhost === virtualHost && queues.includes(name))

@@ -9,7 +9,7 @@ Examples:
   fenbu mq queues                                               list the queues of the local server
   fenbu mq queues --url fenbu://localhost:7431                  list those of another one
   fenbu mq queues --url http://me:secret@rabbit:15672           list those of a RabbitMQ
-  fenbu mq publish orders 'HHKB键盘' --url amqp://rabbit
+  fenbu mq publish orders '{"item":"HHKB键盘"}' --url amqp://rabbit
   fenbu mq get orders --count 10                                print the next messages and put them back
   fenbu mq purge orders
   fenbu mq watch orders orders.dead                             depth, rates and time to empty
