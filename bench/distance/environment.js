@@ -24,8 +24,8 @@ export class Environment {
   }
 
   /** Starts a proxy for any engine on 127.0.0.1, and returns the URL that leads through it. */
-  async distant(url) {
-    const proxy = new Child(new URL('./proxy.js', import.meta.url), [new URL(url).port, String(DELAY_MS)])
+  async distant(url, delayMs = DELAY_MS) {
+    const proxy = new Child(new URL('./proxy.js', import.meta.url), [new URL(url).port, String(delayMs)])
     this.defer(() => proxy.stop())
     return Object.assign(new URL(url), { port: await proxy.answer() }).href
   }

@@ -1,5 +1,10 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect, type IdSources } from '../../src/id/index.ts'
+import { storeOf } from '../../src/id/stores/store-of.ts'
+import { StoredNumbers } from '../../src/id/stores/stored-numbers.ts'
+import { NODE_WORLD } from '../../src/id/waiting.ts'
+import { PostgresRecords } from '../../src/lock/engines/postgres/postgres-records.ts'
+import { connect as connectLocks } from '../../src/lock/index.ts'
 
 export const LONG_WAIT = { timeoutMs: 60_000 }
 
@@ -58,6 +63,8 @@ export function itGivesIds(engine: () => { readonly url: string; restart(): Prom
     const ids = await before.snowflakes('crash', options)
     const used = ids.inspect(ids.next()).worker
     await ids.close()
+    // The first id creates the counter, and the second adds to it.
+    await before.strict('crash').take(LONG_WAIT)
     const counted = await before.strict('crash').take(LONG_WAIT)
     await engine().restart()
     const now = Date.now
@@ -66,5 +73,41 @@ export function itGivesIds(engine: () => { readonly url: string; restart(): Prom
     const after = start()
     expect((await after.snowflakes('crash', options)).status.worker).toBe(1 - used)
     expect(await after.strict('crash').take(LONG_WAIT)).toBe(counted + 1n)
+  })
+}
+
+/** The counters of an engine that can add. */
+export function itAddsAtomically(engine: () => { readonly url: string }): void {
+  /** `swap` records each compare-and-set. */
+  async function counterOn(name) {
+    const store = await storeOf(engine().url)?.()
+    const swap = store ? vi.spyOn(store, 'swap') : vi.spyOn(PostgresRecords.prototype, 'store')
+    const numbers = store ? new StoredNumbers(async () => store, NODE_WORLD) : connectLocks(engine().url)
+    onTestFinished(() => numbers.close().then(() => swap.mockRestore()))
+    return { counter: numbers.counter(name), swap }
+  }
+
+  test('advances a contended counter without a compare-and-set, which an instance could keep losing', async () => {
+    const all = [await counterOn('busy'), await counterOn('busy'), await counterOn('busy')]
+    await all[0].counter.add(1)
+    expect(all[0].swap).toHaveBeenCalledOnce()
+    all[0].swap.mockClear()
+
+    const sums = []
+    for (let round = 0; round < 3; round++)
+      sums.push(...(await Promise.all(all.map(({ counter }) => counter.add(2)))))
+    expect(sums.sort((a, b) => a - b)).toEqual([3, 5, 7, 9, 11, 13, 15, 17, 19])
+    for (const { swap } of all) expect(swap).not.toHaveBeenCalled()
+  })
+
+  test('counts exactly up to the largest safe integer, and stores nothing of a larger sum', async () => {
+    const { counter } = await counterOn('large')
+    let last = 0
+    for (const sum of [1, 255, 2 ** 16 - 1, 2 ** 24 - 1, 2 ** 32 - 1, Number.MAX_SAFE_INTEGER - 1]) {
+      expect(await counter.add(sum - last)).toBe(sum)
+      last = sum
+    }
+    await expect(counter.add(2)).rejects.toMatchObject({ code: 'LOCK_UNREACHABLE' })
+    expect(await counter.add(1)).toBe(Number.MAX_SAFE_INTEGER)
   })
 }

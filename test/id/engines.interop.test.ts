@@ -5,7 +5,7 @@ import { connect } from '../../src/index.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
-import { itGivesIds, LONG_WAIT, sourcesOn } from './engine-contract.ts'
+import { itAddsAtomically, itGivesIds, LONG_WAIT, sourcesOn } from './engine-contract.ts'
 
 function running<Engine extends { stop(): Promise<void> }>(start: () => Promise<Engine>): () => Engine {
   let engine: Engine
@@ -28,14 +28,17 @@ async function expectRefusal(url: string, spoil: () => Promise<unknown>, why: st
 }
 
 describe('PostgreSQL that confirms other commits before it writes them', () => {
-  itGivesIds(
-    running(() => startRealPostgres(['synchronous_commit=off', 'wal_writer_delay=10s', 'fsync=off'])),
+  const engine = running(() =>
+    startRealPostgres(['synchronous_commit=off', 'wal_writer_delay=10s', 'fsync=off']),
   )
+  itGivesIds(engine)
+  itAddsAtomically(engine)
 })
 
 describe('MariaDB', () => {
   const engine = running(startRealMariaDb)
   itGivesIds(engine)
+  itAddsAtomically(engine)
 
   test('is refused if it does not sync its commits', async () => {
     const admin = await mysql.createConnection(engine().url)
@@ -57,6 +60,7 @@ describe('Redis', () => {
   }
   const engine = running(startRedis)
   itGivesIds(engine)
+  itAddsAtomically(engine)
 
   test('gives an application that has its locks there ids for 30 minutes after it has gone', async () => {
     const app = await connect({ registry: 'static:order=127.0.0.1:1', lock: engine().url })
@@ -78,6 +82,8 @@ describe('Redis', () => {
     const { url, run, stop } = await startRedis()
     onTestFinished(stop)
     await expectRefusal(url, () => run(command), why)
+    // Only the addition that has found the problem leaves a gap.
+    expect(Number(await run('hget fenbu:id counter:strict/refused'))).toBeLessThanOrEqual(2)
   })
 
   test('repeats no id if it crashes right after appendonly was turned on', async () => {

@@ -64,6 +64,8 @@ function threeProcesses(): readonly IdSources[] {
     read: async (key: string) => texts.get(key),
     swap: async (key: string, before: string | undefined, text: string) =>
       texts.get(key) === before && texts.set(key, text).has(key),
+    // As on the engines that cannot add.
+    add: async () => undefined,
     async close() {},
   }
   return [0, 1, 2].map(() => new IdSources(new StoredNumbers(async () => store, NODE_WORLD)))

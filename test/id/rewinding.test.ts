@@ -22,6 +22,11 @@ describe.each(['emptied', 'restored'])('when the table of ids is %s', (loss) => 
         rows.set(key, text)
         return true
       },
+      async add(key: string, by: number) {
+        if (!rows.has(key)) return undefined
+        rows.set(key, String(Number(rows.get(key)) + by))
+        return Number(rows.get(key))
+      },
       async close() {},
     }
     const sources = new IdSources(new StoredNumbers(async () => store, world), world)

@@ -1,8 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { openSqliteStore } from '../../src/id/stores/sqlite.ts'
 import { sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
-import { itGivesIds, LONG_WAIT, sourcesOn } from './engine-contract.ts'
+import { itAddsAtomically, itGivesIds, LONG_WAIT, sourcesOn } from './engine-contract.ts'
 
 describe('an SQLite file', () => {
   let folder: string
@@ -13,6 +14,15 @@ describe('an SQLite file', () => {
 
   // It has no server.
   itGivesIds(() => ({ url: `sqlite:${folder}/ids.db`, async restart() {} }))
+  itAddsAtomically(() => ({ url: `sqlite:${folder}/ids.db` }))
+
+  test('refuses a compare-and-set whose value has changed', async () => {
+    const store = await openSqliteStore(`sqlite:${folder}/swap.db`)
+    onTestFinished(() => store.close())
+    await store.swap('key', undefined, '1')
+    await store.add('key', 1)
+    expect([await store.swap('key', '1', '5'), await store.read('key')]).toEqual([false, '2'])
+  })
 
   test('is waited for while another connection writes', async () => {
     const url = `sqlite:${folder}/busy.db`

@@ -92,7 +92,8 @@ it('concurrent requests for unrelated locks and counters share their statements'
     query.mockClear()
     const sums = await Promise.all(names.map((name, at) => locks.counter(name).add(at + 1)))
     expect(sums).toEqual(names.map((_, at) => round * (at + 1)))
-    expect(query).toHaveBeenCalledTimes(2)
+    // The first addition finds no record, which a load and a compare-and-set then create.
+    expect(query).toHaveBeenCalledTimes(round === 1 ? 3 : 1)
   }
 })
 

@@ -5,6 +5,15 @@ const TWICE = 'Two orders would have one id, and one of them would overwrite the
 
 export const ID_MUTANTS: readonly Mutant[] = [
   {
+    id: 'ids: a counter ignores that its engine can add',
+    file: 'src/lock/core/shared-counter.ts',
+    find: 'await this.#records.add?.(this.#key, by)',
+    replace: 'undefined',
+    why: 'A distant instance would get no strict ids beside a busy one.',
+    tests: ['test/id/sqlite.test.ts'],
+    title: 'advances a contended counter',
+  },
+  {
     id: 'ids: of a store begin in the time of the holder before',
     file: 'src/id/stores/stored-numbers.ts',
     find: '[reservedUntilMs(found), ',

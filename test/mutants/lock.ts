@@ -264,8 +264,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     id: 'lock joins two writes of one record',
     file: 'src/lock/engines/postgres/postgres-records.ts',
-    find: 'conflicts: () => true',
-    replace: 'conflicts: () => false',
+    find: 'left.\n      conflicts: () => true',
+    replace: 'left.\n      conflicts: () => false',
     why: 'Both writers would be told that their compare-and-set has succeeded.',
     tests: ['test/lock/row-batcher.interop.test.ts'],
     title: 'take effect in their order',

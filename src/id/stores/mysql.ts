@@ -9,6 +9,14 @@ export const TABLE = `create table if not exists fenbu_id (name varbinary(760) p
 engine = InnoDB`
 
 /**
+ * `last_insert_id` puts the sum into the reply. Outside strict mode, the cast would turn any text into a number,
+ * so the condition checks that it changes nothing.
+ */
+const ADD = `update fenbu_id set text = last_insert_id(cast(text as unsigned) + $2)
+where name = $1 and text = cast(cast(text as unsigned) as binary)
+and cast(text as unsigned) + $2 <= ${Number.MAX_SAFE_INTEGER}`
+
+/**
  * A store in a MariaDB or MySQL table. Each call fails with `ID_SOURCE_UNSAFE` if the server does not fsync its
  * commits.
  */
@@ -47,6 +55,21 @@ export async function openMysqlStore(url: string, createsTable = true): Promise<
       } catch (error) {
         if (classifySqlError('mysql', error) !== 'duplicate-key') throw error
         return false
+      }
+    },
+    async add(key, by) {
+      await check()
+      try {
+        const reply = (await pool.query(ADD, [key, by])) as {
+          affectedRows: number
+          insertId: number | string
+        }
+        const sum = Number(reply.insertId)
+        // Behind a proxy that leaves the sum out, the caller skips these numbers and uses compare-and-set.
+        return reply.affectedRows === 1 && sum >= by ? sum : undefined
+      } catch (error) {
+        if (classifySqlError('mysql', error) !== 'missing-table') throw error
+        return undefined
       }
     },
     answers: () => pool.bytesRead(),

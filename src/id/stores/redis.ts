@@ -12,12 +12,18 @@ import { CALL_MS, type Store } from './store.ts'
 const HASH = 'fenbu:id'
 const IF_INITIALIZED = `if redis.call('hget', KEYS[1], 'format') ~= '1' then return false end
 local found = redis.call('hget', KEYS[1], ARGV[1]) or ''`
-/** Argument: key. Both scripts return the previous value. */
+/** Argument: key. `READ` and `SWAP` return the previous value. */
 const READ = redisScript(`${IF_INITIALIZED} return found`)
 /** Arguments: key, expected value, new value. It also runs on a full server, since records are few and small. */
 const SWAP = redisScript(`${IF_INITIALIZED}
 ${allowWhenFull('hash', 'KEYS[1]')}
 if found == ARGV[2] then redis.call('hset', KEYS[1], ARGV[1], ARGV[3]) end return found`)
+/** Arguments: key, amount. Returns the sum, or an empty string. Accounts need not have the right to `hincrby`. */
+const ADD = redisScript(`${IF_INITIALIZED}
+if not string.find(found, '^%d+$') or found + ARGV[2] > ${Number.MAX_SAFE_INTEGER} then return '' end
+local sum = string.format('%.0f', found + ARGV[2])
+${allowWhenFull('hash', 'KEYS[1]')}
+redis.call('hset', KEYS[1], ARGV[1], sum) return sum`)
 
 /** Settings under which a write is on disk before it is acknowledged. */
 const SETTINGS = {
@@ -42,16 +48,28 @@ export async function openRedisStore(to: string | RedisClient, tls?: TlsOptions)
     const found = await engine.config(name)
     if (found !== needed) throw unsafe(`${name} is ${found}; run it with "${name} ${needed}"`)
   }
+  const runChecked = async (script: typeof READ, values: string[]) => {
+    // Checked on every call, in the same round trip: the host name may now resolve to another server.
+    const checks = Object.entries(SETTINGS).map(checkSetting)
+    const [info, found] = await Promise.all([engine.info(), engine.run(script, [HASH], values), ...checks])
+    // The backlog stays active for a while after a replica has left, and in a promoted replica.
+    if (redisSetting(info, 'repl_backlog_active') !== '0' || redisSetting(info, 'role') !== 'master')
+      throw unsafe('it replicates, and a failover loses writes; give the ids a Redis without replicas')
+    return { found, isDurable: !REWRITING.test(info) }
+  }
+  let hasPassedChecks = false
   const runSafely = async (script: typeof READ, values: string[]): Promise<unknown> => {
     for (let waitedMs = 0; waitedMs < CALL_MS; waitedMs += RETRY_MS) {
-      // Checked on every call, in the same round trip: the host name may now resolve to another server.
-      const checks = Object.entries(SETTINGS).map(checkSetting)
-      const [info, found] = await Promise.all([engine.info(), engine.run(script, [HASH], values), ...checks])
-      // The backlog stays active for a while after a replica has left, and in a promoted replica.
-      if (redisSetting(info, 'repl_backlog_active') !== '0' || redisSetting(info, 'role') !== 'master')
-        throw unsafe('it replicates, and a failover loses writes; give the ids a Redis without replicas')
-      if (!REWRITING.test(info)) return found
-      await sleep(NODE_WORLD.timers, RETRY_MS)
+      // Each addition that fails the checks leaves a gap, so a read must pass them first.
+      const sent = script === ADD && !hasPassedChecks ? READ : script
+      const { found, isDurable } = await runChecked(sent, values).catch((error: unknown) => {
+        hasPassedChecks = false
+        throw error
+      })
+      hasPassedChecks = isDurable
+
+      if (!isDurable) await sleep(NODE_WORLD.timers, RETRY_MS)
+      else if (sent === script) return found
     }
     throw unsafe('it is rewriting its append-only file; wait, or give the ids a Redis with less data')
   }
@@ -65,6 +83,7 @@ export async function openRedisStore(to: string | RedisClient, tls?: TlsOptions)
   return {
     read: async (key) => ((await run(READ, key)) as string) || undefined,
     swap: async (key, before = '', text) => (await run(SWAP, key, before, text)) === before,
+    add: async (key, by) => Number(await run(ADD, key, String(by))) || undefined,
     close: () => engine.close(),
   }
 }

@@ -10,6 +10,9 @@ const RETRY_MS = 5
 const BEGIN = 'pragma synchronous = extra; begin exclusive'
 export const TABLE = 'create table if not exists fenbu_id (name text primary key, text text not null)'
 const FIND_TABLE = `select 1 from sqlite_schema where name = 'fenbu_id'`
+/** SQLite would add to any text, so the condition also checks that it has only digits. */
+const ADD = `update fenbu_id set text = text + $2
+where name = $1 and text not glob '*[^0-9]*' and text + $2 <= ${Number.MAX_SAFE_INTEGER} returning text`
 
 /** A store in an SQLite file shared by the processes of one machine. The event loop blocks during each fsync. */
 export async function openSqliteStore(url: string, createsTable = true): Promise<Store> {
@@ -37,6 +40,10 @@ export async function openSqliteStore(url: string, createsTable = true): Promise
         ? run('insert into fenbu_id values ($1, $2) on conflict do nothing', key, text)
         : run('update fenbu_id set text = $2 where name = $1 and text = $3', key, text, before))
       return rowCount === 1
+    },
+    async add(key, by) {
+      const [row] = (await run(ADD, key, String(by))).rows
+      return row && Number(row.text)
     },
     close: async () => connection.close(),
   }

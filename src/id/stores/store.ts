@@ -9,6 +9,8 @@ export interface Store {
    * durable.
    */
   swap(key: string, before: string | undefined, text: string): Promise<boolean>
+  /** Adds to an integer atomically, as `add` of a `RecordStore` does. */
+  add(key: string, by: number): Promise<number | undefined>
   /** A number that changes with each answer of the server, since a call takes several round trips. */
   answers?(): number
   /** `silentMs`: the time for which the cleanup has already waited for an answer. */

@@ -42,6 +42,7 @@ export class StoredNumbers implements Numbers {
     },
     store: async (key, text, version) =>
       (await this.#request(key, (store) => store.swap(key, version, text))) ? text : undefined,
+    add: (key, by) => this.#request(key, (store) => store.add(key, by)),
   }
 
   constructor(open: () => Promise<Store>, world: IdWorld) {

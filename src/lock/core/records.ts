@@ -13,4 +13,9 @@ export interface RecordStore {
    * once the write is durable, or undefined if the version did not match.
    */
   store(key: string, text: string, version: string | undefined): Promise<string | undefined>
+  /**
+   * Adds to the integer in a record atomically, changes its version, and returns the sum once it is durable.
+   * Returns undefined if the record is absent, if the sum would not be a safe integer, or if the engine cannot add.
+   */
+  add?(key: string, by: number): Promise<number | undefined>
 }

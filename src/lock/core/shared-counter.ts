@@ -25,9 +25,11 @@ const ATTEMPTS_MAX = 100
 const FAILURES_MAX = 3
 
 /**
- * A counter in one record, updated by compare-and-set; without contention an addition takes one round trip. A process
- * has one write in flight per key, so that it does not compete with itself, and batches the additions that arrive
- * meanwhile.
+ * A counter in one record. A process has one write in flight per key, so that it does not compete with itself,
+ * and batches the additions that arrive meanwhile.
+ *
+ * The engine does the addition if it can. Compare-and-set creates the record, and serves the other engines. It
+ * is unfair: the last winner needs one round trip for its next attempt, and a loser needs two.
  */
 export class RecordCounter implements SharedCounter {
   readonly #records: RecordStore
@@ -94,6 +96,12 @@ export class RecordCounter implements SharedCounter {
   }
 
   async #try(by: number): Promise<number | undefined> {
+    const added = await this.#records.add?.(this.#key, by)
+    if (added !== undefined) {
+      this.#known = undefined
+      return added
+    }
+
     const found = this.#known ?? (await this.#records.load(this.#key))
     const sum = Number(found?.text ?? 0) + by
     wholeNumberOption(this.#key, 'the sum', sum, 0, 1)

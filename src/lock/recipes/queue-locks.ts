@@ -280,6 +280,7 @@ export class QueueLocks implements Locks<FencedLease> {
       resolveStore,
       load: async (...spec) => counted(await (await resolveStore()).load(...spec)),
       store: async (...spec) => counted(await (await resolveStore()).store(...spec)),
+      add: async (...spec) => await (await resolveStore()).add?.(...spec).then(counted),
     }
   }
 

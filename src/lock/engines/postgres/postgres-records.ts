@@ -13,6 +13,7 @@ interface Write {
 export class PostgresRecords implements RecordStore {
   readonly #loads: RowBatcher<void, VersionedRecord | undefined>
   readonly #writes: RowBatcher<Write, string | undefined>
+  readonly #additions: RowBatcher<number, number | undefined>
 
   constructor(engine: PostgresEngine, statements: LockStatements) {
     this.#loads = new RowBatcher(engine.url, {
@@ -40,6 +41,22 @@ export class PostgresRecords implements RecordStore {
         return new Map(rows.map(({ key, version }) => [key, version ?? undefined]))
       },
     })
+
+    this.#additions = new RowBatcher(engine.url, {
+      // Each addition needs a sum of its own.
+      conflicts: () => true,
+      async send(requests) {
+        const rows = await engine.query<{ key: string; sum: string | null }>(
+          requests.size === 1 ? statements.addToRecords.one : statements.addToRecords.several,
+          [[...requests.keys()], [...requests.values()].flat()],
+        )
+        return new Map(rows.map(({ key, sum }) => [key, sum === null ? undefined : Number(sum)]))
+      },
+    })
+  }
+
+  add(key: string, by: number): Promise<number | undefined> {
+    return this.#additions.run(key, by)
   }
 
   load(key: string): Promise<VersionedRecord | undefined> {

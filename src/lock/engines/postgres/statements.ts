@@ -32,6 +32,8 @@ export interface LockStatements {
   readonly loadRecords: string
   /** Keys, texts, expected versions or nulls. Returns each key with its new version, which is null after a conflict. */
   readonly storeRecords: Write
+  /** Keys, amounts. Returns each key with its sum, which is null if the record is absent or the sum too large. */
+  readonly addToRecords: Write
 }
 
 /** The two forms of a statement that changes rows. */
@@ -206,6 +208,20 @@ select max(queue) as last, count(*)::text as examined from batch`,
   returning stored.key, version, ${POSTGRES_ON_DISK}
 )
 select key, version::text from writes left join (table created union all table updated) as written using (key)`,
+    ),
+    // Other records are not numbers, and only `case` keeps the planner from casting them before it compares keys.
+    addToRecords: writeOf(
+      records,
+      'key',
+      (isWritable) => `with additions as (
+  select * from unnest($1::text[], $2::numeric[]) as given(key, amount) where ${isWritable}
+), updated as (
+  update ${records} as stored set text = (text::numeric + amount)::text, version = version + 1
+  from additions where stored.key = additions.key
+    and case when stored.key = additions.key then text::numeric + amount <= ${Number.MAX_SAFE_INTEGER} end
+  returning stored.key, text, ${POSTGRES_ON_DISK}
+)
+select key, text as sum from additions left join updated using (key)`,
     ),
   }
 }
