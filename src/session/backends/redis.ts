@@ -1,6 +1,12 @@
 import { randomUUID } from 'node:crypto'
 import type { RedisClient } from '../../platform/engines/index.ts'
-import { allowWhenFull, onAnyShard, openRedis, redisScript } from '../../platform/engines/redis/index.ts'
+import {
+  allowWhenFull,
+  onAnyShard,
+  openRedis,
+  redisScript,
+  warnOfEviction,
+} from '../../platform/engines/redis/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { batched, isFull, unbatched } from './redis-batch.ts'
 
@@ -11,10 +17,25 @@ const VERSION_LENGTH = 36
 /** Longer records are written alone, which bounds the size of a batch. */
 const BATCHED_LENGTH_MAX = 16_384
 
+const EVICTION_EFFECT =
+  "It can then drop a session, the record of a logout, or a user's index, so that destroyAllOf misses sessions that stay logged in."
+
 type Swap = readonly [key: string, ifVersion: string, value: string, ttlMs: string]
 
 // A script runs on the primary, even if the application's Cluster client sends plain reads to replicas.
 const READ = redisScript(`return redis.call('mget', unpack(KEYS))`)
+/**
+ * Like `READ`, and also accesses the index of each session's user. Otherwise an LRU or LFU policy would evict the
+ * index long before the sessions that it lists. The user's key is the first string in a record's header. A server
+ * may refuse a key that the script has not declared, which `pcall` ignores.
+ */
+const READ_AND_ACCESS_INDEX = redisScript(`local values = redis.call('mget', unpack(KEYS))
+local prefix = string.match(KEYS[1], '^(.*)${SESSION_PREFIX}') .. '${USER_PREFIX}'
+for _, value in ipairs(values) do
+  local user = value and string.match(value, '^[^"{]*"([^"]*)', ${VERSION_LENGTH + 1})
+  if user then redis.pcall('zscore', prefix .. user, '') end
+end
+return values`)
 /** Takes three arguments for each key: the expected version, the new value and its TTL. */
 const WRITE = redisScript(`local done = {}
 for i, key in ipairs(KEYS) do
@@ -63,10 +84,11 @@ export async function openRedisBackend(
 ): Promise<Backend> {
   const redis = await openRedis(to, tls)
   const options = { timeoutMs }
-  // The keys of a batch would be in different slots of a Cluster.
+  // The keys of a batch, or a session and its index, would be in different slots of a Cluster.
   const join = redis.isCluster ? unbatched : batched
+  const read = redis.isCluster ? READ : READ_AND_ACCESS_INDEX
   const readOne = join(async (keys: readonly string[]) => {
-    const values = (await redis.run(READ, keys, [], options)) as unknown[]
+    const values = (await redis.run(read, keys, [], options)) as unknown[]
     return values.map((value) => (typeof value === 'string' ? value : undefined))
   })
   const swapMany = async (swaps: readonly Swap[]): Promise<(true | undefined)[]> => {
@@ -83,7 +105,10 @@ export async function openRedisBackend(
   const swapOne = join(swapMany)
   return {
     name: redis.url,
-    probe: (key) => onAnyShard(redis, SESSION_PREFIX + key, readOne),
+    async probe(key) {
+      await onAnyShard(redis, SESSION_PREFIX + key, readOne)
+      await warnOfEviction(redis, { key: SESSION_PREFIX + key, effect: EVICTION_EFFECT, timeoutMs })
+    },
     async read(key) {
       const value = await readOne(SESSION_PREFIX + key)
       if (value === undefined) return undefined

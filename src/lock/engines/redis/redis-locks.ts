@@ -1,7 +1,12 @@
 import type { RedisClient, TlsOptions } from '../../../platform/engines/index.ts'
-import { openRedis, type RedisEngine } from '../../../platform/engines/redis/index.ts'
+import { openRedis, type RedisEngine, warnOfEviction } from '../../../platform/engines/redis/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { RedisLockSession } from './redis-session.ts'
+
+const EVICTION = {
+  key: 'fenbu:{lock:fenbu-probe}:places',
+  effect: 'It can then drop a lock that is held, and grant it to a second holder.',
+}
 
 /** Lock driver for Redis or Valkey. */
 export class RedisLocks implements LockDriver {
@@ -9,6 +14,7 @@ export class RedisLocks implements LockDriver {
   readonly #tls: TlsOptions | undefined
   #engine: Promise<RedisEngine> | undefined
   #opened: RedisEngine | undefined
+  #evictionCheck: Promise<void> | undefined
 
   constructor(to: string | RedisClient, tls?: TlsOptions) {
     this.#to = to
@@ -24,6 +30,8 @@ export class RedisLocks implements LockDriver {
     const engine = await this.#engine
     this.#opened = engine
     await engine.ready()
+    // No lock waits for the check.
+    this.#evictionCheck ??= warnOfEviction(engine, EVICTION)
     return new RedisLockSession(engine, ttlMs)
   }
 

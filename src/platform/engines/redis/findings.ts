@@ -10,7 +10,7 @@ export const REDIS_INFO_DENIED: Finding = {
 /** Checks, from its `info` output, whether a Redis server is suitable for locks. */
 export function redisFindings(info: string): readonly Finding[] {
   const settingOf = (name: string): string => redisSetting(info, name)
-  const policy = settingOf('maxmemory_policy')
+  const policy = evictionPolicyOf(info)
   return found([
     {
       is: settingOf('role') === 'slave',
@@ -19,7 +19,7 @@ export function redisFindings(info: string): readonly Finding[] {
       todo: 'name the primary server',
     },
     {
-      is: settingOf('maxmemory') !== '0' && policy !== 'noeviction',
+      is: policy !== undefined,
       severity: 'unsafe',
       what: `maxmemory_policy is ${policy}: when memory is full it drops locks that are held`,
       todo: 'run "config set maxmemory-policy noeviction", or give the locks a Redis of their own',
@@ -31,6 +31,13 @@ export function redisFindings(info: string): readonly Finding[] {
       todo: 'run "config set appendonly yes"; where correctness depends on the lock, use an engine with fencing tokens',
     },
   ])
+}
+
+/** The policy by which the server evicts keys. Undefined if it evicts none, or if `info` does not say. */
+export function evictionPolicyOf(info: string): string | undefined {
+  const policy = redisSetting(info, 'maxmemory_policy')
+  const mayEvict = redisSetting(info, 'maxmemory') !== '0' && policy !== 'noeviction' && policy !== ''
+  return mayEvict ? policy : undefined
 }
 
 export function redisSetting(info: string, name: string): string {

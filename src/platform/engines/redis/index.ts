@@ -1,4 +1,5 @@
 export { onAnyShard } from './cluster.ts'
+export { warnOfEviction } from './eviction.ts'
 export { redisSetting } from './findings.ts'
 export { openRedis, openRedisDatabase, type RedisEngine } from './redis.ts'
 export { allowWhenFull, type RedisScript, redisScript, slotScript } from './scripts.ts'
