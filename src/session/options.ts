@@ -54,6 +54,11 @@ export interface SessionsOptions<Data extends object = SessionData> {
   readonly namespace?: string
   /** Time limit of each call to the store, in ms. Default 3 000, which allows for the election of a new leader. */
   readonly timeoutMs?: number
+  /**
+   * Most connections to PostgreSQL or MySQL; the other stores have no pool. Further calls wait for up to
+   * `timeoutMs`. The pools of all instances must fit into the database's limit. Default 10.
+   */
+  readonly poolSize?: number
   /** Interval at which expired rows are deleted from an SQL database, in ms. Default 60 000; 0 leaves it to `sweep()`. */
   readonly sweepIntervalMs?: number
   /** Creates the SQL table if it is missing. With false, that is an error: see `fenbu schema`. Default true. */
@@ -84,6 +89,7 @@ export const SESSIONS_DEFAULTS: ResolvedSessionsOptions = {
   maxBytes: 512 * 1024,
   namespace: 'default',
   timeoutMs: 3_000,
+  poolSize: 10,
   sweepIntervalMs: 60_000,
   createTables: true,
   tls: undefined,
@@ -122,6 +128,7 @@ export function resolveSessionsOptions(options: SessionsOptions = {}): ResolvedS
     maxBytes: number('maxBytes', 2, BYTES_MAX),
     namespace: stringOption(where, 'namespace', options.namespace, d.namespace),
     timeoutMs: number('timeoutMs', 1, TIMER_MS_MAX),
+    poolSize: wholeNumberOption(where, 'poolSize', options.poolSize, d.poolSize, 1),
     sweepIntervalMs: number('sweepIntervalMs', 0, TIMER_MS_MAX),
     createTables: booleanOption(where, 'createTables', options.createTables, d.createTables),
     tls: options.tls,

@@ -1,4 +1,5 @@
 import { isFenbuError, type Outcome, shownError } from '../platform/base/index.ts'
+import { isConnectionLimit } from '../platform/engines/index.ts'
 import type { Backend, Version, Write } from './backends/backend.ts'
 import {
   decodeRecord,
@@ -184,8 +185,13 @@ function whenFullOf(current: SessionRecord | undefined, next: SessionRecord): Wr
  * which a missing socket file gives, as "no such session", and would replace the user's cookie.
  */
 export function unavailable(name: string, cause: unknown, outcome: Outcome): Error {
-  const isRefusal = isFenbuError(cause, 'KV_AUTH_FAILED') || isFenbuError(cause, 'ENGINE_REFUSED')
-  const remedy = isRefusal ? "check the URL and the store's settings" : 'retry when it is available'
-  const message = `the session store ${name} failed (${shownError(cause)}); ${remedy}`
+  const message = `the session store ${name} failed (${shownError(cause)}); ${remedyFor(cause)}`
   return sessionError('SESSION_STORE_UNAVAILABLE', message, { cause, outcome })
+}
+
+function remedyFor(cause: unknown): string {
+  if (isConnectionLimit(cause))
+    return "lower the option poolSize, so that the pools of all instances fit into the database's limit"
+  const isRefusal = isFenbuError(cause, 'KV_AUTH_FAILED') || isFenbuError(cause, 'ENGINE_REFUSED')
+  return isRefusal ? "check the URL and the store's settings" : 'retry when it is available'
 }

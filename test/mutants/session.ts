@@ -5,6 +5,15 @@ const RACES = ['test/session/races.long.test.ts']
 
 export const SESSION_MUTANTS: readonly Mutant[] = [
   {
+    id: 'session: a pool keeps its idle connections after one is lost',
+    file: 'src/platform/engines/pool-health.ts',
+    find: 'lastUse < this.#unansweredUse',
+    replace: 'false',
+    why: 'Each connection that a firewall has dropped would fail one request.',
+    tests: ['test/session/small-database.interop.test.ts'],
+    title: 'fail only one request',
+  },
+  {
     id: 'session: a new session that a full Redis refuses is acknowledged',
     file: 'src/session/backends/redis.ts',
     find: "if (whenFull === 'refuse' || !isFull(error)) throw error",

@@ -34,10 +34,13 @@ function setUp(size = 10) {
   return { offer, read, write }
 }
 
-it('saves sessions at nearly the capacity of the pool under twice that load', async () => {
-  const endTimes = await setUp().offer(800, 10)
-  expect(endTimes.filter((ms) => ms > 4_000 && ms <= 8_000).length).toBeGreaterThan(0.9 * 200)
-})
+it.each([1, 2, 3, 4, 5, 10, 20])(
+  'saves sessions at nearly the capacity of a pool of %i under twice that load',
+  async (size) => {
+    const endTimes = await setUp(size).offer(80 * size, 100 / size)
+    expect(endTimes.filter((ms) => ms > 4_000 && ms <= 8_000).length).toBeGreaterThan(0.9 * 20 * size)
+  },
+)
 
 it('serves a burst that takes longer than the timeout, also after an overload', async () => {
   const { offer } = setUp()
@@ -51,4 +54,10 @@ it('serves reads while writes wait for a lock and time out', async () => {
   const writes = Promise.allSettled(Array.from({ length: 20 }, () => write(10_000)))
   expect(await offer(60, 45, read)).toHaveLength(60)
   expect((await writes).filter(({ status }) => status === 'rejected')).toHaveLength(12)
+})
+
+it.each([2, 3, 4])('keeps a connection of a pool of %i for reads while writes wait', async (size) => {
+  const { offer, read, write } = setUp(size)
+  void Promise.allSettled(Array.from({ length: 5 }, () => write(10_000)))
+  expect(await offer(20, 100, read)).toHaveLength(20)
 })

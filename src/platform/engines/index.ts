@@ -43,6 +43,7 @@ export { checkRedisClient, type RedisClient } from './redis/client.ts'
 export { canServeAs, isPostgres, isSecureRedis, notRunning, type Scheme, schemeOf } from './schemes.ts'
 export {
   classifySqlError,
+  isConnectionLimit,
   isMysqlNowait,
   isPgDuplicateObject,
   isPgQueryTimeout,

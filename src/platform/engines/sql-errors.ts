@@ -150,6 +150,16 @@ export function sqlLoginRefusalOf(error: unknown): string | undefined {
   return POSTGRES_LOGIN_REFUSALS.test(`${code}: ${message}`) ? String(code) : undefined
 }
 
+/** True if a database or PgBouncer has refused a connection because the server or the user has too many. */
+export function isConnectionLimit(error: unknown): boolean {
+  const { code, errno, message }: DriverError = Object(error)
+  // MySQL has one number for all limits of an account.
+  if (errno === 1226) return /max_user_connections/.test(String(message))
+  return (
+    errno === 1040 || errno === 1203 || /^53300:|^08P01: .*no more connections/.test(`${code}: ${message}`)
+  )
+}
+
 /** Rebuilds a driver's error from its code and message, which is all that some ORMs keep. */
 export function sqlErrorFromCode(code: string, message: string | undefined, cause: unknown): Error {
   // An SQLSTATE has five characters; error numbers of MySQL have four digits.

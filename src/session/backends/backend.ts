@@ -3,6 +3,7 @@ import type { TlsOptions } from '../../platform/engines/index.ts'
 export interface BackendOptions {
   readonly timeoutMs: number
   readonly createTables: boolean
+  readonly poolSize: number
   readonly tls: TlsOptions | undefined
 }
 

@@ -11,11 +11,11 @@ const CONFLICTS: readonly SqlErrorKind[] = ['duplicate-key', 'serialization', 'd
 
 export async function openMysqlBackend(
   url: string,
-  { timeoutMs, createTables }: BackendOptions,
+  { timeoutMs, createTables, poolSize }: BackendOptions,
 ): Promise<Backend> {
-  const pool = await openTimedMysqlPool(url, timeoutMs, 'connection')
+  const pool = await openTimedMysqlPool(url, timeoutMs, 'connection', poolSize)
   return sqlBackend({
-    pool: { size: pool.size, timeoutMs },
+    pool: { size: poolSize, timeoutMs },
     createTables,
     name: withoutCredentials(url),
     dialect: 'mysql',

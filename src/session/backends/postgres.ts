@@ -8,11 +8,11 @@ import { SESSION_TABLES } from './tables.ts'
 
 export async function openPostgresBackend(
   url: string,
-  { timeoutMs, createTables }: BackendOptions,
+  { timeoutMs, createTables, poolSize }: BackendOptions,
 ): Promise<Backend> {
-  const pool = await openTimedPostgresPool(url, timeoutMs)
+  const pool = await openTimedPostgresPool(url, timeoutMs, poolSize)
   return sqlBackend({
-    pool: { size: pool.size, timeoutMs },
+    pool: { size: poolSize, timeoutMs },
     createTables,
     name: withoutCredentials(url),
     dialect: 'postgres',

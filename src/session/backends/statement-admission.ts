@@ -21,7 +21,8 @@ export class StatementAdmission {
 
   constructor(timers: Timers, poolSize: number, timeoutMs: number) {
     this.#timeoutMs = timeoutMs
-    this.#writers = new Semaphore(timers, Math.max(1, poolSize - READ_CONNECTIONS))
+    // A request has one read and one write, so writes need at least half of a small pool.
+    this.#writers = new Semaphore(timers, Math.max(Math.ceil(poolSize / 2), poolSize - READ_CONNECTIONS))
     // With a pool of one, a read must still be able to queue behind the write.
     this.#connections = new Semaphore(timers, Math.max(2, poolSize))
   }

@@ -52,7 +52,7 @@ describe.each([
 ])('sessions on $name', ({ start, driver, readOnly, lock }) => {
   async function open() {
     const { url } = await start()
-    const backend = closing(await openBackend(url, { timeoutMs: 60_000, createTables: true }))
+    const backend = closing(await openBackend(url, { timeoutMs: 60_000, createTables: true, poolSize: 10 }))
     await backend.write('stored', undefined, record)
     return { url, backend }
   }

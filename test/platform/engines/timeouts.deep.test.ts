@@ -59,7 +59,7 @@ describe('PostgreSQL with a synchronous standby that does not answer', () => {
 
   it('does not show the timed-out write of a session to a retry', async () => {
     const { url, admin, standbyWaits, requireStandby } = await start()
-    const backend = await openPostgresBackend(url, { timeoutMs: 2_000, createTables: true })
+    const backend = await openPostgresBackend(url, { timeoutMs: 2_000, createTables: true, poolSize: 10 })
     const version = await backend.write('key', undefined, { text: 'live', ttlMs: 600_000 })
     await requireStandby()
     await expect(backend.write('key', version, { text: 'ended', ttlMs: 600_000 })).rejects.toThrow(

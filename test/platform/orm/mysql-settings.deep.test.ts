@@ -194,7 +194,9 @@ describe.each(['debian', 'conda'])('settings of the server: %s', (build) => {
   it('sessions, ids and the fence work and replicate', async () => {
     const pool = await newPool()
     const url = servers[0].url.replace(/mysql$/, `test_${count}`)
-    const sessions = await closing(openMysqlBackend(url, { timeoutMs: 30_000, createTables: true }))
+    const sessions = await closing(
+      openMysqlBackend(url, { timeoutMs: 30_000, createTables: true, poolSize: 10 }),
+    )
     const session = { text: '{}', ttlMs: 0 }
     expect(await sessions.write('s', await sessions.write('s', undefined, session), session)).toBeDefined()
     expect(await sessions.sweep()).toBe(1)

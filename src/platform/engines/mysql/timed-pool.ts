@@ -8,8 +8,6 @@ import { type MysqlConnection, mysqlQuery, mysqlSetup, openMysqlPool } from './m
 import { mysqlStatement } from './statements.ts'
 
 interface TimedPool {
-  /** The most connections that the pool opens. */
-  readonly size: number
   /** Runs a statement as a transaction of its own. Rejects with the driver's error, or at the time limit. */
   query(text: string, values?: readonly unknown[]): Promise<unknown>
   bytesRead(): number
@@ -25,12 +23,13 @@ export async function openTimedMysqlPool(
   url: string,
   timeoutMs: number,
   setup: 'connection' | 'statement',
+  size = 10,
 ): Promise<TimedPool> {
   const setupSql = mysqlSetup(timeoutMs)
   const sockets = new OwnedSockets()
   const pool = await openMysqlPool(
     url,
-    { connectTimeout: timeoutMs },
+    { connectTimeout: timeoutMs, connectionLimit: size },
     setup === 'connection' ? setupSql : undefined,
     sockets,
   )
@@ -49,7 +48,6 @@ export async function openTimedMysqlPool(
     }
   }
   return {
-    size: pool.pool.config.connectionLimit || Number.POSITIVE_INFINITY,
     async query(text, values = []) {
       const pooled = await connect().catch((error: unknown) => {
         log.failed(error)

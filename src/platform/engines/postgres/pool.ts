@@ -10,8 +10,6 @@ import { privilegeAdvice } from './privileges.ts'
 import { type ClientClass, checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
-const TIMED_POOL_SIZE = 10
-
 interface PostgresPool {
   on(event: 'connect' | 'acquire', listener: (client: unknown) => void): unknown
   on(event: 'release', listener: (error: unknown, client: unknown) => void): unknown
@@ -26,8 +24,6 @@ interface PooledClient {
 }
 
 interface TimedPool {
-  /** The most connections that the pool opens. */
-  readonly size: number
   /** Runs a statement as a transaction of its own. Rejects with the driver's error, or at the time limit. */
   query(text: string, values?: unknown[]): Promise<PostgresResult>
   end(): Promise<void>
@@ -74,13 +70,13 @@ export async function openInterruptiblePostgresPool(
  * A pool with a time limit for connecting and for each statement. A statement that passes it keeps its place in the pool
  * until `CancellableClient` has dealt with it.
  */
-export async function openTimedPostgresPool(url: string, timeoutMs: number): Promise<TimedPool> {
+export async function openTimedPostgresPool(
+  url: string,
+  timeoutMs: number,
+  size: number,
+): Promise<TimedPool> {
   const sockets = new OwnedSockets()
-  const pool = await openPostgresPool(
-    url,
-    { connectionTimeoutMillis: timeoutMs, max: TIMED_POOL_SIZE },
-    sockets,
-  )
+  const pool = await openPostgresPool(url, { connectionTimeoutMillis: timeoutMs, max: size }, sockets)
   // The pool does not listen while a client is in use. The statement gets the error too.
   pool.on('connect', (client) => (client as PooledClient).on('error', () => {}))
   const log = new ConnectionLog('postgres', withoutCredentials(url))
@@ -94,7 +90,6 @@ export async function openTimedPostgresPool(url: string, timeoutMs: number): Pro
     }
   }
   return {
-    size: TIMED_POOL_SIZE,
     async query(text, values) {
       const pooled = await connect().catch((error: unknown) => {
         log.failed(error)
