@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { Redis } from 'ioredis'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/index.ts'
 import { connect as connectSessions } from '../../../src/session/index.ts'
@@ -110,4 +111,14 @@ it('an application with tls warns once of each URL that stays unencrypted', asyn
     expect.stringContaining(`tls does not apply to ${redis.url};`),
     expect.stringContaining('tls does not apply to postgres://127.0.0.1:1/shop;'),
   ])
+})
+
+it('the error for an untrusted certificate says to pass a client, which works', async () => {
+  collectWarnings()
+  await expect(connectSessions(secureUrl)).rejects.toThrow(/tls\.ca.*\{ redis: client \}/)
+
+  const client = new Redis(secureUrl, { tls: { rejectUnauthorized: false } })
+  onTestFinished(() => client.disconnect())
+  await using app = await connect({ registry: NO_REGISTRY, lock: { redis: client } })
+  expect((await app.lock('self-signed')).isHeld()).toBe(true)
 })

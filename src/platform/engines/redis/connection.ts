@@ -14,6 +14,9 @@ import { parseRedisUrl } from './url.ts'
 /** Creates a client that fenbu owns. It connects on its first command. A `Cluster` with a `seed` starts from that node alone. */
 export type RedisClientFactory = (seed?: Address) => RedisClient
 
+/** Creates the next client of a connection. */
+export type CreateClient = (connection: RedisConnection) => RedisClient
+
 /** The driver neither resends nor resubscribes: the caller decides what is repeated. */
 const OWN_OPTIONS = {
   // After `disconnect`, the socket of a silent server keeps the process alive for this many ms.
@@ -109,11 +112,11 @@ export function duplicatesOf(client: RedisClient): RedisClientFactory {
 }
 
 /** A client like that of a Cluster's node, for the node at `host:port`. It ends with its connection, since the primary may change. */
-export function clientOfNode(like: RedisClient, address: string): RedisClient {
+export function clientOfNode(like: RedisClient, address: string, login: object = {}): RedisClient {
   // The driver writes an IPv6 address without brackets.
   const { host, port } = parseAddress(address.replace(/^(.*:.*):(\d+)$/, '[$1]:$2'))
   const source = like as { duplicate(overrides: object): RedisClient }
-  return source.duplicate({ ...OWN_OPTIONS, host, port, retryStrategy: null })
+  return source.duplicate({ ...OWN_OPTIONS, ...login, host, port, retryStrategy: null })
 }
 
 /**
@@ -121,7 +124,7 @@ export function clientOfNode(like: RedisClient, address: string): RedisClient {
  * which is never disconnected: the application's own commands may be in flight on it.
  */
 export class RedisConnection {
-  readonly #create: () => RedisClient
+  readonly #create: CreateClient
   readonly #borrowed: RedisClient | undefined
   readonly #onDiscard: () => void
   #client: RedisClient | undefined
@@ -131,7 +134,7 @@ export class RedisConnection {
   readonly #draining = new Set<RedisClient>()
   readonly #replicaBackoff = new ReplicaBackoff()
 
-  constructor(create: () => RedisClient, onDiscard: () => void, borrowed?: RedisClient) {
+  constructor(create: CreateClient, onDiscard: () => void, borrowed?: RedisClient) {
     this.#create = create
     this.#onDiscard = onDiscard
     this.#borrowed = borrowed
@@ -144,7 +147,7 @@ export class RedisConnection {
 
   client(): RedisClient {
     if (this.#client !== undefined) return this.#client
-    const client = runDetached(() => this.#create())
+    const client = runDetached(() => this.#create(this))
     // The `retryStrategy` of the application has given up.
     client.on('end', () => this.discard(client))
     this.#client = client
@@ -184,6 +187,14 @@ export class RedisConnection {
   /** Like `replace`. If the address keeps leading to a replica, the client is kept for a backoff period, since it still serves reads. */
   leaveReplica(client: RedisClient): void {
     if (client === this.#client && this.#replicaBackoff.tryReplace()) this.replace(client)
+  }
+
+  /** Goes back from a duplicate to the application's client. Returns false if that is not connected. */
+  returnToBorrowed(duplicate: RedisClient): boolean {
+    if (this.#borrowed?.status !== 'ready') return false
+    this.replace(duplicate)
+    this.#client ??= this.#borrowed
+    return this.#client === this.#borrowed
   }
 
   /** Disconnects every client of its own at once. */

@@ -1,6 +1,7 @@
 // Turns the errors of the driver into fenbu's. Redis 7.0 and earlier do not say which command, key or channel they have denied.
 
 import { shownError } from '../../base/index.ts'
+import { TLS_FAULTS, tlsFaultOf } from '../../host/index.ts'
 import { engineError } from '../errors.ts'
 import type { RedisScript } from './scripts.ts'
 
@@ -48,14 +49,24 @@ export function redisFailure(
   }
 
   const reason = name === 'MaxRetriesPerRequestError' ? (socketError ?? 'the connection was closed') : cause
-  return engineError('ENGINE_UNREACHABLE', `${url} did not answer: ${shownError(reason)}`, {
+  const advice = certificateAdvice(nodeError ?? reason)
+  return engineError('ENGINE_UNREACHABLE', `${url} did not answer: ${shownError(reason)}${advice}`, {
     cause: reason instanceof Error ? reason : cause,
     outcome: 'unknown',
   })
 }
 
+/** Some providers use a self-signed certificate and publish no authority, and the option `tls` always verifies. */
+function certificateAdvice(error: unknown): string {
+  if (tlsFaultOf(error) !== 'untrusted') return ''
+  const client =
+    'give locks, ids and sessions an ioredis client with its own TLS options, as { redis: client }'
+  return `; ${TLS_FAULTS.untrusted.todo}, or ${client}`
+}
+
 function remedyFor(message: string, request: RedisRequest | undefined): string | undefined {
-  if (REDIRECTED.test(message)) return 'for Redis Cluster pass { redis: new Cluster(nodes) }'
+  if (REDIRECTED.test(message))
+    return 'for Redis Cluster add ?cluster=true to the URL, or pass { redis: new Cluster(nodes) }'
   if (request === undefined) return undefined
 
   // The rest of a key can be a secret, such as the id in a key of connect-redis.

@@ -8,6 +8,7 @@ import type { RedisClient } from './client.ts'
 import { answeringNode, findSeed, primariesOf, primaryOf, reloadSlots } from './cluster.ts'
 import {
   bytesReceivedBy,
+  type CreateClient,
   clientOfNode,
   clientsOfUrl,
   duplicatesOf,
@@ -16,6 +17,7 @@ import {
   RedisConnection,
   warnIfSelectFailed,
 } from './connection.ts'
+import { DuplicateCredentials } from './credentials.ts'
 import { type RedisRequest, redisFailure } from './failures.ts'
 import { redisSetting } from './findings.ts'
 import type { RedisScript } from './scripts.ts'
@@ -42,11 +44,16 @@ interface Scanning extends RedisClient {
   scan(cursor: string, ...options: (string | number)[]): Promise<[cursor: string, keys: string[]]>
 }
 
+interface SendOptions extends EngineCallOptions {
+  /** True once the command was sent again with newer credentials. A getter may give new ones each time. */
+  readonly hasNewCredentials?: boolean
+}
+
 interface FailedCommand<Reply> {
   readonly connection: RedisConnection
   readonly client: RedisClient
   readonly command: (client: RedisClient) => Promise<Reply>
-  readonly options: EngineCallOptions
+  readonly options: SendOptions
   readonly describe: (() => RedisRequest) | undefined
   /** True if the reply to another command, which has `isLarge`, was arriving meanwhile. */
   readonly isBehindLargeReply: boolean
@@ -131,8 +138,8 @@ class Redis implements RedisEngine {
   /** Those with `isLarge`. A command that times out while such a reply is arriving does not end the connection. */
   #largeInFlight = 0
   #isClosed = false
-  /** True if a duplicate cannot log in, because the application authenticated its client with a command. */
-  #isDuplicateRefused = false
+  /** Undefined for a URL. */
+  readonly #credentials: DuplicateCredentials | undefined
   /** An open engine keeps the process alive, also while it has no connection. */
   #stopKeepAlive: (() => void) | undefined
 
@@ -146,7 +153,8 @@ class Redis implements RedisEngine {
     this.#borrowed = borrowed
     this.#requiresDatabase = requiresDatabase
     this.#factory = factory
-    const create = (): RedisClient => this.#observed(factory(this.#seed))
+    this.#credentials = borrowed && new DuplicateCredentials(borrowed)
+    const create: CreateClient = (connection) => this.#observed(factory(this.#seed), connection)
 
     const onDiscard = (): void => {
       this.#stopKeepAlive ??= keepAlive()
@@ -160,7 +168,7 @@ class Redis implements RedisEngine {
       const discard = (): void => connection.discard()
       const open = (): RedisClient => {
         borrowed?.on('end', discard)
-        return create()
+        return create(connection)
       }
       const connection = new RedisConnection(open, () => borrowed?.off?.('end', discard))
       return connection
@@ -286,12 +294,12 @@ class Redis implements RedisEngine {
   }
 
   #connectionFor(options?: EngineCallOptions): RedisConnection {
-    if (this.#isDuplicateRefused || this.#borrowed?.status === 'end') return this.#commands
+    if (this.#credentials?.areRefused || this.#borrowed?.status === 'end') return this.#commands
     return options?.isRenewal ? this.#renewals : (this.#substitute ?? this.#commands)
   }
 
   /** Prepares a new client of fenbu's own. */
-  #observed(client: RedisClient): RedisClient {
+  #observed(client: RedisClient, connection: RedisConnection): RedisClient {
     ignoreOtherPrimaries(client)
     // Without a listener, the driver prints the error.
     client.on('error', (error) => {
@@ -299,15 +307,22 @@ class Redis implements RedisEngine {
       if (!this.#requiresDatabase) warnIfSelectFailed(error)
     })
     client.on('ready', () => this.#socketErrors.delete(client))
+
+    // An open connection stays, because the server may not accept the new password yet.
+    this.#credentials?.noteCreated(client)
+    client.on('close', () => {
+      if (this.#credentials?.isOutdated(client)) connection.replace(client)
+    })
     return client
   }
 
   /** On a Cluster, `node` is any of its nodes, and each connection of the subscriber leads to the channel's current primary. */
   #openSubscriber(channel: string, node: RedisClient | undefined): RedisSubscriber {
     const describe = (): RedisRequest => ({ key: this.#keyPrefix + channel })
-    const create = (): RedisClient => {
+    const create: CreateClient = (connection) => {
       const shard = this.shardOf(channel)
-      return this.#observed(node && shard ? clientOfNode(node, shard) : this.#factory())
+      const client = node && shard ? clientOfNode(node, shard, this.#credentials?.ofNode) : this.#factory()
+      return this.#observed(client, connection)
     }
     return new RedisSubscriber(create, (connection, command) =>
       this.#send(connection, command, {}, describe).catch((error: unknown) => {
@@ -342,7 +357,7 @@ class Redis implements RedisEngine {
   #send<Reply>(
     connection: RedisConnection,
     command: (client: RedisClient) => Promise<Reply>,
-    options: EngineCallOptions = {},
+    options: SendOptions = {},
     describe?: () => RedisRequest,
   ): Promise<Reply> {
     const { timeoutMs = CALL_TIMEOUT_MS, signal, isLarge } = options
@@ -397,17 +412,33 @@ class Redis implements RedisEngine {
       return await this.#send(connection, command, options, describe)
     }
 
-    const isDuplicate = connection === this.#renewals || connection === this.#substitute
-    if (isDuplicate && this.#borrowed && NOT_AUTHENTICATED.test(message)) {
-      this.#isDuplicateRefused = true
-      connection.discard(client)
-      return await this.#send(this.#commands, command, options, describe)
+    const isOutdated = this.#credentials?.isOutdated(client)
+    if (
+      this.#credentials &&
+      client !== this.#borrowed &&
+      !this.#isClosed &&
+      NOT_AUTHENTICATED.test(message)
+    ) {
+      if (isOutdated && !options.hasNewCredentials) {
+        connection.replace(client)
+        return await this.#send(connection, command, { ...options, hasNewCredentials: true }, describe)
+      }
+
+      // The options have no valid password, but the application's own connection may be logged in.
+      if (connection === this.#renewals || connection === this.#substitute) {
+        this.#credentials.noteRefused()
+        connection.discard(client)
+        return await this.#send(this.#commands, command, options, describe)
+      }
+      if (connection.returnToBorrowed(client)) return await this.#send(connection, command, options, describe)
     }
 
     // The second kind of timeout is the `commandTimeout` of the application's client.
     if ((cause instanceof TimeLimitError || message === 'Command timed out') && !isBehindLargeReply)
       this.#replaceSilent(connection, client, options.timeoutMs ?? CALL_TIMEOUT_MS)
     if (isNotPrimary(cause)) connection.leaveReplica(client)
+    // A `Cluster` can hide the refused login of one node behind another error.
+    if (isOutdated && cause.name !== 'ReplyError') connection.replace(client)
     const failure = redisFailure(this.url, cause, this.#socketErrors.get(client), describe?.())
     if (!this.#isClosed) this.#log.failed(failure)
     throw failure

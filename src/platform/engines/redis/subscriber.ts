@@ -1,6 +1,6 @@
 import { Subscriptions } from '../subscriptions.ts'
 import type { RedisClient } from './client.ts'
-import { RedisConnection } from './connection.ts'
+import { type CreateClient, RedisConnection } from './connection.ts'
 
 /** Sends a command on a connection, within a time limit. */
 type Send = (
@@ -13,9 +13,9 @@ export class RedisSubscriber {
   readonly #connection: RedisConnection
   readonly #subscriptions: Subscriptions
 
-  constructor(create: () => RedisClient, send: Send) {
-    const createListening = (): RedisClient => {
-      const client = create()
+  constructor(create: CreateClient, send: Send) {
+    const createListening: CreateClient = (connection) => {
+      const client = create(connection)
       client.on('close', () => this.#subscriptions.lost())
       client.on('message', (channel) => this.#subscriptions.notify(channel))
       return client
@@ -40,6 +40,6 @@ export class RedisSubscriber {
 
   close(): void {
     this.#subscriptions.close()
-    this.#connection.discard()
+    this.#connection.close()
   }
 }
