@@ -49,7 +49,8 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
    * Leader election: runs `work` in one process at a time. Waits to be elected (without a limit unless `timeoutMs` is
    * given), runs `work`, resigns and returns its result. If the term ends first (`term.signal` aborts), this process
    * campaigns again and reruns `work` when it is elected. It waits out an engine outage, and a refused login on
-   * PostgreSQL, ZooKeeper and fenbu, which `problem` shows. It fails with
+   * PostgreSQL, ZooKeeper and fenbu, which `problem` shows. Once the engine has accepted it as a candidate, it
+   * also waits out a read-only server, except on a `pg` client that you pass. Otherwise it fails with
    * `LOCK_UNREACHABLE` if the engine refuses its requests. Aborting `signal` ends the term and rejects with the signal's reason;
    * the lock stays held until `work` has ended.
    *

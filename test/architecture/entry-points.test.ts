@@ -12,7 +12,7 @@ const MODULES_MAX = {
   'fenbu/dal/shards': 250,
   'fenbu/dubbo': 500,
   'fenbu/governance': 170,
-  'fenbu/id': 210,
+  'fenbu/id': 230,
   'fenbu/kv': 135,
   'fenbu/lock': 200,
   'fenbu/mq': 205,

@@ -151,6 +151,36 @@ describe('a keep-alive session', () => {
     expect(attempts).toBe(before)
   })
 
+  it('keeps removing a released entry until it is gone or the session is closed, without its caller', async () => {
+    const { time, session, renewals } = keep()
+    const pass = async (ms) => {
+      for (let passed = 0; passed < ms; passed += 1_000) {
+        time.advance(1_000)
+        for (const answer of renewals.splice(0)) answer()
+        await settled()
+      }
+    }
+    const failing = new Set(['a', 'b'])
+    const removed = []
+    session.engine.close = async () => {}
+    session.engine.dequeue = async (queue) => {
+      if (failing.has(queue)) throw new Error('bad gateway')
+      removed.push(queue)
+    }
+
+    const releases = ['a', 'b'].map((id) => session.dequeue(id, { id, kind: 'exclusive' }))
+    await pass(100_000)
+    await Promise.all(releases)
+    failing.delete('b')
+    await pass(10_000)
+    expect([session.alive, removed]).toEqual([true, ['b']])
+
+    await session.close()
+    failing.clear()
+    await pass(10_000)
+    expect(removed).toEqual(['b'])
+  })
+
   it('releases its entries when it ends, although the engine may still have them', async () => {
     const time = new ManualTime()
     const left: unknown[] = []

@@ -5,6 +5,7 @@ import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
 import { RECHECK_MS_MAX } from '../../src/lock/recipes/recheck.ts'
 import { engineError } from '../../src/platform/engines/index.ts'
+import { emittedWarnings } from '../mq/emitted-warnings.ts'
 import { SimulatedEngine } from './simulated-engine.ts'
 import { SimulatedProcess } from './simulated-process.ts'
 
@@ -22,8 +23,9 @@ class Stage {
     const process = new SimulatedProcess(this.time, this.engine.random)
     const engine = this.engine.openedBy(process)
     const open = (ttlMs: number) => (this.refusal ? Promise.reject(this.refusal) : engine.open(ttlMs))
+    const awaitsPrimary = (error) => error.message === 'read-only'
     const options = { ...LOCK_DEFAULTS, ttlMs: TTL_MS, timeoutMs: 60_000 }
-    return { process, locks: new QueueLocks({ ...engine, open }, options, process) }
+    return { process, locks: new QueueLocks({ ...engine, open, awaitsPrimary }, options, process) }
   }
 
   async settled<Result>(work: Promise<Result>): Promise<Result> {
@@ -182,6 +184,20 @@ describe('a candidate', () => {
     await stage.run(forMs)
     stage.refusal = undefined
     expect(await stage.settled(leading)).toEqual(end)
+  })
+
+  it('waits out read-only maintenance, and warns once a minute', async () => {
+    const warnings = emittedWarnings()
+    const stage = new Stage()
+    const { process, locks } = stage.join()
+    const leading = leadTwice(locks)
+    await stage.run(TTL_MS)
+    process.freeze(2 * TTL_MS)
+    stage.refusal = engineError('ENGINE_REFUSED', 'read-only')
+    await stage.run(150_000)
+    stage.refusal = undefined
+    expect(await stage.settled(leading)).toBe(2)
+    expect(warnings.filter(({ type }) => type === 'FenbuElection')).toHaveLength(2)
   })
 
   it('that is aborted has no successor before its work has ended', async () => {

@@ -22,6 +22,10 @@ export class LazyEngine implements LockEngine {
     return await this.#loaded.open(ttlMs)
   }
 
+  awaitsPrimary(error: unknown): boolean {
+    return this.#loaded?.awaitsPrimary?.(error) ?? false
+  }
+
   async close(): Promise<void> {
     // A failure to load has already been reported to the caller of the lock.
     const driver = await this.#driver?.catch(() => undefined)

@@ -1,5 +1,5 @@
-import { isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
-import { guardListeners, loggable } from '../../platform/telemetry/index.ts'
+import { describeError, isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
+import { guardListeners, loggable, warn } from '../../platform/telemetry/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { LockWorld } from '../world.ts'
 import type { WaitLimit } from './wait-limit.ts'
@@ -11,6 +11,8 @@ const REFUSALS_MAX = 120
 /** The exclusive lock whose holder is the leader. */
 export interface LeaderLock {
   readonly ttlMs: number
+  /** True for the refusal of a server that is read-only, as during maintenance. */
+  awaitsPrimary(error: unknown): boolean
   /** Creates the wait limit of one campaign. */
   waitLimit(): WaitLimit
   acquire(waitLimit: WaitLimit): Promise<FencedLease>
@@ -92,10 +94,15 @@ export class Candidate {
 
   #isRetriable(error: unknown): boolean {
     if (isFenbuError(error, 'LOCK_LOST')) return true
-    return (
-      isFenbuError(error, 'LOCK_UNREACHABLE') &&
-      (isConnectionFailure(error.cause) || this.#refusalsLeft-- > 0)
-    )
+    if (!isFenbuError(error, 'LOCK_UNREACHABLE')) return false
+    if (isConnectionFailure(error.cause)) return true
+    if (this.#refusalsLeft === 0) return false
+    if (--this.#refusalsLeft > 0 || !this.#lock.awaitsPrimary(error.cause)) return true
+
+    // Maintenance ends by itself, so the candidate reports it instead of giving up.
+    warn(`the election waits for a writable server: ${describeError(error)}`, { type: 'FenbuElection' })
+    this.#refusalsLeft = REFUSALS_MAX
+    return true
   }
 }
 

@@ -136,6 +136,7 @@ export class QueueLocks implements Locks<FencedLease> {
     const timeoutMs = options.timeoutMs ?? Number.POSITIVE_INFINITY
     const leaderLock = {
       ttlMs: resolved.ttlMs,
+      awaitsPrimary: (error: unknown) => this.#engine.awaitsPrimary?.(error) ?? false,
       waitLimit: () => this.#waitLimit({ ...resolved, timeoutMs }, spec.what, this.#campaigns),
       acquire: (waitLimit: WaitLimit) => this.#leaseWithin(spec, resolved, waitLimit),
     }

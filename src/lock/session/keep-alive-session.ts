@@ -6,13 +6,14 @@ import { type LockWorld, momentOf, taskWorldOf } from '../world.ts'
 import { EntryRenewals } from './entry-renewals.ts'
 import { Expiry } from './expiry.ts'
 import type { Enqueued, LockSession } from './lock-session.ts'
+import { PendingRemovals } from './pending-removals.ts'
 
 /** Renewals per TTL, and the least number of attempts per TTL after a failure. */
 const RENEWALS_PER_TTL = 3
 const RETRIES_PER_TTL = 12
 /**
- * Time for which a dequeue or `markGranted` is retried, in TTLs. A session may outlive an outage with its entries; an entry
- * that is renewed individually expires after one TTL.
+ * Time for which a dequeue or `markGranted` is retried while its caller may wait, in TTLs. `PendingRemovals` then
+ * takes over a dequeue. An entry that is renewed individually expires after one TTL instead.
  */
 const RETRY_WINDOW_TTLS = 3
 
@@ -25,6 +26,8 @@ export class KeepAliveSession {
   readonly #renewal: BackgroundTask
   /** Undefined if the entries expire with the session. */
   readonly #entries: EntryRenewals | undefined
+  /** Undefined if the entries expire by themselves. It runs until `close`, since the engine's session may outlive `expiry`. */
+  readonly #removals: PendingRemovals | undefined
   readonly #closed = new AbortController()
   /** The TTL that the validity and the timers currently use. */
   #ttlMs: number
@@ -65,6 +68,7 @@ export class KeepAliveSession {
     this.expiry.onEnd((reason) => void this.#renewal.stop(reason))
     const renewEntries = engine.renewEntries?.bind(engine)
     this.#entries = renewEntries && new EntryRenewals(renewEntries, this.expiry, engine.ttlMs, world)
+    this.#removals = renewEntries ? undefined : new PendingRemovals(engine, world)
     engine.onEnd?.((reason) => this.expiry.expire('the engine ended its session', reason))
     engine.onMove?.(() => {
       this.#followTtlChange()
@@ -91,13 +95,17 @@ export class KeepAliveSession {
   }
 
   /**
-   * Removes an entry, which must be the object that was enqueued. Resolves once the engine has confirmed the removal, or the
-   * entry's lease has ended; the removal then continues in the background. Never rejects, because the caller could do nothing about it.
+   * Removes an entry, which must be the object that was enqueued. Resolves once the engine has confirmed the removal, the
+   * entry's lease has ended or the retry window has passed; the removal then continues in the background. Never
+   * rejects, because the caller could do nothing about it.
    */
   dequeue(queue: string, entry: QueueEntry): Promise<void> {
     const own = this.#entries?.remove(entry)
     const expiry = own ?? this.expiry
-    const removal = this.#retry(() => this.engine.dequeue(queue, entry))
+    const removal = this.#retry(
+      () => this.engine.dequeue(queue, entry),
+      () => this.#removals?.add({ queue, entry }),
+    )
     if (!expiry.alive) return Promise.resolve()
 
     return abortableWait(undefined, (resolve) => {
@@ -117,11 +125,12 @@ export class KeepAliveSession {
 
   async close(): Promise<void> {
     this.#closed.abort()
+    this.#removals?.stop()
     this.expiry.expire('its session was closed', undefined)
     await this.engine.close()
   }
 
-  async #retry(action: () => Promise<void>): Promise<void> {
+  async #retry(action: () => Promise<void>, onGiveUp?: () => void): Promise<void> {
     const { clock } = this.#world
     const giveUpMs = clock.monotonicMs() + (this.#entries ? 1 : RETRY_WINDOW_TTLS) * this.engine.ttlMs
     do {
@@ -132,6 +141,7 @@ export class KeepAliveSession {
         await this.#backOff()
       }
     } while (clock.monotonicMs() < giveUpMs && !this.#closed.signal.aborted)
+    onGiveUp?.()
   }
 
   /** Ends early when the session is closed. While the engine is unreachable, no socket keeps the process alive. */

@@ -14,6 +14,8 @@ export interface LockDriver {
    * Opens a session that expires `ttlMs` after its last renewal, or after the nearest time that the engine supports.
    */
   open(ttlMs: number): Promise<LockSession>
+  /** True if a read-only server has refused a request, and the driver reconnects until it finds a writable one. */
+  awaitsPrimary?(error: unknown): boolean
   close(): Promise<void>
 }
 

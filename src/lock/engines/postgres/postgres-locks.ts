@@ -1,4 +1,5 @@
-import type { PostgresClient } from '../../../platform/engines/index.ts'
+import { propertyOf } from '../../../platform/base/index.ts'
+import { classifySqlError, type PostgresClient } from '../../../platform/engines/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { type LockConnections, openLockConnections } from './lock-connections.ts'
 import { lockSchemaOf } from './lock-tables.ts'
@@ -45,6 +46,13 @@ export class PostgresLocks implements LockDriver {
 
     await access.queues.domain.load()
     return new PostgresLockSession(connections, access, ttlMs)
+  }
+
+  /** The application's client stays with a demoted primary, so the application must get that error. */
+  awaitsPrimary(error: unknown): boolean {
+    return (
+      typeof this.#to === 'string' && classifySqlError('postgres', propertyOf(error, 'cause')) === 'read-only'
+    )
   }
 
   async close(): Promise<void> {

@@ -1,5 +1,11 @@
+import { propertyOf } from '../../../platform/base/index.ts'
 import type { RedisClient, TlsOptions } from '../../../platform/engines/index.ts'
-import { openRedis, type RedisEngine, warnOfEviction } from '../../../platform/engines/redis/index.ts'
+import {
+  isNotPrimary,
+  openRedis,
+  type RedisEngine,
+  warnOfEviction,
+} from '../../../platform/engines/redis/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { RedisLockSession } from './redis-session.ts'
 
@@ -33,6 +39,10 @@ export class RedisLocks implements LockDriver {
     // No lock waits for the check.
     this.#evictionCheck ??= warnOfEviction(engine, EVICTION)
     return new RedisLockSession(engine, ttlMs)
+  }
+
+  awaitsPrimary(error: unknown): boolean {
+    return isNotPrimary(propertyOf(error, 'cause'))
   }
 
   async close(): Promise<void> {

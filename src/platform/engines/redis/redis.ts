@@ -471,6 +471,7 @@ function pingAny(client: RedisClient): Promise<unknown> {
   return client.isCluster ? answeringNode(client) : client.ping()
 }
 
-function isNotPrimary(error: unknown): boolean {
+/** True for the driver's error from a server that is not the primary. */
+export function isNotPrimary(error: unknown): boolean {
   return error instanceof Error && error.name === 'ReplyError' && NOT_PRIMARY.test(error.message)
 }
