@@ -165,10 +165,9 @@ async function openLocks(
   options: ResolvedConnectOptions,
   tls: TlsOptions | undefined,
 ): Promise<Pick<Engines, 'locks' | 'createIdSources'>> {
-  const [{ connect: connectLocks }, { IdSources }] = await Promise.all([
-    import('../lock/index.ts'),
-    import('../id/index.ts'),
-  ])
+  // One after the other, because Jest fails to link ES modules that two concurrent imports share.
+  const { connect: connectLocks } = await import('../lock/index.ts')
+  const { IdSources } = await import('../id/index.ts')
 
   const to = typeof target === 'string' ? await embedded.resolve(target) : target
   const locks = connectLocks(to, {
