@@ -4,11 +4,11 @@ import {
   checkFunction,
   describeError,
   invalidOption,
-  type PoolAdmission,
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
 } from '../platform/base/index.ts'
+import type { PoolAdmission } from '../platform/base/internal.ts'
 import { valueFor } from '../platform/frameworks/index.ts'
 import type { WorkLimits } from '../platform/sql/internal.ts'
 import { AbandonedAttempts, isSerializationFailure, locateTables, txError } from '../platform/sql/internal.ts'

@@ -24,7 +24,7 @@ const MODULES_MAX = {
   'fenbu/session': 155,
   'fenbu/spring-cloud': 400,
   'fenbu/storage': 150,
-  'fenbu/testing': 60,
+  'fenbu/testing': 55,
   'fenbu/transaction': 400,
   'fenbu/workflow': 380,
 }

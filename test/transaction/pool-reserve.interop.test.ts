@@ -3,7 +3,7 @@ import { promisify } from 'node:util'
 import { Kysely } from 'kysely'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sharded } from '../../src/dal/index.ts'
-import { PoolAdmission } from '../../src/platform/base/index.ts'
+import { PoolAdmission } from '../../src/platform/base/internal.ts'
 import { connect, currentStep, declarePoolReserve, openInbox } from '../../src/transaction/index.ts'
 import { TABLES } from '../dal/sharding.ts'
 import { codeBlocks } from '../docs/markdown.ts'
@@ -169,7 +169,7 @@ it.each([
     const called = tx.call(step, null)
     await expect.poll(() => request.mock.results.at(-1).value.isGranted).toBe(false)
     request.mock.results.at(-1).value.cancel(failure)
-    await expect(called).rejects.toThrow()
+    await expect(called).rejects.toThrow('given up')
   })
   await transactions.close()
 

@@ -1,11 +1,5 @@
-import {
-  type ConnectionHolder,
-  type Permit,
-  PoolAdmission,
-  Semaphore,
-  type Timer,
-  withTimeout,
-} from '../../platform/base/index.ts'
+import { Semaphore, type Timer, withTimeout } from '../../platform/base/index.ts'
+import { type ConnectionHolder, type Permit, PoolAdmission } from '../../platform/base/internal.ts'
 import { nodeClock, nodeTimers, nodeUnrefTimers } from '../../platform/engines/index.ts'
 import type { SharedPool } from '../../platform/sql/internal.ts'
 import { dalError } from '../core/index.ts'

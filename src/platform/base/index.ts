@@ -1,6 +1,4 @@
 export { recogniseAcrossCopies } from './across-copies.ts'
-export { ConnectionHolder, type Permit } from './admission/holder.ts'
-export { PoolAdmission } from './admission/pool-admission.ts'
 export { type TimeLimit, WaitQueue } from './admission/wait-queue.ts'
 export { AssertionError, assert, assertCounter, unreachable } from './assert.ts'
 export {

@@ -1,4 +1,5 @@
-import { type ConnectionHolder, describeError, isFenbuError, type Permit } from '../../platform/base/index.ts'
+import { describeError, isFenbuError } from '../../platform/base/index.ts'
+import type { ConnectionHolder, Permit } from '../../platform/base/internal.ts'
 import type { Session } from '../../platform/sql/internal.ts'
 import { isSingleDml, txError } from '../../platform/sql/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'

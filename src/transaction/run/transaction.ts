@@ -1,4 +1,4 @@
-import type { ConnectionHolder } from '../../platform/base/index.ts'
+import type { ConnectionHolder } from '../../platform/base/internal.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
 import type { PublishOptions } from '../outbox/stored-event.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'

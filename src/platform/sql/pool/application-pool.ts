@@ -1,5 +1,5 @@
-import { type ConnectionHolder, isFenbuError, onAbort, type Permit, PoolAdmission } from '../../base/index.ts'
-import { AttemptTimer } from '../../base/internal.ts'
+import { isFenbuError, onAbort } from '../../base/index.ts'
+import { AttemptTimer, type ConnectionHolder, type Permit, PoolAdmission } from '../../base/internal.ts'
 import { nodeClock, nodeUnrefTimers } from '../../engines/index.ts'
 import { identityOf } from '../../frameworks/index.ts'
 import type { Method } from '../../orm/internal.ts'

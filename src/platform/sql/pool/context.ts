@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { ConnectionHolder } from '../../base/index.ts'
+import type { ConnectionHolder } from '../../base/internal.ts'
 
 /** The context of the running code, which is preserved across `await`. Modules extend it with optional members. */
 export interface Context {

@@ -1,7 +1,8 @@
 // Finds the transaction that waits for a new one, so that pool admission treats both as one chain.
 import { randomBytes } from 'node:crypto'
 import { incomingHolders, nameHoldersWith } from '../../async-context/internal.ts'
-import { abortable, ConnectionHolder } from '../../base/index.ts'
+import { abortable } from '../../base/index.ts'
+import { ConnectionHolder } from '../../base/internal.ts'
 import { nodeClock } from '../../engines/index.ts'
 import type { ApplicationPool } from './application-pool.ts'
 import { currentContext, inContext, OWN_CHECKOUT } from './context.ts'
