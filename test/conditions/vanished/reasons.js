@@ -7,7 +7,7 @@ export const reasons = {
     ...of('lock', 'callFence fenceMetadata isTokenCurrent Lease.isHeld Lease.remainingMs lockError'),
     ...of('registry', 'defaultCacheFolder Registry.onInstanceFailure Registry.status registryError'),
     ...of('session', 'Sessions.handleOf'),
-    ...of('transaction', 'currentStep heldBy kafka* Outbox.metrics Transactions.metrics'),
+    ...of('transaction', 'currentStep declarePoolReserve heldBy kafka* Outbox.metrics Transactions.metrics'),
     ...of('workflow', 'Workflows.handle Workflows.metrics'),
   ],
   'It only reads, and locks no row.': [
