@@ -1,6 +1,7 @@
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { openTimedMysqlPool } from '../../src/platform/engines/mysql/timed-pool.ts'
 import { PoolHealth } from '../../src/platform/engines/pool-health.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
 import { emittedWarnings } from '../mq/emitted-warnings.ts'
@@ -69,4 +70,13 @@ test('a timeout retires the idle connections, but none that was used meanwhile',
 
 test.each([0, 1.5, '3'])('poolSize %j is refused', async (poolSize) => {
   await expect(clientsOf('sqlite::memory:')({ poolSize })).rejects.toMatchObject({ code: 'OPTION_INVALID' })
+})
+
+test('the connectionLimit of a MySQL URL limits the pool', async () => {
+  const url = new URL((await sharedMariaDb()).url)
+  url.searchParams.set('connectionLimit', '2')
+  const pool = await openTimedMysqlPool(url.href, 30_000, 'connection', 10)
+  const reads = Array.from({ length: 10 }, () => pool.query('select connection_id() as id'))
+  const rows = (await Promise.all(reads).finally(() => pool.end())).flat()
+  expect([pool.size, new Set(rows.map(({ id }) => id)).size]).toEqual([2, 2])
 })

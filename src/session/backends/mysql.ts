@@ -15,7 +15,7 @@ export async function openMysqlBackend(
 ): Promise<Backend> {
   const pool = await openTimedMysqlPool(url, timeoutMs, 'connection', poolSize)
   return sqlBackend({
-    pool: { size: poolSize, timeoutMs },
+    pool: { size: pool.size, timeoutMs },
     createTables,
     name: withoutCredentials(url),
     dialect: 'mysql',

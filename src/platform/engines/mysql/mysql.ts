@@ -14,7 +14,7 @@ export interface MysqlConnection {
 }
 
 interface MysqlPool {
-  readonly pool: object
+  readonly pool: { readonly config: { readonly connectionLimit?: number } }
   on(event: 'connection', listener: () => void): unknown
   getConnection(): Promise<MysqlConnection>
   query(

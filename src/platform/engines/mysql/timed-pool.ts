@@ -8,6 +8,8 @@ import { type MysqlConnection, mysqlQuery, mysqlSetup, openMysqlPool } from './m
 import { mysqlStatement } from './statements.ts'
 
 interface TimedPool {
+  /** The most connections that the pool opens. */
+  readonly size: number
   /** Runs a statement as a transaction of its own. Rejects with the driver's error, or at the time limit. */
   query(text: string, values?: readonly unknown[]): Promise<unknown>
   bytesRead(): number
@@ -27,9 +29,11 @@ export async function openTimedMysqlPool(
 ): Promise<TimedPool> {
   const setupSql = mysqlSetup(timeoutMs)
   const sockets = new OwnedSockets()
+  // The driver ignores a parameter of the URL if it is also given as an option.
+  const limit = /[?&]connectionLimit=/.test(url) ? {} : { connectionLimit: size }
   const pool = await openMysqlPool(
     url,
-    { connectTimeout: timeoutMs, connectionLimit: size },
+    { connectTimeout: timeoutMs, ...limit },
     setup === 'connection' ? setupSql : undefined,
     sockets,
   )
@@ -48,6 +52,7 @@ export async function openTimedMysqlPool(
     }
   }
   return {
+    size: pool.pool.config.connectionLimit || Number.POSITIVE_INFINITY,
     async query(text, values = []) {
       const pooled = await connect().catch((error: unknown) => {
         log.failed(error)
