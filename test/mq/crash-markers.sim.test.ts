@@ -188,6 +188,23 @@ describe('a backlog that is flagged as redelivered', () => {
     expect(sent('queue.declare').filter(({ queue }) => queue.includes('.run.'))).toHaveLength(2 + 16)
   })
 
+  it('gets about as many markers in all partitions together as in one', async () => {
+    const { client, run, until } = await start()
+    const mq = client()
+    const queue = mq.queue('q', { ordered: true, partitions: 2 })
+    const channel = await run(mq.channel())
+    for (const [at, key] of [OLD_KEY, NEW_KEY].entries()) {
+      await run(Promise.all(Array.from({ length: 20 }, () => queue.send('old', { key }))))
+      await run(Promise.all(Array.from({ length: 20 }, () => channel.get(`q.part.${at}`))))
+    }
+    await run(channel.close())
+
+    const sent = sentMethods()
+    await run(queue.consume(() => {}, { concurrency: 2 }))
+    await until(() => mq.status.consumers[0].handled === 40)
+    expect(sent('queue.delete')).toHaveLength(1 + 2 + 16)
+  })
+
   it('has its records acknowledged, because a policy could dead-letter rejected ones', async () => {
     const sent = await drain()
     expect(sent('basic.reject', 'basic.nack')).toEqual([])

@@ -41,11 +41,10 @@ export class CrashMarkers implements MarkerOwner {
   /** Names of the markers that wait to be deleted. */
   readonly #obsolete = new Set<string>()
   readonly #deleting: BackgroundTask
-  /**
-   * Number of consecutive redelivered messages without a recorded run, by the signal of their channel. Each
-   * partition of an ordered queue has its own channel, and its own backlog.
-   */
-  #unsuspected = new WeakMap<AbortSignal, number>()
+  /** Number of redelivered messages since `markNext`. */
+  #unsuspected = 0
+  /** The channels, by their signal, whose latest message was redelivered. Each partition has its own. */
+  readonly #redelivering = new WeakSet<AbortSignal>()
   #mayWarn = true
 
   constructor(queue: string, dependencies: MarkerDependencies, warn: (problem: string) => void) {
@@ -69,13 +68,13 @@ export class CrashMarkers implements MarkerOwner {
   /** Returns a marker if the delivery may have crashed a consumer that runs `concurrency` handlers. */
   markerIfNeeded(delivery: Delivery, concurrency: number): CrashMarker | undefined {
     if (!delivery.wasDelivered) {
-      this.#unsuspected.delete(delivery.channelClosed)
+      this.#redelivering.delete(delivery.channelClosed)
       return undefined
     }
 
-    const earlier = this.#unsuspected.get(delivery.channelClosed) ?? 0
-    this.#unsuspected.set(delivery.channelClosed, earlier + 1)
-    const isAmongFirst = earlier < Math.min(concurrency, MARKED_CONCURRENCY_MAX) + MARKED_EXTRA
+    if (!this.#redelivering.has(delivery.channelClosed)) this.markNext()
+    this.#redelivering.add(delivery.channelClosed)
+    const isAmongFirst = this.#unsuspected++ < Math.min(concurrency, MARKED_CONCURRENCY_MAX) + MARKED_EXTRA
     return isAmongFirst ? this.marker(delivery) : undefined
   }
 
@@ -83,9 +82,9 @@ export class CrashMarkers implements MarkerOwner {
     return new CrashMarker(this.#queue, delivery, this)
   }
 
-  /** Gives markers to the next redelivered messages of every channel again, after a suspect. */
+  /** Gives markers to the next redelivered messages again: when a channel begins to redeliver, and after a suspect. */
   markNext(): void {
-    this.#unsuspected = new WeakMap()
+    this.#unsuspected = 0
   }
 
   /** Called for each new connection. */
