@@ -53,26 +53,20 @@ it.each([
   },
 )
 
-it('held messages do not reduce a consumer to one handler', async () => {
-  const { mq, sender, run, pause, setAlarm, status } = await start({ drainTimeoutMs: 0 })
-  for (const body of [0, 0, 0, 1, 1, 1, 1]) await run(sender.queue('q').send(body))
-  setAlarm('low on disk')
-  await run(mq.queue('q').consume((body) => failEven(body) ?? new Promise(() => {}), { concurrency: 4 }))
-  await pause(500)
-  expect(status()).toMatchObject({ running: 4, problem: expect.stringMatching(/^3 failed/) })
-})
-
-it('a consumer that closes at the end of an alarm waits for its copies', async () => {
+it.each([
+  ['q', {}],
+  ['q.part.0', { ordered: true, partitions: 1 }],
+])('a consumer of %s that closes during an alarm waits for its copies', async (name, layout) => {
   const { mq, sender, run, pause, setAlarm, count } = await start()
-  await run(sender.queue('q').send(0))
+  await run(sender.queue('q', layout).send(0, layout.ordered && { key: 'k' }))
   setAlarm('low on disk')
-  const consumer = await run(mq.queue('q').consume(failEven, { retryDelaysMs: [] }))
+  const consumer = await run(mq.queue('q', layout).consume(failEven, { retryDelaysMs: [] }))
   await pause(500)
   const closed = consumer.close()
-  await pause(500)
+  await pause(10_000)
   setAlarm(undefined)
   await run(closed)
-  expect([await count('q'), await count('q.dead')]).toEqual([0, 1])
+  expect([await count(name), await count('q.dead')]).toEqual([0, 1])
 })
 
 it.each([
@@ -89,7 +83,7 @@ it.each([
   setAlarm('low on disk')
   await run(mq.queue('q').consume((at) => `${at}`.padEnd(10_000)))
   await pause(500)
-  expect(status()).toMatchObject({ handled, problem: expect.stringContaining(`${handled} message(s)`) })
+  expect(status()).toMatchObject({ handled })
 
   await pause(ALARM_MS)
   setAlarm(undefined)
@@ -98,17 +92,19 @@ it.each([
   expect(status()).toMatchObject({ handled: 10, problem: undefined })
 })
 
-it('a request whose reply is blocked returns to its queue when the consumer closes', async () => {
-  const { mq, sender, run, pause, setAlarm, count } = await start({ drainTimeoutMs: 0 })
-  const reply = sender.queue('q').request(1)
+it('a client that closes during an alarm sends its replies, and returns no handled request', async () => {
+  const { mq, sender, run, pause, setAlarm, count } = await start()
+  const replies = Promise.all(range(3).map((at) => sender.queue('q').request(at)))
   await pause(500)
   setAlarm('low on disk')
-  const consumer = await run(mq.queue('q').consume((body) => body))
+  await run(mq.queue('q').consume((body) => body))
   await pause(500)
-  await run(consumer.close())
-  expect(await count('q')).toBe(1)
+  const closed = mq.close()
+  await pause(10_000)
+  expect(await count('q')).toBe(0)
   setAlarm(undefined)
-  await run(reply)
+  await run(closed)
+  expect(await run(replies)).toEqual(range(3))
 })
 
 it('a message near its delivery limit does not stop the others during an alarm', async () => {

@@ -271,10 +271,11 @@ export abstract class BaseConsumer implements ConnectionListener {
     this.dependencies.connection.removeListener(this)
     this.#started(closedError())
     await this.#awaitBroker(this.stop())
-    await this.#drain(timeoutMs)
+    // A blocked copy can still arrive, and would be a duplicate if its original were returned.
+    await this.#drain(timeoutMs, () => this.processor.whenPublished())
     this.processor.abandonAll()
     if (this.running > 0) runDetached(() => this.abortHandlers(closedError()))
-    await this.#drain(SETTLE_TIMEOUT_MS, this.processor.whenPublished())
+    await this.#drain(SETTLE_TIMEOUT_MS)
     await this.#awaitBroker(this.closeChannels())
     this.processor.close()
   }
@@ -295,9 +296,13 @@ export abstract class BaseConsumer implements ConnectionListener {
     })
   }
 
-  /** Resolves when no delivery is being processed and `other` has resolved, or after `timeoutMs`. */
-  #drain(timeoutMs: number, other?: Promise<unknown>): Promise<unknown> {
-    const drained: Promise<unknown> = Promise.all([this.whenIdle(), other])
-    return withTimeout(this.dependencies.world.timers, timeoutMs, drained, () => undefined)
+  /** Resolves when no delivery is being processed and `remaining` has ended, or after `timeoutMs`. */
+  #drain(timeoutMs: number, remaining?: () => Promise<unknown>): Promise<unknown> {
+    return withTimeout(
+      this.dependencies.world.timers,
+      timeoutMs,
+      this.whenIdle().then(remaining),
+      () => undefined,
+    )
   }
 }

@@ -97,7 +97,7 @@ export class DeliveryProcessor {
   readonly #clock: Clock
   readonly #policy: RetryPolicy
   readonly #failed: FailedMessages
-  /** Messages that have not failed, and whose reply or copy waits for a blocked broker. */
+  /** Messages near the delivery limit whose copy waits for a blocked broker. */
   readonly #blocked: HeldDeliveries
   readonly #isolation: Isolation
   readonly #onHeld: () => void
@@ -124,8 +124,10 @@ export class DeliveryProcessor {
       setup.lifetime,
     )
     this.#failed = new FailedMessages(this.#policy, publisher, world.timers, (problem) => this.#warn(problem))
-    this.#blocked = new HeldDeliveries('message(s) cannot be answered or republished', publisher, (problem) =>
-      this.#warn(problem),
+    this.#blocked = new HeldDeliveries(
+      'message(s) near the delivery limit cannot be republished',
+      publisher,
+      (problem) => this.#warn(problem),
     )
     this.#markers = new CrashMarkers(setup.queue, dependencies, (problem) => this.#warn(problem))
     this.#isolation = new Isolation(isolation)
@@ -136,12 +138,12 @@ export class DeliveryProcessor {
     return this.#failed.held.problem ?? this.#blocked.problem ?? this.#markers.problem
   }
 
-  /** Messages that stay unacknowledged because their copy or reply cannot be published. */
+  /** Messages that stay unacknowledged because their copy cannot be published. */
   get held(): readonly Delivery[] {
     return [...this.#failed.held.deliveries, ...this.#blocked.deliveries]
   }
 
-  /** Resolves when the copies and replies that the broker has blocked so far are confirmed or have failed. */
+  /** Resolves when the copies that the broker has blocked so far are confirmed or have failed. */
   whenPublished(): Promise<unknown> {
     return Promise.all([this.#failed.held.whenPublished(), this.#blocked.whenPublished()])
   }
@@ -458,11 +460,7 @@ export class DeliveryProcessor {
   }
 
   #finish(delivery: Delivery): void {
-    if (delivery.blockedReply === undefined) delivery.settle()
-    else {
-      const settled = delivery.blockedReply.then(() => delivery.settle())
-      void this.#blocked.holdIfBlocked(delivery, settled, this.#onHeld)
-    }
+    delivery.settle()
     // The redelivery of a rejected message must not be acknowledged without a run.
     if (delivery.rejection) return
     if (delivery.identity) this.#attempts.finished(delivery.identity)

@@ -74,8 +74,6 @@ export class Delivery {
   runsAlone = false
   /** Number of failed attempts that only its crash marker records. */
   recordedAttempts = 0
-  /** Set if the broker has blocked the reply to this request, which is settled when that resolves. */
-  blockedReply: Promise<void> | undefined
   onAck: (() => void) | undefined
   readonly #source: DeliverySource
   readonly #tag: ListNode<number>

@@ -163,6 +163,10 @@ export class OrderedConsumer extends BaseConsumer {
   async #leave(partition: Partition): Promise<void> {
     if (partition.current === undefined) return
     partition.isLeaving = true
+    // `close` waits for the copies of held messages, and closes their channels afterwards.
+    const { signal } = partition.current.handlers
+    if (this.isClosing && this.processor.held.some((delivery) => delivery.signal === signal)) return
+
     const running = partition === this.#strays ? this.#forwarding : partition.keys.running
     if (running === 0) await this.#closeChannel(partition)
   }

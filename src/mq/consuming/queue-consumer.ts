@@ -64,7 +64,7 @@ export class QueueConsumer extends BaseConsumer {
   }
 
   /**
-   * Held messages count against the prefetch limit. When they fill half of it, a new consumer on the same channel gets a new
+   * Held messages count against the prefetch limit. When they fill it, a new consumer on the same channel gets a new
    * allowance, while the held messages stay unacknowledged.
    */
   protected override held(): void {
@@ -72,7 +72,7 @@ export class QueueConsumer extends BaseConsumer {
     const blocking = held.filter(
       (one) => one.canSettle && one.message.method.fields.consumerTag === this.#tag,
     )
-    if (2 * blocking.length >= this.setup.prefetch && held.length < HELD_MAX) void this.renew()
+    if (blocking.length >= this.setup.prefetch && held.length < HELD_MAX) void this.renew()
   }
 
   protected async subscribe(link: BrokerLink): Promise<void> {

@@ -194,33 +194,29 @@ export async function replyWithResult(
     const error = new Error(`${what}: ${shownError(cause)}`)
     replyWithFailure(core, format, delivery, Object.assign(error, { code: codeOf(cause) }))
   })
-  await waitForReply(core, delivery, sent)
+  await waitForReply(core, delivery.message.properties.replyTo!, sent)
 }
 
 /**
- * Waits for `sent`, the confirm of the reply to `request`, which must not reject. If the broker blocks
- * publishers, the wait ends and the consumer holds the request until that confirm.
+ * Like `waitForConfirm`, for a reply that is in the send buffer. It also ends when the broker blocks publishers,
+ * so that the consumer keeps draining.
  */
-export function waitForReply(core: ClientCore, request: Delivery, sent: Promise<void>): Promise<void> {
+export function waitForReply(core: ClientCore, queue: string, sent: Promise<void>): Promise<void> {
   const { publisher } = core
-  const confirmed = waitForConfirm(core, request.message.properties.replyTo ?? '', sent)
-
   return new Promise((resolve) => {
     const stopListening = publisher.onBlocked(() => {
-      // An acknowledged request has no slot to free, and a full send buffer would refuse further replies.
-      if (request.isAcknowledged || publisher.isHalfFull) return
-      request.blockedReply = sent
-      resolve()
+      // A full send buffer would refuse the replies to further requests.
+      if (!publisher.isHalfFull) resolve()
     })
-    void confirmed.then(() => {
+    void waitForConfirm(core, queue, sent).then(() => {
       stopListening()
       resolve()
     })
   })
 }
 
-/** Waits for `sent`, the confirm of a reply to `queue`, unless that queue alone is stalled. */
-async function waitForConfirm(core: ClientCore, queue: string, sent: Promise<void>): Promise<void> {
+/** Waits for `sent`, the confirm of a reply to `queue`, unless that queue alone is stalled. `sent` must not reject. */
+export async function waitForConfirm(core: ClientCore, queue: string, sent: Promise<void>): Promise<void> {
   // A reply queue on a node that hangs confirms nothing, and the requests of other clients must not wait for it.
   const { stalledReplyQueues, publishing, world } = core
   // While the whole connection is down or blocked, the wait keeps replies from filling the send buffer.
