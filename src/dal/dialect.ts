@@ -139,7 +139,10 @@ class FenbuDialect implements DalDialect {
   createAdapter(): DialectAdapter {
     const { engine } = this.#cluster
     // The DAL listens to the errors of its connections, so an inbox or a workflow may give them an idle limit.
-    const adapter = Object.assign(engine.createAdapter(), { fenbuHandlesDisconnects: true })
+    const adapter = Object.assign(engine.createAdapter(), {
+      fenbuHandlesDisconnects: true,
+      fenbuEngine: engine.name,
+    })
     const { kyselyMigrationLock } = rulesOf(engine.name)
     if (this.#shards || kyselyMigrationLock === 'none')
       return withMigrationLock(adapter, this.#shards?.journal)

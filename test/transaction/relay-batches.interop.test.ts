@@ -1,9 +1,11 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
 import { setImmediate } from 'node:timers/promises'
+import { Kysely } from 'kysely'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { dialect as dalDialect } from '../../src/dal/index.ts'
 import { openOutbox } from '../../src/transaction/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
-import { closing, openShop } from '../platform/orm/databases.ts'
+import { closing, openDatabase, openShop, recordingTopic } from '../platform/orm/databases.ts'
 import { gate } from './manual-timeout.ts'
 import { openVirtualOutbox } from './virtual-outbox.ts'
 
@@ -68,4 +70,16 @@ describe.each([
     expect(sent.length).toBeLessThan(1_000)
     expect(outbox.problems).toEqual([])
   })
+})
+
+it('the relay works with the dialect of fenbu/dal on MySQL', async () => {
+  const db = new Kysely({ dialect: dalDialect((await openDatabase('mysql')).url) })
+  onTestFinished(() => db.destroy())
+  const topic = recordingTopic(true)
+  const outbox = await closing(openOutbox(db, { topics: [topic] }))
+  await db.transaction().execute(async (tx) => {
+    for (const event of ['一', '二']) await outbox.publish(tx, topic, event, { key: 'k' })
+  })
+  await outbox.flush()
+  expect([topic.events(), outbox.problems]).toEqual([['一', '二'], []])
 })

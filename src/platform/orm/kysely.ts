@@ -12,6 +12,7 @@ export interface Kysely {
       readonly supportsTransactionalDdl: boolean
       /** Set by the dialects of `fenbu/dal`. */
       readonly fenbuHandlesDisconnects?: true
+      readonly fenbuEngine?: string
     }
     provideConnection(consumer: (connection: Connection) => Promise<Connection>): Promise<Connection>
   }
@@ -130,7 +131,9 @@ async function intercepted<Result>(
 
 /** The built-in dialects differ in these two features. */
 function kyselyDialectOf(kysely: Kysely): SqlDialect | undefined {
-  const { supportsReturning, supportsTransactionalDdl } = kysely.getExecutor().adapter
+  const { supportsReturning, supportsTransactionalDdl, fenbuEngine } = kysely.getExecutor().adapter
+  // The DAL emulates RETURNING on MySQL.
+  if (fenbuEngine === 'mysql') return 'mysql'
   if (supportsReturning) return supportsTransactionalDdl ? 'postgres' : 'sqlite'
   return supportsTransactionalDdl ? undefined : 'mysql'
 }
