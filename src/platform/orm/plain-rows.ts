@@ -13,7 +13,9 @@ export function plainRows<Row>(rows: readonly object[], text: string): readonly 
   const columns = resultColumnsOf(text)
   return rows.map((row) => {
     const result: Record<string, unknown> = {}
-    for (const [name, value] of entriesOf(row, columns)) {
+    const named = withNames(row, columns) as Record<string, unknown>
+    for (const name of Object.keys(named)) {
+      const value = named[name]
       if (isParsed(value) && columns.includes(name))
         throw changedRows(`has parsed the column ${name} into an object`)
       result[name] = plain(value)
@@ -30,17 +32,17 @@ export function changedRows(how: string): Error {
   )
 }
 
-function entriesOf(row: object, columns: Columns): readonly (readonly [name: string, value: unknown])[] {
+function withNames(row: object, columns: Columns): object {
   const hasColumns = (each: object): boolean =>
     columns.every((name) => name === undefined || Object.hasOwn(each, name))
-  if (hasColumns(row)) return Object.entries(row)
+  if (hasColumns(row)) return row
   const values = Object.values(row)
   // `nestTables` of mysql2 keeps the names, but not the order.
   const merged: object = Object.assign({}, ...values.filter(isParsed))
-  if (hasColumns(merged)) return Object.entries(merged)
+  if (hasColumns(merged)) return merged
   if (values.length !== columns.length)
     throw changedRows(`has returned ${values.length} values for ${columns.length} columns`)
-  return values.map((value, at) => [columns[at] ?? String(at), value])
+  return Object.fromEntries(values.map((value, at) => [columns[at] ?? String(at), value]))
 }
 
 /** True for an object, except for bytes and for a number such as Prisma's `Decimal`. */

@@ -150,6 +150,8 @@ async function withSuccessors(
   heads: Heads,
   limits: ReadonlyMap<string, number>,
 ): Promise<LeasedKeys> {
+  if (limits.size === 0) return { rowsOfKeys: heads.rows.map((head) => [head]), hasMore: false }
+
   const oldest = new Map<string | null, ListedRow[]>([...limits.keys()].map((hash) => [hash, []]))
   for (const row of await queries.oldestOf(limits, heads.spareBytes)) oldest.get(row.key_hash)?.push(row)
 

@@ -38,5 +38,6 @@ export function topicNameOf(stored: string): string {
 }
 
 export function withTopicName<Row extends { readonly topic: string }>(row: Row): Row {
-  return { ...row, topic: topicNameOf(row.topic) }
+  const topic = topicNameOf(row.topic)
+  return topic === row.topic ? row : { ...row, topic }
 }

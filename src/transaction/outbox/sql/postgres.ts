@@ -18,7 +18,8 @@ import {
   withinBytesSql,
 } from './event-sql.ts'
 
-const { nowMs } = postgresTables
+/** As a subquery, the time is computed once for a statement instead of once for each row. */
+const nowMs = `(select ${postgresTables.nowMs})`
 const UNLOCKED = 'for update skip locked'
 /** Number of batches that a search without locks reads, because other relays may lease the first ones meanwhile. */
 const CANDIDATE_BATCHES = 4
@@ -30,7 +31,7 @@ const CANDIDATE_BATCHES = 4
 const IS_TARGET = `ctid = any (array(select ctid from target)) and (message_id in (select message_id from target)) is true`
 
 const fragments: QueryFragments = {
-  nowMs,
+  nowMs: postgresTables.nowMs,
   // This does not read a value that is stored out of line.
   eventBytes: 'octet_length(event)',
   list: (values) => JSON.stringify(values),
