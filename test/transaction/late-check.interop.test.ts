@@ -42,6 +42,27 @@ describe.each([
     expect(await results).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }])
   })
 
+  it('stores none of the queued events of a key after a rollback', async () => {
+    const { client, transaction, insert } = await openShop(name, dialect)
+    const topic = { ...recordingTopic(true), checkOutboxEvent: async () => {} }
+    const { outbox } = await openVirtualOutbox(client, [topic])
+
+    const failing = transaction(async (tx) => {
+      void Promise.allSettled(
+        Array.from({ length: 10 }, (_, at) => outbox.publish(tx, topic, at, { key: 'k' })),
+      )
+      await insert(tx, 1)
+      throw new Error('declined')
+    })
+    await expect(failing).rejects.toThrow('declined')
+    await transaction(async (tx) => {
+      for (let id = 0; id < 10; id++) await insert(tx, id)
+    })
+
+    await outbox.close()
+    expect(topic.events()).toEqual([])
+  })
+
   it('keeps the order of concurrent calls, also in an inbox handler', async () => {
     const { client, transaction } = await openShop(name, dialect)
     const checks = [() => Promise.resolve(), () => setImmediate(), () => undefined]

@@ -50,6 +50,7 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
   return {
     name: 'Kysely',
     dialect,
+    refusesAfterEnd: true,
     // Kysely keeps the clients of `pg` in private fields, and their pool listens only to the idle ones.
     crashesOnDisconnect: dialect === 'postgres' && !executor.adapter.fenbuHandlesDisconnects,
     withConnection:

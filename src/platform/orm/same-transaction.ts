@@ -13,6 +13,9 @@ const IDENTITY = {
   mysql: `show session status where variable_name in ('Com_begin', 'Com_commit', 'Com_rollback')`,
 }
 
+/** By transaction: the query for its identity, while that is in flight. Concurrent calls share it. */
+const identities = new WeakMap<object, Promise<unknown>>()
+
 const MARKERS = 'temp.fenbu_transaction_marker'
 const CREATE_MARKERS = `create table if not exists ${MARKERS} (id text primary key)`
 
@@ -22,21 +25,23 @@ const CREATE_MARKERS = `create table if not exists ${MARKERS} (id text primary k
  */
 export async function lastsThrough(
   dialect: SqlDialect,
+  transaction: object,
   read: Read,
   wait: Promise<unknown>,
 ): Promise<boolean> {
   if (dialect === 'sqlite') return markerLastsThrough(read, wait)
 
-  const identities = Promise.all([read(IDENTITY[dialect]), wait])
   // A wait without I/O, as for a cached schema, ends before the server can have answered a rollback.
   const isImmediate = await Promise.race([
     wait.then(() => true),
-    identities.then(() => false),
     new Promise((resolve) => process.nextTick(resolve, false)),
   ])
   if (isImmediate) return true
 
-  const [before] = await identities
+  const identity =
+    identities.get(transaction) ?? read(IDENTITY[dialect]).finally(() => identities.delete(transaction))
+  identities.set(transaction, identity)
+  const [before] = await Promise.all([identity, wait])
   return JSON.stringify(await read(IDENTITY[dialect])) === JSON.stringify(before)
 }
 

@@ -5,6 +5,7 @@ import {
   checkKnownOptions,
   describeError,
   invalidOption,
+  isFenbuError,
   shown,
   TIMER_MS_MAX,
   wholeNumberOption,
@@ -238,31 +239,31 @@ export class LocalOutbox implements Outbox<unknown> {
     }
     const { text, stored, pending } = checkEvent(where, known, event, options, this.#maxEventBytes)
     const ordered = inCallOrder(this.#lastChecks.get(tx as object), pending)
-    if (ordered) {
-      const checked = this.#database.awaitWithin(where, tx, ordered)
-      this.#lastChecks.set(Object(tx), checked)
-      try {
-        await checked
-      } finally {
-        if (this.#lastChecks.get(tx as object) === checked) this.#lastChecks.delete(tx as object)
-      }
-    }
+    if (ordered) await keepWhilePending(this.#lastChecks, tx, this.#database.awaitWithin(where, tx, ordered))
 
     const row = { message_id: `${this.#idPrefix}-${++this.#events}/1`, topic: known.name, event: text }
     const session = await this.#database.within(where, tx)
+    const statements = storeEventStatements(this.#database, known, row, stored)
     const store = async (): Promise<void> => {
       try {
-        for (const statement of storeEventStatements(this.#database, known, row, stored))
-          await session.query(...statement)
+        for (const statement of statements) await session.query(...statement)
       } catch (error) {
         throw withKeyNamed(error, this.#database, row, stored)
       }
     }
-    if (stored?.key === undefined) await store()
+
+    // A shared connection runs each statement at once, and so in order.
+    const { dialect, sharesConnection } = this.#database.orm
+    if (stored?.key === undefined || sharesConnection) await store()
     else {
-      const storing = this.#lastKeyed.get(tx as object)?.then(store, store) ?? store()
-      this.#lastKeyed.set(tx as object, storing)
-      await storing
+      // After the end of the transaction, the connection may soon be in another one. On PostgreSQL, any error
+      // of a statement fails the transaction.
+      const unlessEnded = (error: unknown): Promise<void> =>
+        dialect === 'postgres' || isFenbuError(error, 'TX_NOT_IN_TRANSACTION')
+          ? Promise.reject(error)
+          : store()
+      const storing = this.#lastKeyed.get(tx as object)?.then(store, unlessEnded) ?? store()
+      await keepWhilePending(this.#lastKeyed, tx, storing)
     }
     this.#relay.expectEvent(stored !== undefined)
   }
@@ -303,5 +304,20 @@ export class LocalOutbox implements Outbox<unknown> {
     if (problem !== undefined) problems.set('events wait', problem)
     if (sweepProblem !== undefined) problems.set('expired rows of fenbu_event_key pile up', sweepProblem)
     return problems
+  }
+}
+
+/** Records the last step of a transaction until it settles. A pooled client is the same object in its next one. */
+async function keepWhilePending(
+  last: WeakMap<object, Promise<void>>,
+  tx: unknown,
+  step: Promise<void>,
+): Promise<void> {
+  const key = Object(tx)
+  last.set(key, step)
+  try {
+    await step
+  } finally {
+    if (last.get(key) === step) last.delete(key)
   }
 }

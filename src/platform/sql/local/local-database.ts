@@ -214,7 +214,7 @@ export class LocalDatabase implements TableDatabase {
 
     const settled = check.catch(() => {})
     const hasLasted = await this.within(where, transaction, true)
-      .then(({ query }) => lastsThrough(orm.dialect, query, settled))
+      .then(({ query }) => lastsThrough(orm.dialect, transaction as object, query, settled))
       .finally(() => check)
     if (hasLasted) return
 
