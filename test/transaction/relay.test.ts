@@ -13,7 +13,7 @@ function openRelay() {
   const relay = new Relay<string>({
     batchSize: 2,
     batchBytes: 100,
-    bytesOf: () => 1,
+    bytesOf: () => 100,
     hasUntried: (_dueMs, _unfinished, answer) => answer.resolve(false),
     lateMs: 1,
     publishTimeoutMs: 10,
@@ -101,6 +101,17 @@ describe('the relay', () => {
     slow.get('slow').resolve()
     expect([removed, leases]).toEqual([['slow'], []])
     expect(closed.resolve).toHaveBeenCalledOnce()
+  })
+
+  it('leases nothing while the late publishes of all topics have the bytes of four batches', () => {
+    const { relay, slow, leases, leaseLate } = openRelay()
+    for (const topic of [1, 2, 3, 4]) {
+      leaseLate(`slow ${topic}`)
+      relay.wake()
+    }
+    expect(leases).toHaveLength(0)
+    slow.get('slow 1').resolve()
+    expect(leases).toHaveLength(1)
   })
 
   it('abandons its publishes when it is stopped', () => {

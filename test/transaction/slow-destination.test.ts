@@ -35,6 +35,14 @@ describe.each([
     expect(outbox.problems).toEqual([expect.stringMatching(/too slow.*batchSize/)])
   })
 
+  it('no longer delays a flush once a whole batch has timed out', async () => {
+    const { outbox, advance } = await start(Array(20).fill(0), keyOf, { batchSize: 2 })
+    const flushed = vi.fn()
+    void outbox.flush().then(flushed)
+    await advance(65_000)
+    expect(flushed).toHaveBeenCalled()
+  })
+
   it('sends an event above the limit in bytes, and no other while that is unconfirmed', async () => {
     const { advance, pending } = await start(['x'.repeat(2 ** 23), 'y'], keyOf, { maxEventBytes: 2 ** 24 })
     await advance(3_000)

@@ -65,6 +65,8 @@ interface Flush {
   lastBatch?: number
 }
 
+/** The late publishes of all topics together have about this many times `batchBytes` at most. */
+const PENDING_BATCHES_MAX = 4
 /** Number of batches after which a busy relay asks whether a flush has untried events, also in a backlog. */
 const FLUSH_CHECK_BATCHES = 2
 const FLUSH_CHECK_FULL_BATCHES = 8
@@ -170,7 +172,8 @@ export class Relay<Event> {
       })
     })
 
-    if (this.#isClosing) leased.resolve([])
+    const pendingBytes = this.#pendingEvents().reduce((sum, event) => sum + this.#host.bytesOf(event), 0)
+    if (this.#isClosing || pendingBytes >= PENDING_BATCHES_MAX * this.#host.batchBytes) leased.resolve([])
     else this.#host.leaseDue(this.#saturatedTopics(), leased)
   }
 
@@ -223,9 +226,9 @@ export class Relay<Event> {
     return this.#publishing.values().next().value
   }
 
-  /** The number of the oldest batch with a pending publish. */
+  /** The number of the oldest batch with a pending publish, or else of the next batch. */
   get #oldestBatch(): number {
-    return this.#oldest?.batch ?? Number.POSITIVE_INFINITY
+    return this.#oldest?.batch ?? this.#batches + 1
   }
 
   #hurry(): void {
@@ -275,7 +278,8 @@ export class Relay<Event> {
 
     const checked = andThen<boolean>(batch, (hasUntried) => {
       if (hasUntried) return batch.resolve()
-      flush.lastBatch = this.#batches
+      // The next batch may be the last. A caller without later events then finds the relay idle.
+      flush.lastBatch = this.#isDue ? this.#batches + 1 : this.#batches
       this.#checkFlushes(batch)
     })
     this.#host.hasUntried(flush.calledMs, [...this.#pendingEvents(), ...this.#confirmed], checked)

@@ -32,7 +32,8 @@ const TIMED_OUT_MS = 5_000
 interface FailedEvent {
   readonly topic: string
   readonly error: unknown
-  readonly hasTimedOut: boolean
+  /** Monotonic time of its last failure, if that was a timeout. */
+  readonly timedOutMs: number | undefined
   attempts: number
   /** Monotonic times: the start of the first attempt, and the next attempt. */
   readonly sinceMs: number
@@ -74,8 +75,15 @@ export class FailedEvents {
 
   /** Whether this is the error of one of several reported events that have timed out. */
   isBatchTimeout(problem: unknown): boolean {
-    const timedOut = [...this.#reported()].filter(([, event]) => event.hasTimedOut)
+    const timedOut = [...this.#reported()].filter(([, event]) => event.timedOutMs !== undefined)
     return timedOut.length > 1 && timedOut.some(([, { error }]) => error === problem)
+  }
+
+  /** The number of waiting events of a topic that have timed out since this monotonic time. */
+  timeoutsSince(name: string, sinceMs: number): number {
+    return [...this.#events.values()].filter(
+      ({ topic, timedOutMs }) => topic === name && timedOutMs !== undefined && timedOutMs > sinceMs,
+    ).length
   }
 
   /** Whether the event has failed or been in a backoff since this monotonic time. */
@@ -92,7 +100,7 @@ export class FailedEvents {
     this.#events.set(id, {
       topic,
       error,
-      hasTimedOut,
+      timedOutMs: hasTimedOut ? this.#nowMs() : undefined,
       attempts: attempts + 1,
       sinceMs,
       retryAtMs: this.#nowMs(),

@@ -160,14 +160,17 @@ export class KeyedEvents {
 
   #hasUntried(dueMs: number, unfinished: readonly KeyBatch[], signal: AbortSignal): Promise<boolean> {
     const { store, failures } = this.#setup
+    const selection = this.#setup.selectDueSince(dueMs)
     // A key that has failed has been tried. In an outage, some of its retries are always pending.
     const hashes = unfinished.flatMap(({ rows: [head] }) =>
-      head?.key_hash && !failures.hasFailedSince(head, dueMs) ? head.key_hash : [],
+      head?.key_hash && selection.topics.includes(head.topic) && !failures.hasFailedSince(head, dueMs)
+        ? head.key_hash
+        : [],
     )
     return store.withTable(
       store.nameOf('fenbu_event'),
       async (session, table) => {
-        const queries = new KeyQueries(store.events, session, table, this.#setup.selectDueSince(dueMs))
+        const queries = new KeyQueries(store.events, session, table, selection)
         return (await this.#search.hasReady(queries)) || queries.hasDueSuccessor(hashes)
       },
       signal,

@@ -101,7 +101,8 @@ export class TableRelay {
         if (rows.length > 0) this.#candidates = candidatesAfter(rows, batchSize)
         return rows.map(withTopicName)
       },
-      hasUntried: (dueMs, _unfinished, signal) => this.#hasDue(this.#selectDueSince(dueMs), signal),
+      hasUntried: (dueMs, _unfinished, signal) =>
+        this.#hasDue(this.#selectDueSince(dueMs, batchSize), signal),
       bytesOf: (row) => bytesOf([row]),
       publish: (row) => this.#publisher.publish(row),
       remove: (rows, signal) => this.#store.remove(this.#store.nameOf(TABLE), idsOf(rows), signal),
@@ -114,7 +115,7 @@ export class TableRelay {
     const setup: KeyedEventsSetup = {
       ...options,
       select: (skipped, isFlushing) => this.#select(skipped, isFlushing),
-      selectDueSince: (dueMs) => this.#selectDueSince(dueMs),
+      selectDueSince: (dueMs) => this.#selectDueSince(dueMs, batchSize),
       destinationOf: source.destinationOf,
       store: this.#store,
       workLeaseMs,
@@ -257,8 +258,11 @@ export class TableRelay {
   }
 
   /** The events that have been due since a monotonic time. An age does not depend on this process's wall clock. */
-  #selectDueSince(dueMs: number): Selection {
-    const topics = [...this.#topics.values()].flatMap(relayedTopicsOf)
+  #selectDueSince(dueMs: number, batchSize: number): Selection {
+    // With a silent destination, a flush would otherwise take one timeout for each batch of the backlog.
+    const topics = [...this.#topics.values()]
+      .filter(({ name }) => this.#failures.timeoutsSince(name, dueMs) < batchSize)
+      .flatMap(relayedTopicsOf)
     return { topics, skippedIds: [], ageMs: Math.floor(this.#world.clock.monotonicMs() - dueMs) }
   }
 

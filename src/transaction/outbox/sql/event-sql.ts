@@ -5,7 +5,7 @@ import type { StoredOptions } from '../stored-event.ts'
 
 /** The events that a relay may lease. */
 export interface Selection {
-  /** Values of the column `topic`; at least one. */
+  /** Values of the column `topic`. */
   readonly topics: readonly string[]
   /** The events that it leaves to other relays. */
   readonly skippedIds: readonly string[]
