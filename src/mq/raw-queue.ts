@@ -4,7 +4,7 @@ import type { ClientCore, Consumer, ConsumerSetup } from './client-core.ts'
 import type { Delivery } from './consuming/delivery.ts'
 import { start } from './messages/message-format.ts'
 import type { ConsumeOptions } from './messages/message-options.ts'
-import { publishReply, waitForConfirm, waitForReply } from './publishing/requests.ts'
+import { publishReply, waitForReply } from './publishing/requests.ts'
 
 /** Runs `work` within `handlerTimeoutMs`, with the signal of the attempt. */
 export type TimeLimit = (work: (signal: AbortSignal) => Promise<void>) => unknown
@@ -52,11 +52,6 @@ export class RawQueue {
   /** See `publishReply`. */
   publishReply(replyTo: string, body: Uint8Array, properties: MessageProperties): Promise<void> {
     return publishReply(this.#core, replyTo, body, properties)
-  }
-
-  /** See `waitForConfirm`. */
-  waitForConfirm(replyTo: string, sent: Promise<void>): Promise<void> {
-    return waitForConfirm(this.#core, replyTo, sent)
   }
 
   /** See `waitForReply`. */

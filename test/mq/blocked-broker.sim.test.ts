@@ -69,42 +69,35 @@ it.each([
   expect([await count(name), await count('q.dead')]).toEqual([0, 1])
 })
 
-it.each([
-  ['all requests', {}, 10],
-  [
-    'requests until their replies fill half of the send buffer',
-    { maxWaitingBytes: 70_000, maxUnconfirmedBytes: 70_000 },
-    3,
-  ],
-])('during an alarm a consumer handles %s, and no reply is lost', async (_, options, handled) => {
-  const { mq, sender, run, pause, setAlarm, status } = await start(options)
-  const replies = range(10).map((at) => sender.queue('q').request(at, { timeoutMs: 2 * ALARM_MS }))
-  await pause(500)
-  setAlarm('low on disk')
-  await run(mq.queue('q').consume((at) => `${at}`.padEnd(10_000)))
-  await pause(500)
-  expect(status()).toMatchObject({ handled })
-
-  await pause(ALARM_MS)
-  setAlarm(undefined)
-  expect((await run(Promise.all(replies))).map(Number)).toEqual(range(10))
-  await pause(500)
-  expect(status()).toMatchObject({ handled: 10, problem: undefined })
-})
-
-it('a client that closes during an alarm sends its replies, and returns no handled request', async () => {
-  const { mq, sender, run, pause, setAlarm, count } = await start()
+it('a consumer that ends during an alarm leaves its unanswered requests to the next one', async () => {
+  const { mq, sender, run, pause, setAlarm } = await start({ drainTimeoutMs: 0 })
   const replies = Promise.all(range(3).map((at) => sender.queue('q').request(at)))
   await pause(500)
   setAlarm('low on disk')
   await run(mq.queue('q').consume((body) => body))
   await pause(500)
-  const closed = mq.close()
-  await pause(10_000)
-  expect(await count('q')).toBe(0)
+  await run(mq.close())
+
   setAlarm(undefined)
-  await run(closed)
+  await run(sender.queue('q').consume((body) => body))
   expect(await run(replies)).toEqual(range(3))
+})
+
+it('the copies of held messages leave room in the send buffer', async () => {
+  const { mq, sender, run, pause, setAlarm, status } = await start({
+    maxWaitingBytes: 70_000,
+    maxUnconfirmedBytes: 70_000,
+  })
+  for (const _ of range(10)) await run(sender.queue('q').send('0'.repeat(10_000)))
+  setAlarm('low on disk')
+  await run(mq.queue('q').consume(failEven, { retryDelaysMs: [] }))
+  await pause(500)
+  expect(status().problem).toMatch(/^10 failed/)
+  expect(mq.status.sending.messages).toBe(4)
+
+  setAlarm(undefined)
+  await pause(5_000)
+  expect(status()).toMatchObject({ dead: 10, problem: undefined })
 })
 
 it('a message near its delivery limit does not stop the others during an alarm', async () => {

@@ -356,7 +356,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq client ends under its handlers',
     file: 'src/mq/consuming/base-consumer.ts',
-    find: 'await this.#drain(timeoutMs)',
+    find: 'await this.#drain(timeoutMs, () => this.processor.whenPublished())',
     replace: '',
     why: 'Every deployment repeats the messages in flight.',
     tests: BEHAVIOUR,

@@ -197,26 +197,8 @@ export async function replyWithResult(
   await waitForReply(core, delivery.message.properties.replyTo!, sent)
 }
 
-/**
- * Like `waitForConfirm`, for a reply that is in the send buffer. It also ends when the broker blocks publishers,
- * so that the consumer keeps draining.
- */
-export function waitForReply(core: ClientCore, queue: string, sent: Promise<void>): Promise<void> {
-  const { publisher } = core
-  return new Promise((resolve) => {
-    const stopListening = publisher.onBlocked(() => {
-      // A full send buffer would refuse the replies to further requests.
-      if (!publisher.isHalfFull) resolve()
-    })
-    void waitForConfirm(core, queue, sent).then(() => {
-      stopListening()
-      resolve()
-    })
-  })
-}
-
 /** Waits for `sent`, the confirm of a reply to `queue`, unless that queue alone is stalled. `sent` must not reject. */
-export async function waitForConfirm(core: ClientCore, queue: string, sent: Promise<void>): Promise<void> {
+export async function waitForReply(core: ClientCore, queue: string, sent: Promise<void>): Promise<void> {
   // A reply queue on a node that hangs confirms nothing, and the requests of other clients must not wait for it.
   const { stalledReplyQueues, publishing, world } = core
   // While the whole connection is down or blocked, the wait keeps replies from filling the send buffer.
@@ -284,7 +266,6 @@ export function publishReply(
     properties,
     body,
     timeoutMs: core.timeoutMs(destination.name, {}),
-    outlastsBlocking: true,
   })
 }
 

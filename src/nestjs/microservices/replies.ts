@@ -70,10 +70,7 @@ export class Replies {
 
   /** Sends the last reply. Never rejects, because the handler has done its work and must not run again. */
   end(packet: WritePacket & { readonly id?: unknown }): Promise<void> {
-    const sent = this.#sendLast(packet)
-    // The end of a stream is not in the send buffer yet, so the close of the client would not wait for it.
-    if (this.#earlier) return this.#queue.waitForConfirm(this.#replyTo, sent)
-    return this.#queue.waitForReply(this.#replyTo, sent)
+    return this.#queue.waitForReply(this.#replyTo, this.#sendLast(packet))
   }
 
   /** Sends `error`, if given, without waiting for earlier replies, and nothing after it. */

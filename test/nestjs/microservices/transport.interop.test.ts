@@ -123,22 +123,21 @@ describe.each(['fenbu', 'RabbitMQ'])('FenbuTransport on %s', (broker) => {
   })
 })
 
-it('keeps handling events behind a request and a failed event while the broker blocks publishers', async () => {
+it('keeps handling events behind a failed one while the broker blocks publishers', async () => {
   const scene = sceneOn(server.amqpUrl)
   const { proxy, address } = await proxyOf(scene)
   const transport = scene.fenbu({ url: address, concurrency: 1 })
   await scene.serve(transport, [
-    [MessagePattern('echo'), (data) => data],
     [EventPattern('job'), (isGood) => isGood || Promise.reject(new Error('failed'))],
   ])
   const client = await scene.client()
 
   proxy.blockPublishers('low on disk')
-  const answer = client.send('echo', 1)
   for (const isGood of [false, true]) await client.emit('job', isGood)
-  await until(() => countersOf(transport).handled === 2)
+  await until(() => countersOf(transport).handled === 1)
+  expect(countersOf(transport).problem).toMatch(/^1 failed .*MQ_NOT_TAKEN.*low on disk/)
   proxy.unblockPublishers()
-  expect(await answer).toEqual([1])
+  await until(() => countersOf(transport).dead === 1)
 })
 
 it('gives the caller of a stream each value once across a lost connection', async () => {
