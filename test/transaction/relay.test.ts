@@ -103,14 +103,12 @@ describe('the relay', () => {
     expect(closed.resolve).toHaveBeenCalledOnce()
   })
 
-  it('leases nothing while the late publishes of all topics have the bytes of four batches', () => {
-    const { relay, slow, leases, leaseLate } = openRelay()
+  it('keeps leasing while several topics have the bytes of a batch in late publishes', () => {
+    const { relay, leases, leaseLate } = openRelay()
     for (const topic of [1, 2, 3, 4]) {
       leaseLate(`slow ${topic}`)
       relay.wake()
     }
-    expect(leases).toHaveLength(0)
-    slow.get('slow 1').resolve()
     expect(leases).toHaveLength(1)
   })
 

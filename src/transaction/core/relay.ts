@@ -65,8 +65,6 @@ interface Flush {
   lastBatch?: number
 }
 
-/** The late publishes of all topics together have about this many times `batchBytes` at most. */
-const PENDING_BATCHES_MAX = 4
 /** Number of batches after which a busy relay asks whether a flush has untried events, also in a backlog. */
 const FLUSH_CHECK_BATCHES = 2
 const FLUSH_CHECK_FULL_BATCHES = 8
@@ -172,8 +170,7 @@ export class Relay<Event> {
       })
     })
 
-    const pendingBytes = this.#pendingEvents().reduce((sum, event) => sum + this.#host.bytesOf(event), 0)
-    if (this.#isClosing || pendingBytes >= PENDING_BATCHES_MAX * this.#host.batchBytes) leased.resolve([])
+    if (this.#isClosing) leased.resolve([])
     else this.#host.leaseDue(this.#saturatedTopics(), leased)
   }
 
