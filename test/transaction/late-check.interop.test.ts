@@ -42,7 +42,7 @@ describe.each([
     expect(await results).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }])
   })
 
-  it('stores none of the queued events of a key after a rollback', async () => {
+  it.each(['at once', 'later'])('stores no queued event of a key after a rollback %s', async (when) => {
     const { client, transaction, insert } = await openShop(name, dialect)
     const topic = { ...recordingTopic(true), checkOutboxEvent: async () => {} }
     const { outbox } = await openVirtualOutbox(client, [topic])
@@ -51,12 +51,13 @@ describe.each([
       void Promise.allSettled(
         Array.from({ length: 10 }, (_, at) => outbox.publish(tx, topic, at, { key: 'k' })),
       )
-      await insert(tx, 1)
+      if (when === 'later') await insert(tx, 1)
       throw new Error('declined')
     })
     await expect(failing).rejects.toThrow('declined')
     await transaction(async (tx) => {
       for (let id = 0; id < 10; id++) await insert(tx, id)
+      await setImmediate()
     })
 
     await outbox.close()

@@ -87,8 +87,9 @@ async function insertInMysql(
   onUnprotected: () => void,
 ): ReturnType<Query> {
   const send: Send = (statement) => query(statement, [])
-  // MySQL cannot prepare SHOW ERRORS.
-  if (!usesBinaryProtocol.has(orm))
+  // MySQL cannot prepare SHOW ERRORS. This round trip could delay the insert into the next transaction of a
+  // client that does not refuse it. Those clients all use the text protocol.
+  if (orm.refusesAfterEnd && !usesBinaryProtocol.has(orm))
     usesBinaryProtocol.set(orm, await failsWith('mysql', 'not-preparable', send('show errors limit 0')))
   if (usesBinaryProtocol.get(orm)) {
     onUnprotected()
