@@ -27,15 +27,15 @@ async function createMysqlUser(url, name, limit) {
 const thirtyTimes = (call) => Promise.all(Array.from({ length: 30 }, call))
 
 describe.each([
-  ['PostgreSQL', sharedPostgres, createPostgresUser],
-  ['MariaDB', sharedMariaDb, createMysqlUser],
-])('sessions on %s', (_, start, createUser) => {
+  ['PostgreSQL', sharedPostgres, createPostgresUser, ''],
+  ['MariaDB', sharedMariaDb, createMysqlUser, 'allowPublicKeyRetrieval=true'],
+])('sessions on %s', (_, start, createUser, search) => {
   test('stay within poolSize, which the refusal of a further connection names', async () => {
     emittedWarnings()
     const { url } = await start()
     const username = new URL(url).pathname.slice(1)
     await createUser(url, username, 1)
-    const connect = clientsOf(Object.assign(new URL(url), { username, password: 'secret' }))
+    const connect = clientsOf(Object.assign(new URL(url), { username, password: 'secret', search }))
 
     const sessions = await connect({ poolSize: 1 })
     await thirtyTimes(async () => sessions.load((await sessions.create({ userId: 7 })).id))
