@@ -47,6 +47,14 @@ describe('the choice of an instance', () => {
     expect(picks(0, [named('a'), named('b'), named('c')])).toEqual(new Set(['a', 'b', 'c']))
   })
 
+  it('probes a suspected instance with first attempts, and with a retry only if no other is left', () => {
+    const { picks, named } = governed(['a'], ['b'], ['c'])
+    for (const name of ['a', 'b']) named(name).health.failed(0)
+    expect(picks(AVOID_MS_MAX)).toEqual(new Set(['a', 'b', 'c']))
+    expect(picks(AVOID_MS_MAX, [named('a')])).toEqual(new Set(['c']))
+    expect(picks(AVOID_MS_MAX, [named('a'), named('c')])).toEqual(new Set(['b']))
+  })
+
   it('avoids an instance that has just failed, unless there is no other', () => {
     const { governance, picks, named } = governed(['a'], ['b'])
     governance.onStart(named('a'))

@@ -155,8 +155,14 @@ export class ServiceGovernance<Choice extends Member> {
     const fitting = fits === undefined ? members : members.filter(fits)
     const untried = fitting.filter((member) => !tried.includes(member))
 
-    // Prefers untried healthy instances, then untried ones, then any.
-    let choices: readonly Choice[] = untried.filter((member) => this.#admits(member, nowMs))
+    // A suspected instance is admitted again for a probe after its backoff. First attempts make those probes:
+    // if retries did too, a call could spend all its attempts on instances that have stopped.
+    const admitted = untried.filter((member) => this.#admits(member, nowMs))
+    let choices: readonly Choice[] = admitted.filter(
+      (member) => tried.length === 0 || !member.health.suspected,
+    )
+    if (choices.length === 0) choices = admitted
+    if (choices.length === 0) choices = untried.filter((member) => !member.health.suspected)
     if (choices.length === 0) choices = untried
     if (choices.length === 0) choices = fitting
 
