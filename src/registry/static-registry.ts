@@ -12,7 +12,7 @@ import { noneIgnored } from './status.ts'
 
 /**
  * Creates a registry of fixed addresses: `static:order=127.0.0.1:7001,127.0.0.1:7002;stock=10.0.0.5:7003`. A version
- * other than 1.0.0 follows the name: `order@1.2.0=…`. Names that contain `=`, `;`, `,` or `@` are percent-encoded.
+ * may follow the name: `order@1.2.0=…`. Names that contain `=`, `;`, `,` or `@` are percent-encoded.
  * In `stock=dns:stock:7003`, each address of the name is an instance. Registering succeeds and has no effect.
  */
 export function openStaticRegistry(url: string, options: ResolvedRegistryOptions): RegistryPart {

@@ -26,7 +26,7 @@ export function parseStaticUrl(url: string): ReadonlyMap<string, readonly Instan
 function parsePart(url: string, part: string): readonly Instance[] {
   const match = /^([^=@]+)(?:@([^=@]+))?=([^=]+)$/.exec(part)
   if (!match) throw unreadable(url, part, 'it is not service=host:port')
-  const [, name, version = '1.0.0', addresses] = match
+  const [, name, version, addresses] = match
 
   return addresses!.split(',').map((given) => {
     const address = given.replace(DNS_PREFIX, '')
@@ -35,8 +35,16 @@ function parsePart(url: string, part: string): readonly Instance[] {
       throw unreadable(url, part, 'dns: takes only a name and a port, without a DNS server or a path')
 
     const { host, port } = parseAddress(address)
-    const instance = newInstance({ service: decoded(url, part, name!), host, port, version })
-    const entry = pick({ ...instance, id: `${host}:${port}`, registeredMs: 0 })
+    const instance = newInstance({
+      service: decoded(url, part, name!),
+      host,
+      port,
+      ...(version && { version }),
+    })
+    const entry = {
+      ...pick({ ...instance, id: `${host}:${port}`, registeredMs: 0 }),
+      ...(version === undefined && { isVersionAssumed: true }),
+    }
     // A final dot only turns the search domains off, and is not allowed in a TLS server name (RFC 6066 §3).
     return isDns && !isIP(host) ? { ...entry, hostName: host.replace(/\.$/, '') } : entry
   })

@@ -6,7 +6,7 @@ export const WEIGHT_MAX = 10_000
 const METADATA_ENTRIES_MAX = 64
 const METADATA_VALUE_LENGTH_MAX = 1024
 
-type StoredField = Exclude<keyof Instance, 'hostName'>
+type StoredField = Exclude<keyof Instance, 'hostName' | 'isVersionAssumed'>
 
 /** Validation of one field. `allowed` describes it for the error message. */
 interface FieldRule {

@@ -10,6 +10,11 @@ export interface Instance {
   readonly hostName?: string
   /** Semantic version of the service it provides, such as `1.2.0`. */
   readonly version: string
+  /**
+   * True in a static list whose URL names no version. `version` and `group` are then only the defaults, and
+   * the provider may have others. It is never stored.
+   */
+  readonly isVersionAssumed?: boolean
   /** Separates sets of instances that must not see each other, such as regions. Default `default`. */
   readonly group: string
   /** Share of the calls relative to the others, 0 to 10 000; 0 takes no new calls. Default 100. */

@@ -5,12 +5,13 @@ import { log } from '../../../platform/telemetry/index.ts'
 import { rpcError } from '../../core/index.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
 import type { StreamReader } from '../../transport/stream-reader.ts'
-import type { CallConnection, ChannelCall } from '../connection/channel-call.ts'
+import type { CallConnection, ChannelCall, DefinedMethod } from '../connection/channel-call.ts'
 import type { Instance, InstanceMethod } from '../discovery/instance.ts'
 import type { AttemptRecord } from '../monitoring/call-trace-recorder.ts'
 import { configuredTimeoutMs } from '../policies.ts'
 import type { CallerCallbacks } from './callbacks.ts'
 import { nameOf, type Request } from './request.ts'
+import type { VersionSearch } from './version-search.ts'
 
 /** The call that an attempt belongs to. The attempt reports its events through this interface. */
 export interface AttemptedCall {
@@ -67,6 +68,10 @@ export class Attempt implements ChannelCall {
   /** True from the writing of the request, until there is proof that the method had no effect. */
   mayHaveRun = false
   readonly record: AttemptRecord | undefined
+  /** Present if the balancer has picked an instance whose version is only assumed. */
+  search: VersionSearch | undefined
+  /** The names that the provider is asked for. */
+  names: DefinedMethod
   readonly #call: AttemptedCall
   readonly #method: InstanceMethod
   #ticket: BreakerTicket
@@ -104,6 +109,7 @@ export class Attempt implements ChannelCall {
     this.attempt = attempt
     this.instance = instance
     this.#method = method
+    this.names = method
     this.idempotent = idempotent
     this.#ticket = ticket
     this.#startMs = nowMs
@@ -154,7 +160,7 @@ export class Attempt implements ChannelCall {
   send(nowMs: number): void {
     this.#sending = true
     try {
-      this.instance.channel.send(this, this.#method, nowMs)
+      this.instance.channel.send(this, this.names, nowMs)
       this.#sending = false
     } catch (error) {
       this.#sending = false

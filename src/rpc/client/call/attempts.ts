@@ -4,6 +4,7 @@ import type { Instance, InstanceMethod } from '../discovery/instance.ts'
 import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
 import { Attempt, type AttemptedCall, type WithdrawReason } from './attempt.ts'
 import { isIdempotentAt, shortenedToMs } from './request.ts'
+import { VersionSearch } from './version-search.ts'
 
 const NOTHING_TRIED: readonly Instance[] = []
 const NONE: readonly Attempt[] = []
@@ -89,6 +90,24 @@ export class Attempts {
     return this.#begin(nowMs, random, [...this.#tried, ...busy], fits, true)
   }
 
+  /**
+   * Ends an attempt whose instance lacks the version, and creates its replacement, which has the same number.
+   * Returns undefined if a parallel attempt continues instead.
+   */
+  redirect(
+    attempt: Attempt,
+    search: VersionSearch,
+    nowMs: number,
+    random: () => number,
+  ): Attempt | undefined {
+    // The instance does not count as tried, because a retry may still ask it for the consumer's range.
+    const tried = this.#tried
+    this.ended(attempt, 'RPC_NO_SUCH_SERVICE', 'withdrawn', undefined, nowMs)
+    this.#tried = tried
+
+    return this.#beginAfter(attempt.instance, search, nowMs, random, attempt)
+  }
+
   /** Number of forks to start, including the first attempt. 1 if the first has already finished. */
   get forkingWidth(): number {
     const first = this.#newest
@@ -138,6 +157,7 @@ export class Attempts {
     const durationMs = attempt.end(result, outcome, handlerMicros, nowMs)
     policy.governance.onEnd(attempt.instance, nowMs, durationMs, outcome)
     if (outcome === 'ok') policy.latencies?.record(nowMs, durationMs)
+    if (outcome === 'ok' && attempt.search?.isExhausted === false) attempt.instance.assumed?.forgetRefusal()
 
     // While any attempt is in flight, one of them is `newest`.
     if (attempt !== this.#newest) this.#parallel = this.#parallel.filter((other) => other !== attempt)
@@ -204,7 +224,36 @@ export class Attempts {
     }
 
     if (instance === undefined || instanceMethod === undefined) return undefined
-    return this.#beginAt(instance, instanceMethod, tried, parallel, nowMs)
+    if (instance.assumed === undefined) return this.#beginAt(instance, instanceMethod, tried, parallel, nowMs)
+
+    // The filter of a first attempt is that of a sticky call, which may move to another instance.
+    const search = new VersionSearch(
+      this.#call.request,
+      instance,
+      this.#count === 0 ? undefined : fits,
+      parallel,
+    )
+    if (instance.assumed.isRefused(nowMs)) return this.#beginAfter(instance, search, nowMs, random)
+    return this.#beginAt(instance, instanceMethod, tried, parallel, nowMs, search)
+  }
+
+  #beginAfter(
+    lacking: Instance,
+    search: VersionSearch,
+    nowMs: number,
+    random: () => number,
+    replaced?: Attempt,
+  ): Attempt | undefined {
+    const { method, policy } = this.#call.request
+    const { running } = this
+    const used = [...this.#tried, ...running.map(({ instance }) => instance)]
+    const instance = search.after(lacking, used, nowMs, random)
+
+    // Another version must not win a race against 1.0.0.
+    if (search.isExhausted && running.some((other) => !other.instance.assumed?.wasRefused)) return undefined
+
+    const instanceMethod = instance.methodNamed(method, policy.choices.breaker)
+    return this.#beginAt(instance, instanceMethod, used, search.isParallel, nowMs, search, replaced)
   }
 
   #beginAt(
@@ -213,22 +262,29 @@ export class Attempts {
     tried: readonly Instance[],
     parallel: boolean,
     nowMs: number,
+    search?: VersionSearch,
+    replaced?: Attempt,
   ): Attempt {
     const { request } = this.#call
     const { target, method, policy, deadlineMs, earlier, shortened } = request
     const leftMs = deadlineMs - nowMs
 
-    if (parallel) policy.counters.parallel++
-    else if (this.#count > earlier) policy.counters.retries++
+    if (replaced === undefined) {
+      if (parallel) policy.counters.parallel++
+      else if (this.#count > earlier) policy.counters.retries++
+    }
     if (shortened) instanceMethod.shortTimeouts.onStart(nowMs, leftMs)
 
-    const number = ++this.#count
+    const number = replaced?.attempt ?? ++this.#count
+    const range = search?.isExhausted ? instance.assumed?.fallback : undefined
+    const names = range === undefined ? instanceMethod : instanceMethod.inRange(range)
     const isIdempotent = isIdempotentAt(request, instance)
     const breakerTicket = instanceMethod.breaker?.acquire(nowMs, shortened) ?? 0
     const timeoutMs = attemptTimeoutMs(leftMs, number - earlier, policy.choices.retries)
     const record = this.#recorder?.attempt(
       number,
       instance,
+      names.version,
       parallel,
       target.skippedInstances(policy, method, instance, tried, nowMs),
       nowMs,
@@ -244,6 +300,8 @@ export class Attempts {
       timeoutMs,
       record,
     )
+    attempt.search = search
+    attempt.names = names
 
     if (this.#newest !== undefined) this.#parallel = [...this.#parallel, this.#newest]
     this.#newest = attempt

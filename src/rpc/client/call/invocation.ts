@@ -256,6 +256,29 @@ export class Invocation
 
   /** The provider has refused the call without running it. */
   refused(attempt: Attempt, error: FenbuError): void {
+    const { search } = attempt
+    const { assumed } = attempt.instance
+    if (error.code !== 'RPC_NO_SUCH_SERVICE' || search === undefined || assumed === undefined) {
+      this.#refused(attempt, error)
+      return
+    }
+
+    if (!search.isExhausted && !this.#irrevocable) {
+      const nowMs = this.#now()
+      assumed.refused(nowMs)
+      this.#send(this.#attempts.redirect(attempt, search, nowMs, this.#world.random), nowMs)
+      return
+    }
+
+    // The server has no matching version at all. It may be starting, and about to provide 1.0.0.
+    assumed.forgetRefusal()
+    // As with any registry, a consumer that no entry of the list matches gets `RPC_NO_INSTANCE`.
+    const isListed = assumed.fallback !== undefined
+    const what = `${nameOf(this.request)}: no instance matches; ${attempt.instance.channel.name} answered: ${error.message}`
+    this.#refused(attempt, isListed ? error : rpcError('RPC_NO_INSTANCE', what, { cause: error }))
+  }
+
+  #refused(attempt: Attempt, error: FenbuError): void {
     const nowMs = this.#now()
     const cause = remoteCallerCause(error, this.request.shortened)
     this.#attempts.ended(attempt, error.code, cause === undefined ? 'refused' : 'withdrawn', undefined, nowMs)

@@ -51,6 +51,11 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     return this.#current === undefined ? this.#route.inProcess : this.#reachedInProcess
   }
 
+  /** Identifies the connection that accepts new calls. Another connection may reach another server. */
+  get connection(): object | undefined {
+    return this.#current
+  }
+
   /** Number of calls written and not yet settled. */
   get inFlight(): number {
     let calls = 0

@@ -48,6 +48,11 @@ export class Channels {
     }))
   }
 
+  /** True for Dubbo and Spring, whose providers do not resolve a version range. */
+  get isForeign(): boolean {
+    return this.#world.foreign !== undefined
+  }
+
   /** True if the instance is up, or is this process's own server finishing the work in flight. */
   acceptsCalls(instance: Instance): boolean {
     return instance.state === 'up' || this.#world.options.server()?.acceptsOwnCalls?.(instance) === true

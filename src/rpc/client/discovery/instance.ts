@@ -13,6 +13,7 @@ import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA } from '../../core/index.ts'
 import type { Channel } from '../connection/channel.ts'
 import type { DefinedMethod } from '../connection/channel-call.ts'
 import { announcedRecords, type KeyRecords } from '../retry/retry-safety.ts'
+import type { AssumedVersion } from './assumed-version.ts'
 
 /** Maximum number of method names cached per instance. A gateway may receive arbitrary names. */
 const METHODS_REMEMBERED_MAX = 4096
@@ -27,6 +28,7 @@ export class InstanceMethod implements DefinedMethod {
   readonly shortTimeouts: ShortTimeouts = new ShortTimeouts()
   #options: ResolvedBreakerOptions | undefined
   #breaker: Breaker | undefined
+  #inRange: DefinedMethod | undefined
 
   constructor(service: string, group: string, version: string, method: string) {
     this.key = JSON.stringify([service, group, version, method])
@@ -39,6 +41,13 @@ export class InstanceMethod implements DefinedMethod {
   /** Undefined if breakers are off. */
   get breaker(): Breaker | undefined {
     return this.#breaker
+  }
+
+  /** Returns the names with which the provider picks its highest version within `range`. */
+  inRange(range: string): DefinedMethod {
+    if (this.#inRange?.version !== range)
+      this.#inRange = new InstanceMethod(this.service, this.group, range, this.method)
+    return this.#inRange
   }
 
   /** See `Instance.retryAfterMs`. */
@@ -68,6 +77,8 @@ export class Instance implements Member {
   readonly channel: Channel
   /** True for an address of a `dns:` name. */
   readonly isFromDns: boolean
+  /** Present if the list does not know the provider's version and group. */
+  readonly assumed: AssumedVersion | undefined
   readonly #service: string
   readonly #group: string
   /** Methods that the provider declares idempotent. */
@@ -76,7 +87,13 @@ export class Instance implements Member {
   readonly #methods: Map<string, InstanceMethod>
 
   /** `known` is the previous entry of the same instance. Its load and breakers are kept. */
-  constructor(listed: ListedInstance, channel: Channel, known: Instance | undefined, clock: Clock) {
+  constructor(
+    listed: ListedInstance,
+    channel: Channel,
+    known: Instance | undefined,
+    clock: Clock,
+    assumed?: AssumedVersion,
+  ) {
     this.id = listed.id
     this.version = listed.version
     this.weight = listed.weight
@@ -88,6 +105,7 @@ export class Instance implements Member {
     this.load = known?.load ?? new Load()
     this.channel = channel
     this.isFromDns = listed.hostName !== undefined
+    this.assumed = assumed
     this.#service = listed.service
     this.#group = listed.group
     this.#idempotent = new Set(listed.metadata[IDEMPOTENT_METADATA]?.split(',') ?? [])

@@ -11,11 +11,13 @@ import type {
 } from '../../../registry/index.ts'
 import { rpcError, type VersionRange } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
+import type { Channel } from '../connection/channel.ts'
 import type { Channels } from '../connection/channels.ts'
 import type { CallTraceSkip } from '../monitoring/call-trace.ts'
 import { type MethodPolicy, Policies } from '../policies.ts'
 import type { ServiceChoices } from '../policy-options.ts'
 import { Failback } from '../retry/failback.ts'
+import { AssumedVersion } from './assumed-version.ts'
 import { Instance } from './instance.ts'
 
 // The application may have implemented the registry.
@@ -238,10 +240,10 @@ export class ServiceTarget {
   }
 
   #update(list: InstanceList): void {
-    const fitting = list.instances.filter(
-      (one) =>
-        this.#channels.acceptsCalls(one) && one.group === this.group && this.range.includes(one.version),
-    )
+    const accepting = list.instances.filter((one) => this.#channels.acceptsCalls(one))
+    const matching = accepting.filter((one) => this.#matches(one))
+    const fitting = matching.length > 0 ? matching : accepting.filter((one) => this.#mayHaveOthers(one))
+
     const previous = this.#instances
     this.#instances = new Map(fitting.map((one) => [one.id, this.#instance(one, previous.get(one.id))]))
     for (const instance of this.#instances.values()) instance.channel.listed(1)
@@ -249,8 +251,24 @@ export class ServiceTarget {
     this.policies.update([...this.#instances.values()])
   }
 
-  #instance(listed: ListedInstance, known: Instance | undefined): Instance {
-    const channel = this.#channels.to(listed)
+  #matches({ group, version }: ListedInstance): boolean {
+    return group === this.group && this.range.includes(version)
+  }
+
+  /** True if the provider can be asked for another version or group than the listed one. */
+  #mayHaveOthers({ isVersionAssumed }: ListedInstance): boolean {
+    return isVersionAssumed === true && !this.#channels.isForeign
+  }
+
+  #assumedVersion(entry: ListedInstance, channel: Channel): AssumedVersion | undefined {
+    if (!this.#mayHaveOthers(entry)) return undefined
+    if (!this.#matches(entry)) return new AssumedVersion(channel, undefined)
+    return this.range.text === entry.version ? undefined : new AssumedVersion(channel, this.range.text)
+  }
+
+  #instance(entry: ListedInstance, known: Instance | undefined): Instance {
+    const channel = this.#channels.to(entry)
+    const listed = this.#matches(entry) ? entry : { ...entry, group: this.group, version: this.range.text }
     const same =
       known?.channel === channel &&
       known.weight === listed.weight &&
@@ -258,6 +276,12 @@ export class ServiceTarget {
       // A foreign instance keeps its id when it restarts, perhaps in another lane.
       known.tags['tag'] === listed.metadata['tag']
     if (same) return known
-    return new Instance(listed, channel, known?.channel === channel ? known : undefined, this.#world.clock)
+    return new Instance(
+      listed,
+      channel,
+      known?.channel === channel ? known : undefined,
+      this.#world.clock,
+      this.#assumedVersion(entry, channel),
+    )
   }
 }

@@ -132,6 +132,7 @@ export class CallTraceRecorder {
   attempt(
     attempt: number,
     instance: Instance,
+    version: string,
     beside: boolean,
     skipped: readonly CallTraceSkip[],
     nowMs: number,
@@ -141,7 +142,7 @@ export class CallTraceRecorder {
       instanceId: instance.id,
       address: instance.channel.name,
       inProcess: instance.channel.inProcess,
-      version: instance.version,
+      version,
       startedMs: nowMs - this.#startMs,
       durationMs: 0,
       sentAfterMs: undefined,
