@@ -83,6 +83,7 @@ export interface ConsumerSetup {
   readonly onDeadLetter?: (delivery: Delivery, error: unknown) => void
   /** True for the consumer of replies. It closes last, because other handlers may be waiting for a reply. */
   readonly isReplyConsumer?: boolean
+  readonly timeoutRemedy?: BaseConsumerSetup['timeoutRemedy']
   readonly onInterrupted?: BaseConsumerSetup['onInterrupted']
   readonly onSubscribed?: BaseConsumerSetup['onSubscribed']
 }

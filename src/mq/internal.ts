@@ -14,7 +14,12 @@ export {
   isDeadLetter,
   originHeaders,
 } from './messages/message-headers.ts'
-export { CONSUME_OPTIONS, ORDERED_DEFAULTS, RETRY_DELAYS_MS_DEFAULT } from './messages/message-options.ts'
+export {
+  CONSUME_OPTIONS,
+  ORDERED_DEFAULTS,
+  PREFETCH_MAX,
+  RETRY_DELAYS_MS_DEFAULT,
+} from './messages/message-options.ts'
 export { tableOption } from './messages/table-option.ts'
 export type { QueueHandle } from './queue.ts'
 export type { RawQueue, TimeLimit } from './raw-queue.ts'

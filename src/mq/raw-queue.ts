@@ -9,7 +9,8 @@ import { publishReply, waitForReply } from './publishing/requests.ts'
 /** Runs `work` within `handlerTimeoutMs`, with the signal of the attempt. */
 export type TimeLimit = (work: (signal: AbortSignal) => Promise<void>) => unknown
 
-interface RawHandlers extends Pick<ConsumerSetup, 'onDeadLetter' | 'onInterrupted' | 'onSubscribed'> {
+interface RawHandlers
+  extends Pick<ConsumerSetup, 'onDeadLetter' | 'onInterrupted' | 'onSubscribed' | 'timeoutRemedy'> {
   /** Settles the message as a `MessageHandler` does. */
   readonly handle: (delivery: Delivery, limit: TimeLimit) => Promise<void>
 }
@@ -47,6 +48,24 @@ export class RawQueue {
     const stopped = this.#core.stopConsuming()
     await withTimeout(world.timers, effectiveDrainTimeoutMs, stopped.then(remaining), () => undefined)
     await stopped
+  }
+
+  /** Declares nothing, and the broker discards a message without a route. Settles as `Publisher.send` does. */
+  publish(
+    exchange: string,
+    routingKey: string,
+    body: Uint8Array,
+    properties: MessageProperties,
+  ): Promise<void> {
+    const name =
+      exchange === '' ? `queue ${JSON.stringify(routingKey)}` : `exchange ${JSON.stringify(exchange)}`
+    return this.#core.publisher.send({
+      destination: { name, exchange, routingKey, mandatory: false, steps: [] },
+      properties,
+      body,
+      timeoutMs: this.#core.timeoutMs(name, {}),
+      outlastsBlocking: true,
+    })
   }
 
   /** See `publishReply`. */

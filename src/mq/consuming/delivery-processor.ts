@@ -41,6 +41,8 @@ export interface ProcessorSetup {
   readonly countsCrashes: boolean
   /** Returns or resolves when the message is handled; throws or rejects if the attempt failed. */
   readonly handle: (delivery: Delivery) => unknown
+  /** The advice for a handler that exceeds the broker's consumer timeout. Default: to split its work. */
+  readonly timeoutRemedy?: string | undefined
   /** Called after the message was dead-lettered. */
   readonly onDeadLetter: (delivery: Delivery, error: unknown) => void
 }
@@ -229,15 +231,28 @@ export class DeliveryProcessor {
       0,
     )
 
+    let isCharged = false
     for (const run of this.#executing.values()) {
       const isStale = run.delivery.signal !== signal
       // Another partition's channel.
       if (isStale && run.delivery.canSettle) continue
       if (isStale || nowMs - run.startedMs >= TIMEOUT_SHARE * timeoutMs)
         run.timeoutRecorded ??= this.#recordTimeout(run)
+      isCharged ||= run.timeoutRecorded !== undefined
       // It has ignored its signal for a whole timeout, and would occupy its slot for ever.
       if (isStale) this.#conclude(run, 'interrupted')
     }
+
+    if (isCharged) {
+      this.#warn(
+        `a handler exceeded the broker's consumer timeout, so its message is delivered again; ${this.#timeoutRemedy}`,
+      )
+    }
+  }
+
+  get #timeoutRemedy(): string {
+    const { timeoutRemedy = 'split the work into shorter messages' } = this.#setup
+    return `${timeoutRemedy}, or raise that timeout in the broker`
   }
 
   async #processEarly(delivery: Delivery, earlyMs: number, ended: () => void): Promise<void> {
@@ -345,7 +360,7 @@ export class DeliveryProcessor {
 
     delivery.recordedAttempts--
     if (timeouts > 0) {
-      const what = `${this.#where}: the handler exceeded the broker's consumer timeout`
+      const what = `${this.#where}: the handler exceeded the broker's consumer timeout; ${this.#timeoutRemedy}`
       return { error: mqClientError('MQ_CONSUMER_TIMEOUT', what) }
     }
     const what = `${this.#where}: the consumer crashed, or blocked its event loop beyond the heartbeat, while it handled only this message`

@@ -82,7 +82,7 @@ export interface ConsumeOptions extends ConsumerSize {
 export const RETRY_DELAYS_MS_DEFAULT: readonly number[] = [1_000, 10_000, 60_000]
 const RETRIES_MAX = 20
 /** `prefetch-count` is a 16-bit field. */
-const PREFETCH_MAX = 0xffff
+export const PREFETCH_MAX = 0xffff
 export const ORDERED_DEFAULTS: { readonly concurrency: number; readonly prefetch: number } = {
   concurrency: 16,
   prefetch: 64,

@@ -2,10 +2,13 @@ import { type MessageHandler, RmqContext, type Server, Transport } from '@nestjs
 import { type Delivery, mqClientError, type RawQueue, type TimeLimit } from '../../mq/internal.ts'
 import { describeError, isFenbuError, shownError } from '../../platform/base/index.ts'
 import { UserHook } from '../../platform/telemetry/index.ts'
+import { retriedEvents } from '../retried-events.ts'
+import { BusySlots } from './busy-slots.ts'
 import { HandlerRun } from './handler-run.ts'
 import type { DispatchOptions } from './options.ts'
 import { INTERNAL_ERROR, Replies } from './replies.ts'
-import { CHANNEL, RmqMessage } from './rmq-message.ts'
+import { RmqChannel } from './rmq-channel.ts'
+import { RmqMessage } from './rmq-message.ts'
 import { Settlement, warnOfTransport } from './settlement.ts'
 
 const END_HOOK = new UserHook('the hook of setOnProcessingEndHook')
@@ -39,6 +42,8 @@ export class Dispatcher {
   readonly #server: Server
   readonly #queue: RawQueue
   readonly #options: DispatchOptions
+  readonly #channel: RmqChannel
+  readonly #slots: BusySlots
   /** The runs that have not ended. The consumer knows only those whose message is unsettled. */
   readonly #runs = new Map<HandlerRun, Promise<void>>()
 
@@ -46,12 +51,14 @@ export class Dispatcher {
     this.#server = server
     this.#queue = queue
     this.#options = options
+    this.#channel = new RmqChannel(options.where, queue)
+    this.#slots = new BusySlots(options)
   }
 
   /** Settles as `Settlement.outcome` does, which can be before the handlers end. */
   async handle(delivery: Delivery, limit: TimeLimit): Promise<void> {
     const { where, deserializer } = this.#options
-    const settlement = new Settlement(where, this.#queue, delivery)
+    const settlement = new Settlement(this.#options, this.#queue, delivery)
     const message = new RmqMessage(delivery, settlement)
     let packet: Packet
     try {
@@ -71,14 +78,24 @@ export class Dispatcher {
       )
     }
 
-    const context = new RmqContext([message, CHANNEL, pattern])
+    const context = new RmqContext([message, this.#channel.methods, pattern])
+    if (!replies) retriedEvents.add(context)
     const run = new HandlerRun(this.#options, delivery, settlement, replies)
     const work = (): unknown => this.#withHooks(context, () => run.execute(handler, data, context, limit))
     this.#runs.set(
       run,
       run.settleAfter(work).then(() => void this.#runs.delete(run)),
     )
-    await settlement.outcome
+
+    this.#slots.taken()
+    try {
+      await settlement.outcome
+    } finally {
+      this.#slots.freed()
+    }
+
+    // A request has been answered, and must not run again.
+    if (this.#channel.isPublishing && !replies && !delivery.rejection) await this.#channel.confirmed()
   }
 
   /** Takes no more messages, waits up to `drainTimeoutMs` for all runs, and abandons the rest. */

@@ -1,6 +1,6 @@
 import type { Deserializer, Serializer } from '@nestjs/microservices'
 import type { ConsumeOptions, MqClientOptions, QueueOptions } from '../../mq/index.ts'
-import { CONSUME_OPTIONS } from '../../mq/internal.ts'
+import { CONSUME_OPTIONS, PREFETCH_MAX } from '../../mq/internal.ts'
 import {
   booleanOption,
   checkFunction,
@@ -30,7 +30,8 @@ export interface FenbuTransportOptions
   readonly queue: string
   /**
    * Maximum number of unacknowledged messages that are handled at the same time. Default 100, or `prefetch` if that is less. If too small,
-   * handlers that call their own service wait for each other.
+   * services that call themselves or each other deadlock. `Infinity` corresponds to the default of
+   * `Transport.RMQ`, and means `prefetch` or else 65 535, AMQP's largest prefetch count.
    */
   readonly concurrency?: number
   /**
@@ -59,8 +60,11 @@ export interface FenbuTransportOptions
 export interface ResolvedTransportOptions {
   /** Prefix of error messages. */
   readonly where: string
+  readonly queue: string
   readonly queueOptions: QueueOptions
-  readonly consumeOptions: ConsumeOptions
+  readonly consumeOptions: ConsumeOptions & { readonly concurrency: number }
+  /** True for `concurrency: Infinity`. */
+  readonly isUnlimited: boolean
   readonly waitsForAck: boolean
 }
 
@@ -138,11 +142,15 @@ export function resolveTransportOptions(options: FenbuTransportOptions): Resolve
 
   const pick = (names: readonly string[]): object =>
     Object.fromEntries(Object.entries(options).filter(([name]) => names.includes(name)))
-  const concurrency = options.concurrency ?? Math.min(prefetch || CONCURRENCY_DEFAULT, CONCURRENCY_DEFAULT)
+  const isUnlimited = options.concurrency === Number.POSITIVE_INFINITY
+  const given = isUnlimited ? Math.min(prefetch || PREFETCH_MAX, PREFETCH_MAX) : options.concurrency
+  const concurrency = given ?? Math.min(prefetch || CONCURRENCY_DEFAULT, CONCURRENCY_DEFAULT)
   return {
     where: `${WHERE} of queue ${JSON.stringify(queue)}`,
+    queue,
     queueOptions: pick(QUEUE_OPTIONS),
     consumeOptions: { ...pick(CONSUME_OPTIONS), concurrency },
+    isUnlimited,
     waitsForAck: !booleanOption(WHERE, 'noAck', options.noAck, true),
   }
 }

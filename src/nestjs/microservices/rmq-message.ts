@@ -33,12 +33,3 @@ export class RmqMessage {
     message.#settlement.decide(decision)
   }
 }
-
-/** The result of `RmqContext.getChannelRef`, with amqplib's parameters and defaults. */
-export const CHANNEL: object = {
-  ack: (message: unknown, allUpTo?: boolean): void => RmqMessage.settle(message, 'ack', allUpTo),
-  nack: (message: unknown, allUpTo?: boolean, requeue = true): void =>
-    RmqMessage.settle(message, requeue ? 'requeue' : 'reject', allUpTo),
-  reject: (message: unknown, requeue = true): void =>
-    RmqMessage.settle(message, requeue ? 'requeue' : 'reject'),
-}

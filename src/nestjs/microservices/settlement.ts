@@ -3,6 +3,7 @@ import type { Delivery, RawQueue } from '../../mq/internal.ts'
 import { abortableWait } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
+import type { ResolvedTransportOptions } from './options.ts'
 
 /** The effect of `ack`, and of `nack` or `reject` with and without `requeue`. */
 export type Decision = 'ack' | 'requeue' | 'reject'
@@ -21,6 +22,7 @@ export class Settlement {
   /** True if the message has left its queue, so that no other server answers it. */
   isRemoved = false
   readonly #where: string
+  readonly #waitsForAck: boolean
   readonly #queue: RawQueue
   readonly #delivery: Delivery
   #resolve!: () => void
@@ -28,8 +30,9 @@ export class Settlement {
   #hasDecision = false
   #decided: (() => void) | undefined
 
-  constructor(where: string, queue: RawQueue, delivery: Delivery) {
+  constructor({ where, waitsForAck }: ResolvedTransportOptions, queue: RawQueue, delivery: Delivery) {
     this.#where = where
+    this.#waitsForAck = waitsForAck
     this.#queue = queue
     this.#delivery = delivery
     this.outcome = new Promise((resolve, reject) => {
@@ -45,10 +48,12 @@ export class Settlement {
     this.#decided?.()
 
     if (!this.isSettled) this.#settle(decision)
-    else if (this.isRemoved && decision !== 'ack')
-      warnOfTransport(
-        `${this.#where}: nack or reject had no effect, because the message was acknowledged when its handler returned or its stream began; call it before that, or set noAck: false`,
-      )
+    else if (this.isRemoved && decision !== 'ack') {
+      const why = this.#waitsForAck
+        ? 'a request is acknowledged with its last reply; call it before the handler answers, or send the work as an event'
+        : 'the message was acknowledged when its handler returned or its stream began; call it before that, or set noAck: false'
+      warnOfTransport(`${this.#where}: nack or reject had no effect, because ${why}`)
+    }
   }
 
   acknowledge(): void {

@@ -1,13 +1,21 @@
 import { type CustomTransportStrategy, Server, ServerRMQ, Transport } from '@nestjs/microservices'
 import { distinctUntilChanged, type Observable, ReplaySubject } from 'rxjs'
-import { type ConsumeOptions, connect, type MqClient } from '../../mq/index.ts'
+import { connect, type MqClient } from '../../mq/index.ts'
 import type { QueueHandle, RawQueue } from '../../mq/internal.ts'
 import { optionError } from '../../platform/base/index.ts'
 import { useDefaultLogger } from '../../platform/telemetry/index.ts'
 import { NEST_LOGGER } from '../logger.ts'
 import { Dispatcher, type EndHook, type StartHook } from './dispatcher.ts'
 import { separateResults } from './event-handlers.ts'
-import { type FenbuTransportOptions, resolveTransportOptions, WHERE } from './options.ts'
+import {
+  type FenbuTransportOptions,
+  type ResolvedTransportOptions,
+  resolveTransportOptions,
+  WHERE,
+} from './options.ts'
+import { warnOfTransport } from './settlement.ts'
+
+const TIMEOUT_REMEDY = 'call context.getChannelRef().ack(context.getMessage()) before the long work'
 
 /** The default serializer depends on Nest's version, and only subclasses of `ServerRMQ` get it. An instance would need amqplib. */
 abstract class RmqDefaults extends ServerRMQ {
@@ -23,7 +31,7 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
   override transportId: Transport | symbol = Transport.RMQ
   readonly #client: MqClient
   readonly #queue: RawQueue
-  readonly #consumeOptions: ConsumeOptions
+  readonly #options: ResolvedTransportOptions
   readonly #dispatcher: Dispatcher
   readonly #status = new ReplaySubject<'connected' | 'disconnected'>(1)
   #started: Promise<void> | undefined
@@ -38,7 +46,7 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
     this.#queue = (
       this.#client.queue(options.queue, resolved.queueOptions) as QueueHandle<unknown, unknown>
     ).raw()
-    this.#consumeOptions = resolved.consumeOptions
+    this.#options = resolved
 
     RmqDefaults.initializeSerializer.call(this, options)
     this.initializeDeserializer(options as object)
@@ -101,13 +109,21 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
           onDeadLetter: (delivery, error) => this.#dispatcher.deadLettered(delivery, error),
           onSubscribed: () => this.#status.next('connected'),
           onInterrupted: () => this.#status.next('disconnected'),
+          timeoutRemedy: TIMEOUT_REMEDY,
         },
-        this.#consumeOptions,
+        this.#options.consumeOptions,
       )
     } catch (error) {
       // Nest closes nothing after a failed start, and the connection would keep the process alive.
       await this.close()
       throw error
+    }
+
+    if (this.#queue.hasDeadLetterExchange) {
+      const { where, queue } = this.#options
+      warnOfTransport(
+        `${where}: events that fail or have no handler go to ${JSON.stringify(`${queue}.dead`)}, and not to the queue's own dead-letter exchange; monitor that queue too, or let a handler that fails call nack(message, false, false)`,
+      )
     }
   }
 }

@@ -4,8 +4,10 @@ import Database from 'libsql'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/mq/index.ts'
 import { HEADER } from '../../../src/mq/messages/message-headers.ts'
+import { RemoteErrorFilter } from '../../../src/nestjs/index.ts'
 import { FenbuTransport } from '../../../src/nestjs/microservices/index.ts'
 import { nodeUnrefTimers } from '../../../src/platform/host/index.ts'
+import { RemoteError } from '../../../src/rpc/index.ts'
 import { FaultProxy } from '../../../src/testing/fault-proxy.ts'
 import { startServer, type TestServer } from '../../../src/testing/index.ts'
 import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
@@ -14,10 +16,11 @@ import { thirdPartyPackage } from '../../interop/third-party.ts'
 import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { behaviour } from './behaviour.js'
 import { comparison } from './comparison.js'
+import { migration } from './migration.js'
 import { countersOf, INTERNAL, loadPackages, Scene, settle, until } from './scene.js'
 import { settlement } from './settlement.js'
 
-const given = { ...(await loadPackages(thirdPartyPackage)), FenbuTransport }
+const given = { ...(await loadPackages(thirdPartyPackage)), FenbuTransport, RemoteError, RemoteErrorFilter }
 const { EventPattern, MessagePattern } = given.microservices
 
 let server: TestServer
@@ -64,6 +67,7 @@ describe.each(['fenbu', 'RabbitMQ'])('FenbuTransport on %s', (broker) => {
 
   for (const [title, test] of Object.entries({
     ...comparison(given),
+    ...migration(given),
     ...behaviour(given),
     ...settlement(given),
   }))
@@ -199,6 +203,70 @@ it.each([
   await until(() => (noAck ? countersOf(transport).handled : warnings.length))
   settle(contexts[0], 'reject', false)
   expect(warnings).toEqual([{ type: 'FenbuConsumer', problem: expect.stringContaining(text) }])
+})
+
+it('does not advise noAck: false for the late nack of a request if it is set', async () => {
+  const scene = sceneOn(server.amqpUrl)
+  const warnings = emittedWarnings()
+  const contexts = []
+  const transport = scene.fenbu({ noAck: false })
+  await scene.serve(transport, [[MessagePattern('job'), (_, context) => contexts.push(context)]])
+  await (await scene.client()).send('job')
+  await until(() => countersOf(transport).handled)
+  settle(contexts[0], 'nack')
+  expect(warnings).toMatchObject([{ problem: expect.stringMatching(/or send the work as an event$/) }])
+})
+
+it.each([
+  [{ concurrency: 2 }, /all 2 slots .*, set concurrency: Infinity$/],
+  [{ concurrency: Infinity, prefetch: 2 }, /all 2 slots .*, remove prefetch$/],
+])('warns when all slots of %o stay busy', async (options, text) => {
+  const scene = sceneOn(server.amqpUrl)
+  const warnings = emittedWarnings()
+  const releases = []
+  await scene.serve(scene.fenbu(options), [
+    [EventPattern('job'), () => new Promise((end) => releases.push(end))],
+  ])
+  const client = await scene.client()
+  skipDelay(20_000)
+  await client.emit('job')
+  await client.send('unknown')
+  expect(warnings).toEqual([])
+
+  await client.emit('job')
+  await until(() => warnings.length)
+  for (const release of releases) release()
+  expect(warnings).toMatchObject([{ problem: expect.stringMatching(text) }])
+})
+
+it('says at the start where the failed events of a queue with a dead-letter exchange go', async () => {
+  const scene = sceneOn(server.amqpUrl)
+  const warnings = emittedWarnings()
+  await scene.serve(scene.fenbu({ arguments: { 'x-dead-letter-exchange': '' } }), [])
+  expect(warnings).toMatchObject([{ problem: expect.stringContaining(`go to "${scene.queue}.dead"`) }])
+})
+
+it('reports a handler that outlasts the consumer timeout, and runs it once with the remedy', async () => {
+  const scene = sceneOn(server.amqpUrl)
+  const warnings = emittedWarnings()
+  const queueOptions = { arguments: { 'x-consumer-timeout': 1_000 } }
+  const runs = []
+  const dead = []
+  const handle = async (name, context) => {
+    if (name === 'acknowledged') settle(context, 'ack')
+    runs.push(name)
+    await until(() => dead.length)
+  }
+  const transport = scene.fenbu({ ...queueOptions, retryDelaysMs: [], onDead: (error) => dead.push(error) })
+  await scene.serve(transport, [[EventPattern('import'), handle]])
+  const client = await scene.client({ queueOptions })
+  for (const name of ['acknowledged', 'plain']) await client.emit('import', name)
+
+  await until(() => dead.length)
+  const remedy = expect.stringMatching(/consumer timeout.*getChannelRef\(\)\.ack/)
+  expect(warnings).toContainEqual({ type: 'FenbuConsumer', problem: remedy })
+  expect(dead).toMatchObject([{ code: 'MQ_CONSUMER_TIMEOUT', message: remedy }])
+  expect(runs.filter((name) => name === 'acknowledged')).toHaveLength(1)
 })
 
 it('answers a request that has crashed its servers with an error', async () => {
