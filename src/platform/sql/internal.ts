@@ -26,6 +26,7 @@ export {
   KEYED_EVENT_COLUMNS,
   type KeyedEventRow,
   type KeyedTableNames,
+  rowSql,
   type Statement,
   type TableSql,
 } from './dialects/table-sql.ts'

@@ -13,17 +13,24 @@ import {
 } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
-import type { TransactionOf } from '../../platform/orm/internal.ts'
+import type { TransactionMarker, TransactionOf } from '../../platform/orm/internal.ts'
 import {
   checkReadsEvents,
   LOCAL_OPTIONS,
   LocalDatabase,
   type LocalOptions,
   reaching,
+  txError,
 } from '../../platform/sql/internal.ts'
 import type { MetricSource } from '../../platform/telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
-import { checkEvent, checkTopicNames, inCallOrder, resolveMaxEventBytes } from '../outbox/event-check.ts'
+import {
+  type CheckedEvent,
+  checkEvent,
+  checkTopicNames,
+  inCallOrder,
+  resolveMaxEventBytes,
+} from '../outbox/event-check.ts'
 import { type EventTopic, haveDifferentRoutes } from '../outbox/event-topic.ts'
 import { RELAY_OPTIONS, resolveRelayOptions } from '../outbox/relay-options.ts'
 import { type PublishOptions, storeEventStatements, withKeyNamed } from '../outbox/stored-event.ts'
@@ -237,18 +244,40 @@ export class LocalOutbox implements Outbox<unknown> {
         'a handle with the Kafka producer and serialize function, or the broker, exchange and routing options of the one of that name that was passed to openOutbox'
       throw invalidOption(where, 'topic', topic.name, allowed)
     }
-    const { text, stored, pending } = checkEvent(where, known, event, options, this.#maxEventBytes)
-    const ordered = inCallOrder(this.#lastChecks.get(tx as object), pending)
-    if (ordered) await keepWhilePending(this.#lastChecks, tx, this.#database.awaitWithin(where, tx, ordered))
+    const checked = checkEvent(where, known, event, options, this.#maxEventBytes)
+    const ordered = inCallOrder(this.#lastChecks.get(tx as object), checked.pending)
+    const marker = ordered && this.#database.mark(where, tx, ordered)
+    try {
+      if (ordered) await keepWhilePending(this.#lastChecks, tx, ordered)
+      await this.#store(where, tx, known, checked, marker)
+    } finally {
+      if (marker?.remove) await marker.remove()
+    }
+    this.#relay.expectEvent(checked.stored !== undefined)
+  }
 
-    const row = { message_id: `${this.#idPrefix}-${++this.#events}/1`, topic: known.name, event: text }
+  async #store(
+    where: string,
+    tx: unknown,
+    topic: EventTopic,
+    { text, stored }: CheckedEvent,
+    marker: TransactionMarker | undefined,
+  ): Promise<void> {
+    const row = { message_id: `${this.#idPrefix}-${++this.#events}/1`, topic: topic.name, event: text }
     const session = await this.#database.within(where, tx)
-    const statements = storeEventStatements(this.#database, known, row, stored)
+
+    // A false condition does not reject `store`, because the events queued behind it may be of the next transaction.
+    let hasEnded = false
     const store = async (): Promise<void> => {
+      const condition = marker?.condition()
       try {
-        for (const statement of statements) await session.query(...statement)
+        for (const [sql, values] of storeEventStatements(this.#database, topic, row, stored, condition)) {
+          if (condition === undefined) await session.query(sql, values)
+          else hasEnded = (await session.query(`${sql} returning 1 as inserted`, values)).length === 0
+        }
       } catch (error) {
-        throw withKeyNamed(error, this.#database, row, stored)
+        if (!marker?.isMissing?.(error)) throw withKeyNamed(error, this.#database, row, stored)
+        hasEnded = true
       }
     }
 
@@ -265,7 +294,11 @@ export class LocalOutbox implements Outbox<unknown> {
       const storing = this.#lastKeyed.get(tx as object)?.then(store, unlessEnded) ?? store()
       await keepWhilePending(this.#lastKeyed, tx, storing)
     }
-    this.#relay.expectEvent(stored !== undefined)
+
+    if (hasEnded) {
+      const reason = `${where}: the transaction has ended during an asynchronous check, so nothing was stored: await this call before the transaction ends`
+      throw txError('TX_NOT_IN_TRANSACTION', reason)
+    }
   }
 
   get problems(): readonly string[] {
@@ -308,16 +341,16 @@ export class LocalOutbox implements Outbox<unknown> {
 }
 
 /** Records the last step of a transaction until it settles. A pooled client is the same object in its next one. */
-async function keepWhilePending(
+function keepWhilePending(
   last: WeakMap<object, Promise<void>>,
   tx: unknown,
   step: Promise<void>,
 ): Promise<void> {
   const key = Object(tx)
-  last.set(key, step)
-  try {
-    await step
-  } finally {
+  const forget = (): void => {
     if (last.get(key) === step) last.delete(key)
   }
+  last.set(key, step)
+  step.then(forget, forget)
+  return step
 }

@@ -3,7 +3,7 @@ import type { SendOptions } from '../../mq/index.ts'
 import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from '../../mq/shared.ts'
 import { checkKnownOptions, shown } from '../../platform/base/index.ts'
 import type { EventRow, KeyedTableNames, Statement, TableDatabase } from '../../platform/sql/internal.ts'
-import { isConflict, tableIn, txError, withSession } from '../../platform/sql/internal.ts'
+import { isConflict, rowSql, tableIn, txError, withSession } from '../../platform/sql/internal.ts'
 import { type StoredHeaders, storedHeadersOf } from './event-headers.ts'
 import type { EventTopic } from './event-topic.ts'
 import type { EventTraces } from './event-traces.ts'
@@ -71,12 +71,14 @@ export function storedOptionsOf(
  *
  * An event with options goes to `fenbu_event`, because `fenbu_outbox` has no column for them, and adding one would wait for
  * prepared branches. Throws `TX_EVENT_TOO_LARGE` if the database cannot take the event.
+ * With a `condition`, there is one statement, which stores the event only if that holds.
  */
 export function storeEventStatements(
   database: TableDatabase,
   eventTopic: EventTopic,
   row: EventRow,
   options: StoredOptions | undefined,
+  condition?: string,
 ): readonly Statement[] {
   const topic = storedTopicOf(eventTopic, options?.headers !== undefined)
   const optionValues = options === undefined ? [] : [JSON.stringify(options)]
@@ -90,18 +92,21 @@ export function storeEventStatements(
   const values = [row.message_id, topic, event, ...optionValues]
   if (options === undefined) {
     const table = tableIn(database, 'fenbu_outbox')
-    return [[`insert into ${table} (message_id, topic, event) values ($1, $2, $3)`, values]]
+    return [[`insert into ${table} (message_id, topic, event) ${rowSql('$1, $2, $3', condition)}`, values]]
   }
   const tables = keyedTablesIn(database)
   if (options.key === undefined)
     return [
-      [`insert into ${tables.events} (message_id, topic, event, options) values ($1, $2, $3, $4)`, values],
+      [
+        `insert into ${tables.events} (message_id, topic, event, options) ${rowSql('$1, $2, $3, $4', condition)}`,
+        values,
+      ],
     ]
   // The keys of a custom route have their own order, so that a relay that leaves these events alone does not wait behind them.
   const keyHash = createHash('sha256')
     .update(JSON.stringify([storedTopicOf(eventTopic, false), options.key]))
     .digest('hex')
-  return database.dialect.tables!.keyedEvents.append(tables, values, keyHash)
+  return database.dialect.tables!.keyedEvents.append(tables, values, keyHash, condition)
 }
 
 /**

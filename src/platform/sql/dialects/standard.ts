@@ -4,6 +4,7 @@ import {
   isExpiredSql,
   KEYED_EVENT_COLUMNS,
   type KeyedEventTable,
+  rowSql,
   type TableSql,
 } from './table-sql.ts'
 
@@ -87,13 +88,14 @@ function keyedEventTable(fragments: SqlFragments): KeyedEventTable {
     columns: `${eventTable(fragments).columns}, options text not null, key_hash text, seq bigint not null default 0,
   unique (key_hash, seq, message_id)`,
     ...(hasRowLocks && { counterColumns: 'key_hash text primary key, seq bigint not null' }),
-    append({ events, keys }, values, keyHash) {
-      const insert = `insert into ${events} (${KEYED_EVENT_COLUMNS}, seq) values ($1, $2, $3, $4, $5`
-      const counted = `insert into ${keys} as counter (key_hash, seq) values ($5, ${nowMs} * 1000)
+    append({ events, keys }, values, keyHash, condition) {
+      const insert = (seq: string): string =>
+        `insert into ${events} (${KEYED_EVENT_COLUMNS}, seq) ${rowSql(`$1, $2, $3, $4, $5, (${seq})`, condition)}`
+      const counted = `insert into ${keys} as counter (key_hash, seq) ${rowSql(`$5, ${nowMs} * 1000`, condition)}
   on conflict (key_hash) do update set seq = greatest(counter.seq + 1, excluded.seq) returning seq`
       const text = hasRowLocks
-        ? `with counted as (${counted}) ${insert}, (select seq from counted))`
-        : `${insert}, (select coalesce(max(seq), 0) + 1 from ${events} where key_hash = $5))`
+        ? `with counted as (${counted}) ${insert('select seq from counted')}`
+        : insert(`select coalesce(max(seq), 0) + 1 from ${events} where key_hash = $5`)
       return [[text, [...values, keyHash]]]
     },
   }

@@ -98,8 +98,18 @@ export interface KeyedEventTable {
    * Absent in a database with a single writer.
    */
   readonly counterColumns?: string
-  /** The statements that insert the next event of a key. Values: message id, topic, event, options. */
-  append(tables: KeyedTableNames, values: readonly string[], keyHash: string): readonly Statement[]
+  /** The statements that insert the next event of a key. Values: message id, topic, event, options. MySQL takes no `condition`. */
+  append(
+    tables: KeyedTableNames,
+    values: readonly string[],
+    keyHash: string,
+    condition?: string,
+  ): readonly Statement[]
+}
+
+/** The row of an insert, which is inserted only if the condition holds. */
+export function rowSql(values: string, condition: string | undefined): string {
+  return condition === undefined ? `values (${values})` : `select ${values} where ${condition}`
 }
 
 /** The columns of a `KeyedEventRow`. */

@@ -21,14 +21,16 @@ import {
   driverErrorOf,
   driverOf,
   insertWhileOpen,
-  lastsThrough,
   type Orm,
   ormOf,
   plainRows,
+  postgresMarker,
   type Query,
   type Send,
   type StatementStopper,
+  sqliteMarker,
   TransactionEnded,
+  type TransactionMarker,
 } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
 import { TABLE_SQL } from '../dialects/all.ts'
@@ -207,19 +209,14 @@ export class LocalDatabase implements TableDatabase {
     }
   }
 
-  /** Settles like `check`, but fails with `TX_NOT_IN_TRANSACTION` if the transaction has ended meanwhile. */
-  async awaitWithin(where: string, transaction: unknown, check: Promise<void>): Promise<void> {
-    const { orm } = this
-    if (orm.refusesAfterEnd) return check
+  /** Marks a transaction for an insert that follows `wait`. Undefined if the client needs no marker, and on MySQL. */
+  mark(where: string, transaction: unknown, wait: Promise<unknown>): TransactionMarker | undefined {
+    const { dialect, refusesAfterEnd } = this.orm
+    if (refusesAfterEnd || dialect === 'mysql') return undefined
 
-    const settled = check.catch(() => {})
-    const hasLasted = await this.within(where, transaction, true)
-      .then(({ query }) => lastsThrough(orm.dialect, transaction as object, query, settled))
-      .finally(() => check)
-    if (hasLasted) return
-
-    const text = `${where}: the transaction has ended during an asynchronous check, so nothing was stored: await this call before the transaction ends`
-    throw txError('TX_NOT_IN_TRANSACTION', text)
+    const read = async <Row>(text: string): Promise<readonly Row[]> =>
+      (await this.within(where, transaction, true)).query<Row>(text)
+    return dialect === 'sqlite' ? sqliteMarker(read) : postgresMarker(Object(transaction), read, wait)
   }
 
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
