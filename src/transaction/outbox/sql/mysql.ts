@@ -72,7 +72,7 @@ export const mysqlEventSql: EventSql = {
     const due = await inOwnTransaction<SizedRow>(session, text, selectionValues(fragments, selection))
 
     const ids = idsOf(withinBytes(due, limits.bytes))
-    const change = { assignments: `taker = $2, due_ms = ${nowMs} + ${workLeaseMs}`, condition: dueSql(nowMs) }
+    const change = { assignments: `due_ms = ${nowMs} + ${workLeaseMs}, taker = $2`, condition: dueSql(nowMs) }
     const rows = await update<EventRow>(session, table, ids, change, EVENT_COLUMNS)
     return { rows, hasMore: due.length === limits.events || ids.length < due.length }
   },
