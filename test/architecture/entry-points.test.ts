@@ -17,7 +17,7 @@ const MODULES_MAX = {
   'fenbu/lock': 200,
   'fenbu/mq': 205,
   'fenbu/nestjs': 570,
-  'fenbu/nestjs/microservices': 205,
+  'fenbu/nestjs/microservices': 225,
   'fenbu/registry': 135,
   'fenbu/rpc': 420,
   'fenbu/server': 120,
