@@ -3,7 +3,8 @@ import { setImmediate } from 'node:timers/promises'
 import { Kysely } from 'kysely'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { dialect as dalDialect } from '../../src/dal/index.ts'
-import { openOutbox } from '../../src/transaction/index.ts'
+import { openInbox, openOutbox } from '../../src/transaction/index.ts'
+import { openWorkflows } from '../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { closing, openDatabase, openShop, recordingTopic } from '../platform/orm/databases.ts'
 import { gate } from './manual-timeout.ts'
@@ -72,7 +73,7 @@ describe.each([
   })
 })
 
-it('the relay works with the dialect of fenbu/dal on MySQL', async () => {
+it('the relay, the inbox and workflows work with the dialect of fenbu/dal on MySQL', async () => {
   const db = new Kysely({ dialect: dalDialect((await openDatabase('mysql')).url) })
   onTestFinished(() => db.destroy())
   const topic = recordingTopic(true)
@@ -82,4 +83,13 @@ it('the relay works with the dialect of fenbu/dal on MySQL', async () => {
   })
   await outbox.flush()
   expect([topic.events(), outbox.problems]).toEqual([['一', '二'], []])
+
+  const handled = []
+  const handle = (await closing(openInbox(db))).idempotent('consumer', async (n) => void handled.push(n))
+  for (const n of [1, 1]) await handle(n, { messageId: 'm' })
+  const job = (await closing(openWorkflows(db))).define('job', (flow, n) =>
+    flow.transaction('add', async () => n + 1),
+  )
+  await job.start('one', 1)
+  expect([handled, await job.result('one')]).toEqual([[1], 2])
 })

@@ -1,3 +1,4 @@
+import { isFenbuError, propertyOf } from '../base/index.ts'
 import { type SqlDialect, withMysqlIdleLimit } from '../engines/index.ts'
 import { isUnanswered, untilAnswered } from './failed-transaction.ts'
 import type { Orm, Query, TransactionOptions } from './orm.ts'
@@ -63,7 +64,7 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
         // A controlled transaction rejects statements after its end only if it is used itself.
         const { isCommitted, isRolledBack } = transaction as { isCommitted?: boolean; isRolledBack?: boolean }
         const db = isCommitted || isRolledBack ? transaction : transaction.withoutPlugins()
-        return (await db.executeQuery(compiledQuery(text, values))).rows
+        return rowsOf(db, text, values)
       }
     },
     transaction(work, { isolation, guard, idleMs } = {}) {
@@ -84,7 +85,20 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
 }
 
 function queryOn(bound: Kysely): Query {
-  return async (text, values) => (await bound.withoutPlugins().executeQuery(compiledQuery(text, values))).rows
+  return (text, values) => rowsOf(bound.withoutPlugins(), text, values)
+}
+
+async function rowsOf(db: Kysely, ...[text, values]: Parameters<Query>): ReturnType<Query> {
+  try {
+    return (await db.executeQuery(compiledQuery(text, values))).rows
+  } catch (error) {
+    // The DAL wraps the errors of `mysql2`, by whose numbers fenbu's own statements recognise a duplicate.
+    throw isFenbuError(error) &&
+      error.code.startsWith('DAL_') &&
+      propertyOf(error.cause, 'sqlState') !== undefined
+      ? error.cause
+      : error
+  }
 }
 
 /** After a failure, keeps the connection from the pool until a rollback has been answered. The caller does not wait for that. */
