@@ -105,3 +105,21 @@ describe.each([
     await expect.poll(topic.events).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8])
   })
 })
+
+it.each(['driver', 'typeorm'])('%s on SQLite stores an event beside a later savepoint', async (name) => {
+  const { client, transaction, raw } = await openShop(name, 'sqlite')
+  const checked = gate()
+  const topic = { ...recordingTopic(), checkOutboxEvent: () => checked.opened }
+  const { outbox } = await openVirtualOutbox(client, [topic])
+
+  await transaction(async (tx) => {
+    const publishing = outbox.publish(tx, topic, 'stored')
+    await raw(tx, 'savepoint later')
+    await setImmediate()
+    await raw(tx, 'rollback to savepoint later')
+    checked.open()
+    await publishing
+  })
+  await outbox.close()
+  expect(topic.events()).toEqual(['stored'])
+})

@@ -56,7 +56,7 @@ function postgresCondition(transaction: object, read: Read): { text: string } {
 }
 
 /** SQLite has no transaction id, but a rollback undoes the changes of a temporary table, and its creation. */
-export function sqliteMarker(read: Read): TransactionMarker {
+export function sqliteMarker(read: (text: string) => Promise<unknown>): TransactionMarker {
   const id = randomUUID()
   read(`create table if not exists temp.${MARKERS} (id text primary key)`).catch(ignore)
   read(`insert into temp.${MARKERS} values ('${id}')`).catch(ignore)

@@ -279,7 +279,7 @@ function plain(client, take, close) {
     client,
     close,
     insert: async (tx, id) => (tx.exec ?? tx.query).call(tx, `insert into item values (${id})`),
-    raw: (tx, sql) => tx.query(sql),
+    raw: (tx, sql) => (tx.exec ?? tx.query).call(tx, sql),
     async transaction(work) {
       const [tx, connection] = await take()
       await connection.query('begin')

@@ -211,12 +211,15 @@ export class LocalDatabase implements TableDatabase {
 
   /** Marks a transaction for an insert that follows `wait`. Undefined if the client needs no marker, and on MySQL. */
   mark(where: string, transaction: unknown, wait: Promise<unknown>): TransactionMarker | undefined {
-    const { dialect, refusesAfterEnd } = this.orm
+    const { dialect, refusesAfterEnd, queryAtOnce } = this.orm
     if (refusesAfterEnd || dialect === 'mysql') return undefined
+
+    // A later marker could fall into a savepoint that the application sets next, and be rolled back with it.
+    if (queryAtOnce) return sqliteMarker((text) => queryAtOnce(text, []))
 
     const read = async <Row>(text: string): Promise<readonly Row[]> =>
       (await this.within(where, transaction, true)).query<Row>(text)
-    return dialect === 'sqlite' ? sqliteMarker(read) : postgresMarker(Object(transaction), read, wait)
+    return postgresMarker(Object(transaction), read, wait)
   }
 
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
