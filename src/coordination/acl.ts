@@ -11,7 +11,9 @@ type Permissions = readonly [Permission, ...Permission[]]
  * Builders for ACL entries. A node allows whatever any of its entries allows. Children do not inherit the ACL.
  *
  * ```ts
- * await client.create('/prices', data, { acl: [acl.auth('all'), acl.world('read')] })
+ * await client.create('/prices', data, {
+ *   acl: [acl.auth('all'), acl.world('read')],
+ * })
  * ```
  */
 export const acl = {

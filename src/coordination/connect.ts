@@ -37,7 +37,9 @@ const CALLABLE: readonly string[] = ['read', 'watch', 'write', 'sync']
  *
  * ```ts
  * const client = connect('zookeeper://localhost:2181/shop')
- * await client.create('/greeting', new TextEncoder().encode('hello'), { mode: 'ephemeral' })
+ * await client.create('/greeting', new TextEncoder().encode('hello'), {
+ *   mode: 'ephemeral',
+ * })
  * await client.close()
  * ```
  */

@@ -62,7 +62,10 @@ export function dialect(source: SourceOption | undefined, options: DialectOption
  * const db = new Kysely<Shop>({
  *   dialect: sharded({
  *     sources: { ds0: 'postgres://a/shop', ds1: 'postgres://b/shop' },
- *     tables: { orders: { key: 'user_id', tablesPerSource: 2 }, regions: 'broadcast' },
+ *     tables: {
+ *       orders: { key: 'user_id', tablesPerSource: 2 },
+ *       regions: 'broadcast',
+ *     },
  *     transactions: { log: 'postgres://a/shop' },
  *   }),
  * })

@@ -144,7 +144,9 @@ function whereOf(name: unknown): string {
  *
  * ```ts
  * const sources = connect('fenbu://localhost')
- * const ids = await sources.snowflakes('order', { secrets: ['a secret of sixteen bytes or more'] })
+ * const ids = await sources.snowflakes('order', {
+ *   secrets: ['a secret of sixteen bytes or more'],
+ * })
  * const id = ids.next()
  * console.log(id, ids.inspect(id), ids.seal(id))
  * await ids.close()

@@ -55,9 +55,14 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
    * the lock stays held until `work` has ended.
    *
    * ```ts
-   * await locks.lead('billing', async (term) => {
-   *   while (!term.signal.aborted) await billNextCustomer({ fence: term.token, signal: term.signal })
-   * }, { signal: shutdown })
+   * await locks.lead(
+   *   'billing',
+   *   async (term) => {
+   *     while (!term.signal.aborted)
+   *       await billNextCustomer({ fence: term.token, signal: term.signal })
+   *   },
+   *   { signal: shutdown },
+   * )
    * ```
    */
   lead<Result>(
@@ -72,7 +77,8 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
    * ```ts
    * const worker = await locks.workerNumber('order')
    * await worker.reserve(Date.now() + 3_000)
-   * // Only this process may combine worker.number with times from worker.freeFromMs to worker.reservedUntilMs.
+   * // Only this process may combine worker.number with times from
+   * // worker.freeFromMs to worker.reservedUntilMs.
    * ```
    */
   workerNumber(space: string, options?: WorkerOptions): Promise<WorkerNumber>

@@ -69,7 +69,9 @@ export interface MqClient extends AsyncClosable {
    *
    * ```ts
    * const channel = await client.channel()
-   * const { messageCount } = await channel.call('queue.purge', { queue: 'deliveries.dead' })
+   * const { messageCount } = await channel.call('queue.purge', {
+   *   queue: 'deliveries.dead',
+   * })
    * await channel.close()
    * ```
    */

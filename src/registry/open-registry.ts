@@ -20,7 +20,9 @@ import { registryUrls } from './registry-urls.ts'
  * `ENGINE_…` for an unsupported URL, and with `REGISTRY_URL_INVALID`.
  *
  * ```ts
- * const registry = await openRegistry('zookeeper://localhost:2181/shop', { app: 'gateway' })
+ * const registry = await openRegistry('zookeeper://localhost:2181/shop', {
+ *   app: 'gateway',
+ * })
  * for await (const list of registry.watch('order')) console.log(list.instances)
  * ```
  */

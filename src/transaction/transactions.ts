@@ -330,9 +330,15 @@ export class Transactions implements AsyncClosable {
    * aborts, the transaction is rolled back without waiting for the handler.
    *
    * ```ts
-   * await created.subscribe('delivery', transactions.idempotent('delivery', orderPool, async ({ orderId }, tx) => {
-   *   await (await tx.use(orderPool)).query('insert into delivery (order_id) values ($1)', [orderId])
-   * }))
+   * await created.subscribe(
+   *   'delivery',
+   *   transactions.idempotent('delivery', orderPool, async ({ orderId }, tx) => {
+   *     await (await tx.use(orderPool)).query(
+   *       'insert into delivery (order_id) values ($1)',
+   *       [orderId],
+   *     )
+   *   }),
+   * )
    * ```
    */
   idempotent<Message, Context extends { readonly messageId: string | undefined } = IdempotentContext>(
@@ -422,11 +428,17 @@ export class Transactions implements AsyncClosable {
    * rolls back.
    *
    * ```ts
-   * await app.provide('stock', transactions.participant(stockPool, {
-   *   async take(tx, sku: string) {
-   *     await (await tx.use(stockPool)).query('update sku set pieces = pieces - 1 where id = $1', [sku])
-   *   },
-   * }))
+   * await app.provide(
+   *   'stock',
+   *   transactions.participant(stockPool, {
+   *     async take(tx, sku: string) {
+   *       await (await tx.use(stockPool)).query(
+   *         'update sku set pieces = pieces - 1 where id = $1',
+   *         [sku],
+   *       )
+   *     },
+   *   }),
+   * )
    * ```
    */
   participant<Methods extends ParticipantMethods>(

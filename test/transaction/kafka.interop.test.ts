@@ -109,7 +109,7 @@ it('the programs of the guide for kafkajs, NestJS and BullMQ compile and print t
   symlinkSync(resolve('dist'), `${cwd}/node_modules/fenbu/dist`)
 
   for (const { name, code } of programs)
-    writeFileSync(`${cwd}/${name}.ts`, code.replace('8_000, logLevel', '2_000, logLevel'))
+    writeFileSync(`${cwd}/${name}.ts`, code.replace(/8_000(?=,\s+logLevel)/, '2_000'))
   const flags =
     '--ignoreConfig --strict --skipLibCheck --preserveSymlinks --types node --target es2023 --module nodenext --experimentalDecorators --emitDecoratorMetadata'
   run(

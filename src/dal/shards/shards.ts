@@ -39,7 +39,8 @@ import {
  * const db = await shards({
  *   sources: { ds0: 'postgres://a/shop', ds1: 'postgres://b/shop' },
  *   tables: { Order: { key: 'userId' } },
- *   client: (connectionString) => new PrismaClient({ adapter: new PrismaPg({ connectionString }) }),
+ *   client: (connectionString) =>
+ *     new PrismaClient({ adapter: new PrismaPg({ connectionString }) }),
  * })
  * const orders = await (await db.of(7)).order.findMany({ where: { userId: 7 } })
  * ```

@@ -52,7 +52,11 @@ const WARNING_GAP_MS = 60_000
  *
  * ```ts
  * const limitStore = openLimitStore('redis://cache')
- * const limit = { type: 'token-bucket', perSecond: 50, shared: { name: 'sms', whenStoreDown: 'reject' } } as const
+ * const limit = {
+ *   type: 'token-bucket',
+ *   perSecond: 50,
+ *   shared: { name: 'sms', whenStoreDown: 'reject' },
+ * } as const
  * const guard = govern({ limit, limitStore })
  * ```
  */

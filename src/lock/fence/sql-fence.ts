@@ -26,7 +26,11 @@ const DIALECTS: readonly SqlDialect[] = ['postgres', 'mysql', 'sqlite']
  * const fence = new SqlFence({ dialect: 'postgres' })
  * await client.query(fence.ensureTable)
  * await client.query('begin')
- * await fence.check(async (text, values) => (await client.query(text, [...values])).rowCount ?? 0, 'sku/42', lease.token)
+ * await fence.check(
+ *   async (text, values) => (await client.query(text, [...values])).rowCount ?? 0,
+ *   'sku/42',
+ *   lease.token,
+ * )
  * await client.query('update sku set stock = stock - 1 where id = 42')
  * await client.query('commit')
  * ```

@@ -74,9 +74,12 @@ export interface Inbox<Client> extends AsyncClosable {
  *
  * ```ts
  * const inbox = await openInbox(prisma)
- * await placed.subscribe('delivery', inbox.idempotent('delivery', async ({ orderId }: Placed, tx) => {
- *   await tx.delivery.create({ data: { orderId } })
- * }))
+ * await placed.subscribe(
+ *   'delivery',
+ *   inbox.idempotent('delivery', async ({ orderId }: Placed, tx) => {
+ *     await tx.delivery.create({ data: { orderId } })
+ *   }),
+ * )
  * ```
  *
  * Fails with `OPTION_INVALID` for any other client, `ENGINE_TABLE_MISSING` or `TX_UNAVAILABLE`.

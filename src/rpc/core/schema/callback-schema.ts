@@ -41,7 +41,14 @@ type NothingIf<Definition extends CallbackDefinition> = Definition extends { rea
  *
  * ```ts
  * const prices = defineService('price', {
- *   methods: { watch: { input: [z.string(), callback({ input: [z.number()], output: z.boolean() })] } },
+ *   methods: {
+ *     watch: {
+ *       input: [
+ *         z.string(),
+ *         callback({ input: [z.number()], output: z.boolean() }),
+ *       ],
+ *     },
+ *   },
  * })
  * await app.service(prices).watch('HHKB键盘', (price) => price > 1_500)
  * ```

@@ -111,7 +111,10 @@ export type ErrorOf<Definition extends AnyErrorDefinition> = ReturnType<Definiti
  * import { defineError } from 'fenbu/rpc'
  * import { z } from 'zod'
  *
- * const OutOfStock = defineError('SHOP_OUT_OF_STOCK', { outcome: 'not-executed', data: z.object({ left: z.number() }) })
+ * const OutOfStock = defineError('SHOP_OUT_OF_STOCK', {
+ *   outcome: 'not-executed',
+ *   data: z.object({ left: z.number() }),
+ * })
  * const error: unknown = OutOfStock('only 3 left', { left: 3 })
  * if (OutOfStock.is(error)) console.log(error.data.left)
  * ```

@@ -48,7 +48,12 @@ export interface ServiceDefinition<Methods extends MethodDefinitions> extends An
  *
  * export const orders = defineService('order', {
  *   version: '1.2.0',
- *   methods: { buy: { input: [z.string(), z.number().optional()], output: z.object({ id: z.string() }) } },
+ *   methods: {
+ *     buy: {
+ *       input: [z.string(), z.number().optional()],
+ *       output: z.object({ id: z.string() }),
+ *     },
+ *   },
  * })
  * ```
  */
