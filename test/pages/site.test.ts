@@ -38,6 +38,24 @@ describe('the manual', () => {
     expect(files.filter((file) => !links.includes(`/${pageOf(file, language)}`))).toEqual([index])
   })
 
+  it.each(['en', 'zh-CN'])('groups the guides in %s, and opens only the first group', (language) => {
+    const [guides] = sidebarOf(content, language)
+    expect(guides.collapsed).toBe(false)
+    expect(guides.items.filter(({ items }) => !items || items.length > 10)).toEqual([])
+
+    const open = guides.items.filter(({ collapsed }) => !collapsed)
+    expect(open.map(({ items }) => items[0].link)).toEqual([
+      `/${pageOf('docs/guide/getting-started.md', language)}`,
+    ])
+  })
+
+  it.each(['index.md', 'zh-CN/index.md'])(
+    'links to Getting started above the first command of %s',
+    (page) => {
+      expect(content.pages.get(page).split('```')[0]).toContain('/guide/getting-started.md')
+    },
+  )
+
   it('has a section for each error code', () => {
     const codes = readFileSync('docs/reference/errors.md', 'utf8').match(/(?<=^\| `)[A-Z]\w+/gm)
     expect(codes).toContain('LOCK_FENCED_OFF')

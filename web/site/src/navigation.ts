@@ -10,9 +10,10 @@ export interface Entry {
 }
 
 /**
- * Derives the sidebar from the manual's index. A `##` heading is a section. Its entries are the links in the first column
- * of its table and the links of its list, in which a label before a colon makes a group. The index of a directory, such
- * as the API's, is followed by the pages of that directory that have no entry of their own.
+ * Derives the sidebar from the manual's index. A `##` heading is a section, and a `###` heading is a group in
+ * it. Their entries are the links in the first column of a table and the links of a list, in which a label
+ * before a colon also makes a group. The index of a directory, such as the API's, is followed by the pages of
+ * that directory that have no entry of their own.
  */
 export function sidebarOf({ pages }: Content, language: Language): Entry[] {
   const textOf = (link: string): string => pages.get(link.slice(1)) ?? ''
@@ -45,11 +46,16 @@ export function sidebarOf({ pages }: Content, language: Language): Entry[] {
     return group ? [{ text: labelOf(group), items, collapsed: true }] : items
   }
 
+  /** The first section and its first group are open, so that a new reader sees where to start. */
+  function sectionOf(markdown: string, position: number): Entry {
+    const [own = '', ...groups] = markdown.split(/^### /m)
+    const [heading = '', ...lines] = own.split('\n')
+    const items = [...lines.flatMap(entriesOf), ...groups.map(sectionOf)]
+    return { text: labelOf(heading), items, collapsed: position > 0 }
+  }
+
   const [, ...sections] = index.split(/^## /m)
-  return sections.map((section) => {
-    const [heading = '', ...lines] = section.split('\n')
-    return { text: labelOf(heading), items: lines.flatMap(entriesOf), collapsed: true }
-  })
+  return sections.map(sectionOf)
 }
 
 interface Link {
