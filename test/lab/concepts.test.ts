@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { parseAddress, SCENARIOS } from '../../sim/models/lab/index.ts'
-import { codeBlocks, linkedFiles, pages } from '../docs/markdown.ts'
+import { conceptOf } from '../../web/lab/page/concepts.js'
+import { anchorsOf, codeBlocks, linkedFiles, pages } from '../docs/markdown.ts'
 
 // test/docs/commands.test.ts checks the flags of the commands in these pages.
 
@@ -16,6 +17,15 @@ test('every link to the lab names a scenario, and opens the language of its page
   for (const { page, url } of links) {
     expect([...NAMES, 'gallery'], `${page}: ${url}`).toContain(parseAddress(url.hash.slice(1))?.scenario)
     expect(url.search, `${page}: ${url}`).toBe(page.includes('zh-CN') ? '?lang=zh-CN' : '')
+  }
+})
+
+test.each(['en', 'zh-CN'])('every scenario links to a concept page in %s that links back', (language) => {
+  for (const name of NAMES) {
+    const { path, anchor } = conceptOf(name, language)
+    const page = read(`docs/${path}.md`)
+    expect([...anchorsOf(page)], name).toContain(anchor)
+    expect(labLinks(page).map(({ hash }) => hash)).toContain(`#${name}`)
   }
 })
 

@@ -56,6 +56,7 @@ test('the files of --out play a scenario on another web server, below a path', a
     // Choosing a language removes the query, and must keep the path.
     await page.getByRole('button', { name: 'English' }).click()
     expect(page.url().split('#')[0]).toBe(url)
+    expect(await page.locator('#concept').textContent()).toBe('In the manual: docs/concepts/locks.md')
   })
 })
 

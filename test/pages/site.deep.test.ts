@@ -198,12 +198,37 @@ describe('the site', () => {
     ),
   )
 
+  it('shows every program and command without a scroll bar on a desktop', () =>
+    visit('', async (page) => {
+      for (const source of SOURCES.filter((source) => codeBlocks(source).length > 0)) {
+        await page.goto(site + htmlOf(source))
+        for (const width of [1280, 1360, 1440]) {
+          await page.setViewportSize({ width, height: 900 })
+          // A block without a language is a drawing, which must not wrap.
+          const tooWide = await page
+            .locator('main div:not(.language-) > pre')
+            .evaluateAll((blocks) =>
+              blocks.filter((pre) => pre.scrollWidth > pre.clientWidth).map((pre) => pre.textContent),
+            )
+          expect(tooWide, `${source} at ${width} pixels`).toEqual([])
+        }
+      }
+    }))
+
   it.each(['header', 'main'])('plays a scene of the lab from a link in the %s element', (element) =>
     visit('zh-CN/concepts/', async (page) => {
       await page.locator(`${element} a[href$="#gallery"]`).first().click()
       await page.getByRole('link', { name: '暂停的持锁者' }).click()
       await page.locator('#speed').selectOption('150')
       await page.locator('.caption').getByText('存储拒绝了这次写入').waitFor()
+    }),
+  )
+
+  it.each(['', 'zh-CN/'])('leads from /%sconcepts to the lab and back', (prefix) =>
+    visit(`${prefix}concepts/ids.html`, async (page) => {
+      await page.locator('main a[href$="#snowflake-clock"]').click()
+      await page.locator('#concept a').click()
+      await page.waitForURL(({ href }) => href.startsWith(`${site}${prefix}concepts/ids.html#`))
     }),
   )
 

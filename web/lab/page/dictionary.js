@@ -8,6 +8,8 @@ export const WORDS = {
     lead: 'Step through production code, and inject faults.',
     choose: 'Choose a protocol or a scenario',
     gallery: 'Guided scenarios',
+    manual: 'Manual',
+    explainedIn: 'In the manual: ',
     unknown: 'This URL names no run of the lab. Choose a scenario below.',
     groups: {
       raft: 'Raft, step by step',
@@ -179,6 +181,8 @@ export const WORDS = {
     lead: '单步运行生产代码，并注入故障。',
     choose: '选择协议或场景',
     gallery: '场景演示',
+    manual: '手册',
+    explainedIn: '原理讲解：',
     unknown: '此 URL 不对应实验室中的任何运行，请从下面选择一个场景。',
     groups: { raft: '图解 Raft', consensus: '共识算法', commit: '原子提交', practice: '数据、锁与 ID' },
     scenarios: SCENARIOS_ZH,

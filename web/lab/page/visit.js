@@ -2,6 +2,7 @@ import { formatAddress, parseAddress, runScenario, SCENARIOS } from '../../../bu
 import { showRun, showTime } from './controls.js'
 import { find } from './dom.js'
 import { showGallery, showNavigation } from './gallery.js'
+import { showManualLinks } from './manual.js'
 import { Panel } from './panel.js'
 import { advanced, eventAfter, eventBefore, glided } from './time.js'
 import { words } from './words.js'
@@ -118,6 +119,7 @@ export function tick(passedMs, speed) {
 /** Redraws after a change of the run, the language or the page size. */
 export function showAll() {
   showNavigation(scenario)
+  showManualLinks(scenario)
   find('#gallery').hidden = scenario !== undefined
   find('#run').hidden = scenario === undefined
   if (!scenario) return showGallery()

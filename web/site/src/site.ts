@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
 import { preview } from 'vite'
@@ -25,7 +25,7 @@ export async function buildSite(base: string): Promise<string> {
       await drawDiagrams(page, markdown, (path, svg) => write(join(PUBLIC, path), svg)),
     )
   for (const image of images) cpSync(join(REPOSITORY, image), join(PUBLIC, image))
-  execFileSync(process.execPath, [join(REPOSITORY, 'dist/cli/main.js'), 'lab', '--out', join(PUBLIC, 'lab')])
+  writeLab(join(PUBLIC, 'lab'))
 
   await build(join(REPOSITORY, 'web/site'), { base, outDir: OUTPUT })
   checkOutput(OUTPUT, base)
@@ -44,6 +44,13 @@ export async function serveSite(base: string, port: number): Promise<string> {
   })
   const address = httpServer.address() as AddressInfo
   return `http://${address.address}:${address.port}${base}`
+}
+
+/** Exports the lab, and gives its page the address of the manual, to which it then links. */
+function writeLab(directory: string): void {
+  execFileSync(process.execPath, [join(REPOSITORY, 'dist/cli/main.js'), 'lab', '--out', directory])
+  const page = join(directory, 'index.html')
+  writeFileSync(page, readFileSync(page, 'utf8').replace('<html ', '<html data-manual="../" '))
 }
 
 function write(path: string, text: string): void {
