@@ -56,6 +56,7 @@ function sessionsOf(pages: string): string[] {
     .filter(({ language }) => language === 'sh')
     .flatMap(({ code }) => {
       const commands = withoutComments(code)
+        .trim()
         .split('\n')
         .filter((command) => !ELSEWHERE.test(command))
       return STARTS_SERVER.test(commands[0] ?? '') ? [commands.join('\n')] : commands
