@@ -5,6 +5,7 @@ on:
     branches: [main]
   pull_request:
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -35,3 +36,18 @@ jobs:
       # The runner's user owns the checkout, and git refuses it for root otherwise.
       - run: git config --system safe.directory '*'
       - run: .ci/run
+
+  # The gate runs on the oldest supported version of Node.
+  current-lts:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: lts/*
+      - run: npm ci
+      - run: npm run check
+      - run: npm test
