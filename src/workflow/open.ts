@@ -1,4 +1,10 @@
-import { checkFunction, checkKnownOptions, invalidOption, shown } from '../platform/base/index.ts'
+import {
+  checkFunction,
+  checkKnownOptions,
+  invalidOption,
+  shown,
+  withReloadAdvice,
+} from '../platform/base/index.ts'
 import { warningOfObservables } from '../platform/telemetry/index.ts'
 import { parseCron } from './cron.ts'
 import { runsOf, triggerOf, workflowOf } from './handles.ts'
@@ -67,7 +73,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
           where,
           'name',
           name,
-          'one that has no schedule yet; keep an earlier version with define()',
+          withReloadAdvice('one that has no schedule yet; keep an earlier version with define()'),
         )
 
       const { retentionMs } = settings

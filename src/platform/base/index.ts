@@ -75,6 +75,7 @@ export { isNotExecuted, withOverallOutcome } from './overall-outcome.ts'
 export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
 export { escapeControls, printable, printableLines } from './printable.ts'
+export { withReloadAdvice } from './reload-advice.ts'
 export { HIDDEN, hideSecrets, isSecretName, withoutLoggedSecrets } from './secrets.ts'
 export { Semaphore } from './semaphore.ts'
 export {

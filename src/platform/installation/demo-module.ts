@@ -1,4 +1,6 @@
+import { packageFile } from './package-file.ts'
+
 /** The compiled example shop, which the package ships for `fenbu demo`. */
 export function demoModule(): URL {
-  return new URL('../../../examples/shop/dist/command.js', import.meta.url)
+  return packageFile('/examples/shop/dist/command.js')
 }

@@ -1,5 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { sep } from 'node:path'
+import { packageFile } from './package-file.ts'
 
 const PAGE = /^\/web\/lab\/page\/[\w-]+\.(?:html|js|css|svg)$/
 /** The compiled simulator, with the protocol cores that it runs. Only a clone of the repository has these files. */
@@ -13,19 +14,19 @@ const ENTRY = '/build/sim/models/lab/index.js'
  * modules as one bundle.
  */
 export function labFile(path: string): URL | undefined {
-  if (path === '/') return inPackage('/web/lab/page/index.html')
-  if (path === ENTRY && !existsSync(inPackage(ENTRY))) return inPackage('/dist/bundles/lab.js')
-  return PAGE.test(path) || SIMULATOR.test(path) ? inPackage(path) : undefined
+  if (path === '/') return packageFile('/web/lab/page/index.html')
+  if (path === ENTRY && !existsSync(packageFile(ENTRY))) return packageFile('/dist/bundles/lab.js')
+  return PAGE.test(path) || SIMULATOR.test(path) ? packageFile(path) : undefined
 }
 
 /** Lists the URL paths for which `labFile` locates a file. */
 export function labPaths(): readonly string[] {
   const below = (directory: string): string[] =>
-    readdirSync(inPackage(directory), { recursive: true, encoding: 'utf8' }).map(
+    readdirSync(packageFile(directory), { recursive: true, encoding: 'utf8' }).map(
       (name) => `${directory}/${name.replaceAll(sep, '/')}`,
     )
   const page = below('/web/lab/page').filter((path) => PAGE.test(path) && !path.endsWith('/index.html'))
-  const isBundled = !existsSync(inPackage(ENTRY))
+  const isBundled = !existsSync(packageFile(ENTRY))
   const simulator = isBundled ? [ENTRY] : below('/build').filter((path) => SIMULATOR.test(path))
   return [...page, ...simulator, '/']
 }
@@ -33,9 +34,5 @@ export function labPaths(): readonly string[] {
 /** Locates the file for a URL path of the console; undefined for any path that is no view and no file of its page. */
 export function consoleFile(path: string): URL | undefined {
   const name = /^\/[a-z]*$/.test(path) ? 'index.html' : /^\/([\w-]+\.(?:js|css|svg))$/.exec(path)?.[1]
-  return name === undefined ? undefined : inPackage(`/web/console/dist/${name}`)
-}
-
-function inPackage(path: string): URL {
-  return new URL(`../../..${path}`, import.meta.url)
+  return name === undefined ? undefined : packageFile(`/web/console/dist/${name}`)
 }

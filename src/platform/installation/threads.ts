@@ -1,5 +1,6 @@
 import { Worker, type WorkerOptions } from 'node:worker_threads'
 import { THREAD_CODE } from '#thread-code'
+import { packageFile } from './package-file.ts'
 
 /** Entry module of a thread, as a path below `dist`. */
 export type Thread = 'platform/host/disk/disk-thread-main' | 'server/embedded-server-main'
@@ -12,6 +13,5 @@ export function startThread(thread: Thread, options: Pick<WorkerOptions, 'name' 
 
 /** A thread runs compiled code also when this file runs as source, because Node 20 cannot load TypeScript. */
 function moduleOf(thread: Thread): URL {
-  const dist = import.meta.url.endsWith('.ts') ? '../../../dist' : '../..'
-  return new URL(`${dist}/${thread}.js`, import.meta.url)
+  return packageFile(`/dist/${thread}.js`)
 }

@@ -9,6 +9,7 @@ import {
   shown,
   TIMER_MS_MAX,
   wholeNumberOption,
+  withReloadAdvice,
   withTimeout,
 } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
@@ -173,7 +174,7 @@ export async function openOutbox<Client extends object>(
 /** Checks the topics against those of the other outboxes on the same tables. Returns a function that undoes the registration. */
 function registerOutbox(where: string, client: object, { schema, topics }: OutboxOptions): () => void {
   const open = openOutboxes.get(identityOf(client)) ?? new Set()
-  for (const other of open) if (other.schema === schema) checkTopicNames(where, [...topics, ...other.topics])
+  for (const other of open) if (other.schema === schema) checkTopicNames(where, topics, other.topics)
 
   const entry = { topics, ...(schema !== undefined && { schema }) }
   openOutboxes.set(identityOf(client), open.add(entry))
@@ -242,7 +243,7 @@ export class LocalOutbox implements Outbox<unknown> {
     if (haveDifferentRoutes(topic, known)) {
       const allowed =
         'a handle with the Kafka producer and serialize function, or the broker, exchange and routing options of the one of that name that was passed to openOutbox'
-      throw invalidOption(where, 'topic', topic.name, allowed)
+      throw invalidOption(where, 'topic', topic.name, withReloadAdvice(allowed))
     }
     const checked = checkEvent(where, known, event, options, this.#maxEventBytes)
     const ordered = inCallOrder(this.#lastChecks.get(tx as object), checked.pending)

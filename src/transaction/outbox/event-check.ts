@@ -1,6 +1,12 @@
 // Everything that would keep the relay from publishing an event is refused here, while its transaction can still roll back.
 
-import { invalidOption, shown, wholeNumberOption } from '../../platform/base/index.ts'
+import {
+  invalidOption,
+  optionError,
+  shown,
+  wholeNumberOption,
+  withReloadAdvice,
+} from '../../platform/base/index.ts'
 import { txError } from '../../platform/sql/internal.ts'
 import { jsonOf } from '../run/json.ts'
 import { type EventTopic, haveDifferentRoutes, topicCheckOf } from './event-topic.ts'
@@ -26,17 +32,27 @@ export function resolveMaxEventBytes(where: string, given: number | undefined): 
 }
 
 /** Checks that a stored event can name each of the topics. */
-export function checkTopicNames(where: string, topics: readonly EventTopic[]): void {
+export function checkTopicNames(
+  where: string,
+  topics: readonly EventTopic[],
+  ofOpenOutbox: readonly EventTopic[] = [],
+): void {
   for (const topic of topics) {
     const { name } = topic
     // The names are part of each poll, so one that the database refuses would stop the events of all topics.
     if (typeof name !== 'string' || UNSTORABLE.test(name))
       throw invalidOption(where, 'the name of a topic', name, 'text without a NUL or a lone surrogate')
 
-    if (topics.some((other) => other.name === name && haveDifferentRoutes(topic, other))) {
-      const allowed =
-        'a different one for each exchange and route, and for each Kafka producer and serialize function, because an event is stored with only this name; the option routingKey keeps the routing key'
-      throw invalidOption(where, 'the name of a topic', name, allowed)
+    const conflicts = (other: EventTopic): boolean => other.name === name && haveDifferentRoutes(topic, other)
+    const allowed =
+      'a different one for each exchange and route, and for each Kafka producer and serialize function, because an event is stored with only this name; the option routingKey keeps the routing key'
+    if (topics.some(conflicts)) throw invalidOption(where, 'the name of a topic', name, allowed)
+    if (ofOpenOutbox.some(conflicts)) {
+      const text = `${where}: an earlier outbox on this client is still open, with another topic named ${shown(name)}; reuse or close that outbox`
+      throw optionError(
+        'OPTION_INVALID',
+        `${withReloadAdvice(text)}. Otherwise change the name: use ${allowed}`,
+      )
     }
   }
 }

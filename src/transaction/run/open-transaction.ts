@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { invalidOption, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { invalidOption, isFenbuError, shownError, withReloadAdvice } from '../../platform/base/index.ts'
 import { isSameObject, valueFor } from '../../platform/frameworks/index.ts'
 import { ISOLATION_LEVELS, isConflict, TransactionHolder, txError } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
@@ -130,7 +130,9 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
         'topic',
         topic.name,
         this.#topics.has(topic.name)
-          ? 'the handle that was passed to connect(), not another one of that name; app.topic(name) without options returns it, and in NestJS an entry of forFeature with only the name'
+          ? withReloadAdvice(
+              'the handle that was passed to connect(), not another one of that name; app.topic(name) without options returns it, and in NestJS an entry of forFeature with only the name',
+            )
           : 'one of the topics passed to connect()',
       )
 

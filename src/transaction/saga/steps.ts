@@ -8,6 +8,7 @@ import {
   describeError,
   invalidOption,
   STORED_ERROR_LENGTH_MAX,
+  withReloadAdvice,
   withTimeout,
 } from '../../platform/base/index.ts'
 import { isSameObject } from '../../platform/frameworks/index.ts'
@@ -109,8 +110,9 @@ export class Steps {
     functions: StepFunctions<Input, Result>,
     traits: Pick<SagaStep, 'holdsLocks'> = {},
   ): Step<Input, Result> {
-    if (typeof name !== 'string' || name === '' || this.#names.includes(name))
-      throw invalidOption('step', 'name', name, 'a non-empty name that no other step has')
+    const allowed = 'a non-empty name that no other step has'
+    if (typeof name !== 'string' || name === '') throw invalidOption('step', 'name', name, allowed)
+    if (this.#names.includes(name)) throw invalidOption('step', 'name', name, withReloadAdvice(allowed))
     checkRecord(`step ${name}`, 'functions', functions, '{ action, cancel }, and confirm if there is any')
     checkFunction(`step ${name}`, 'action', functions.action)
     checkFunction(`step ${name}`, 'cancel', functions.cancel)

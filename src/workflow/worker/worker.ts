@@ -1,6 +1,12 @@
 import { randomUUID } from 'node:crypto'
 import { runDetached } from '../../platform/async-context/index.ts'
-import { type BackgroundTask, describeError, invalidOption, withTimeout } from '../../platform/base/index.ts'
+import {
+  type BackgroundTask,
+  describeError,
+  invalidOption,
+  withReloadAdvice,
+  withTimeout,
+} from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { closeTask, PollDelay } from '../../platform/sql/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
@@ -114,7 +120,12 @@ export class Worker {
 
   define(where: string, definition: Definition): void {
     if (this.#shares.has(shareKeyOf(definition)))
-      throw invalidOption(where, 'version', definition.version, 'one that is not defined yet for this name')
+      throw invalidOption(
+        where,
+        'version',
+        definition.version,
+        withReloadAdvice('one that is not defined yet for this name'),
+      )
     const queues = RECORD_FORMATS.map((format) => queueOf(definition, format))
     this.#shares.set(shareKeyOf(definition), { definition, queues, executing: 0, reserved: 0 })
     this.#pollWithin(0)

@@ -18,7 +18,9 @@ describe('a listener', () => {
     await expect(openListener({ port })).rejects.toMatchObject({
       code: 'HOST_ADDRESS_IN_USE',
       outcome: 'not-executed',
-      message: `cannot listen on 127.0.0.1:${port}: another process listens there; use another port, or 0 for a free one`,
+      message: expect.stringContaining(
+        `cannot listen on 127.0.0.1:${port}: this or another process listens there; use another port, or 0 for a free one`,
+      ),
       cause: { code: 'EADDRINUSE' },
     })
   })

@@ -12,7 +12,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { type FenbuError, type FileErrorCode, fileError } from '../../base/index.ts'
+import { type FenbuError, type FileErrorCode, fileError, withReloadAdvice } from '../../base/index.ts'
 import { isRunning, type LockOwner, thisProcess } from './lock-owner.ts'
 
 // The lock of a data directory (ADR 0004). Node has no flock, so the lock is a file `lock.<number>` that identifies its
@@ -201,6 +201,10 @@ function judge(folder: string, path: string, watched: WatchedLock | undefined): 
     return { content, lifeline: trustedLifeline(folder, lock), verdict: 'unknown' }
   if (isAlive === undefined && watched?.content === content && watched.verdict !== 'alive')
     return watched.verdict === 'dead' ? undefined : watched
+  if (isAlive && lock.pid === process.pid) {
+    const text = `${folder} is already open in this process ${lock.pid}; reuse or close what has opened it, or use another folder`
+    throw fileError('FILE_LOCKED', withReloadAdvice(text))
+  }
   throw fileError(
     'FILE_LOCKED',
     `${folder} is in use by process ${lock?.pid} on ${lock?.machine.split(' ')[0]} (${path}); ` +

@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:net'
 import { runDetached } from '../../async-context/index.ts'
-import { wholeNumberOption } from '../../base/index.ts'
+import { wholeNumberOption, withReloadAdvice } from '../../base/index.ts'
 import { type Address, formatAddress } from '../address.ts'
 import { Connection } from '../connection/connection.ts'
 import type { ConnectionOptions } from '../connection/options.ts'
@@ -117,7 +117,9 @@ export function listen(server: Server, address: Address): Promise<void> {
 }
 
 const ADVICE: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'another process listens there; use another port, or 0 for a free one',
+  EADDRINUSE: withReloadAdvice(
+    'this or another process listens there; use another port, or 0 for a free one',
+  ),
   EACCES: 'this user may not use that port; take one above 1023',
   EADDRNOTAVAIL: 'this machine has no such address',
   ENOTFOUND: 'the name does not resolve',

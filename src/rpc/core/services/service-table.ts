@@ -1,3 +1,4 @@
+import { withReloadAdvice } from '../../../platform/base/index.ts'
 import type { DedupeStatus } from '../calls/key-table.ts'
 import type { MethodStatistics } from '../calls/method-statistics.ts'
 import type { RecentCalls } from '../calls/recent-calls.ts'
@@ -58,7 +59,9 @@ export class ServiceTable {
     if (versions.some((other) => other.group === service.group && other.version === service.version))
       throw rpcError(
         'RPC_ALREADY_PROVIDED',
-        `service ${service.service} ${service.version} in group ${service.group} is provided already; give this one another version or group, or withdraw that one first`,
+        withReloadAdvice(
+          `service ${service.service} ${service.version} in group ${service.group} is provided already; give this one another version or group, or withdraw that one first`,
+        ),
       )
     versions.push(service)
     this.#revision++
