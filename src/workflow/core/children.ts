@@ -3,6 +3,7 @@ import { assert, shown } from '../../platform/base/index.ts'
 import { awaited, cancelledByParent, runLabel, started } from './changes.ts'
 import type { ChildrenOperation, Procedure, Settlement } from './commands.ts'
 import { labelOf, newEntry } from './entries.ts'
+import { errorBytesOf, errorRoomAfter, withShortErrors } from './error-limit.ts'
 import { childrenExcessOf, excessOf } from './limits.ts'
 import type { OwnedRun } from './owned-run.ts'
 import {
@@ -127,9 +128,14 @@ function* storeOutcomes(run: OwnedRun, children: Children): Procedure<void> {
   run.progress(index, lastEntryOf(run.record))
 }
 
-/** Returns the last entry with the outcomes of its children. If they do not fit, the run becomes stuck, and the children are kept. */
+/**
+ * Returns the last entry with the outcomes of its children. If their results do not fit, the run becomes
+ * stuck, and the children are kept.
+ */
 function* collect(run: OwnedRun, children: Children): Procedure<Entry> {
-  const outcomes: StoredOutcome[] = []
+  const errorRoom = errorRoomAfter(run.record.journal.slice(0, -1))
+  let errorBytes = 0
+  let outcomes: StoredOutcome[] = []
   let entry = lastEntryOf(run.record)
 
   for (const keys of batchesOf(children, children.count)) {
@@ -138,7 +144,12 @@ function* collect(run: OwnedRun, children: Children): Procedure<Entry> {
 
     // Only a standby can show a child as unfinished again.
     if (found.some(isUnfinished)) return yield* run.release()
-    outcomes.push(...keys.map((key, position) => outcomeOf(key, found[position])))
+    const added = keys.map((key, position) => outcomeOf(key, found[position]))
+    outcomes.push(...added)
+
+    // Shortening after each batch bounds the memory too.
+    errorBytes += errorBytesOf(added)
+    if (errorBytes > errorRoom) outcomes = withShortErrors(outcomes, errorRoom)
     entry = withOutcomes(entry, outcomes)
 
     const what = `the outcomes of ${outcomes.length} of its ${children.count} children of ${shown(children.name)}`

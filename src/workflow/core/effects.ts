@@ -2,6 +2,7 @@
 import { assert } from '../../platform/base/index.ts'
 import type { Attempt, Call, EffectOperation, Procedure, Settlement, Write } from './commands.ts'
 import { labelOf, newEntry, reasonOf } from './entries.ts'
+import { errorRoomAfter, fitted } from './error-limit.ts'
 import { excessOf } from './limits.ts'
 import { BACKOFF_MS_MAX, type OwnedRun } from './owned-run.ts'
 import { type Defect, type Encoded, type Entry, needsCompensation, type Run, withEntry } from './run.ts'
@@ -173,7 +174,8 @@ export class Effect {
 
     const nowMs = run.world.nowMs()
     const failures = (this.#entry.failures ?? 0) + 1
-    const entry = { ...this.#entry, error, failures }
+    const errorRoom = errorRoomAfter(run.record.journal.slice(0, this.#index))
+    const entry = { ...this.#entry, error: fitted(error, errorRoom), failures }
     const state = isResultLost ? 'result-lost' : 'waiting'
     const becomesStuck = exhausted === 'stuck' && reason !== 'final' && !run.record.outcome
     if (becomesStuck && failures >= attempts) {

@@ -1,9 +1,9 @@
 // Each operation rewrites the whole row, so the size of a record is limited.
-import { type Defect, type Encoded, type RunRecord, type StoredOutcome, unreadSignals } from './run.ts'
+import { type Defect, type Encoded, type RunRecord, unreadSignals } from './run.ts'
 
 /** Most operations of one run, and most signals. */
 const ENTRIES_MAX = 1_000
-/** Most bytes of a run's input, results, errors and signals together. */
+/** Most bytes of a run's input, results and signals together. `error-limit.ts` limits its errors. */
 const VALUE_BYTES_MAX = 256 * 1024
 /** Most bytes of unread signals. Those with a key count only here, so senders cannot take the space of the next result. */
 const BACKLOG_BYTES_MAX = VALUE_BYTES_MAX / 2
@@ -51,17 +51,12 @@ export function bytesOf(value: Encoded | undefined): number {
   return value === undefined ? 0 : (value.length / 4) * 3
 }
 
-function outcomeBytesOf(outcome: StoredOutcome | undefined): number {
-  if (typeof outcome !== 'object') return bytesOf(outcome)
-  return bytesOf(outcome.data) + outcome.message.length + (outcome.cause?.length ?? 0)
-}
-
 function valueBytesOf(record: RunRecord): number {
   const { input, journal, signals, outcome, continued } = record
   let bytes = bytesOf(input) + bytesOf(continued?.firstInput)
-  for (const { value, error, progress, outcomes = [] } of journal) {
-    bytes += bytesOf(value) + bytesOf(progress) + outcomeBytesOf(error)
-    for (const each of outcomes) bytes += outcomeBytesOf(each)
+  for (const { value, progress, outcomes = [] } of journal) {
+    bytes += bytesOf(value) + bytesOf(progress)
+    for (const each of outcomes) if (typeof each === 'string') bytes += bytesOf(each)
   }
 
   // A signal without a key is remembered for ever, so its name counts too.
