@@ -64,8 +64,8 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     id: 'workflow gives up its slot without progress',
     file: `${CORE}/owned-run.ts`,
-    find: 'this.#hasProgressed && this.world',
-    replace: 'this.world',
+    find: 'this.hasProgressed ? this.world',
+    replace: 'heldMs >= 0 ? this.world',
     why: 'Runs with a slow replay would pass their slots around for ever.',
     ...SIMULATED,
   },

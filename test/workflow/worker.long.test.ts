@@ -118,6 +118,28 @@ it.each([
 })
 
 it.each([
+  ['alone', 0],
+  ['beside another workflow', 20],
+])('%s, a run waits behind its own backlog only after ten slow steps', async (_, others) => {
+  useVirtualTime()
+  await using workflows = await openWorkflows(memoryDatabase(), { concurrency: 1, pollMs: 10_000 })
+  let steps = ''
+  const render = workflows.define('render', async (flow, count) => {
+    for (let page = 0; page < count; page++)
+      await flow.step('page', () => virtualSleep(11_000).then(() => (steps += flow.id)))
+  })
+  const other = workflows.define('other', () => {})
+  for (const [id, count] of Object.entries({ a: 2, b: 11, c: 1 })) {
+    await render.start(id, count)
+    await vi.advanceTimersByTimeAsync(100)
+  }
+  for (let id = 0; id < others; id++) await other.start(id)
+
+  await vi.advanceTimersByTimeAsync(3 * MINUTE_MS)
+  expect(steps).toBe(`aa${'b'.repeat(10)}cb`)
+})
+
+it.each([
   [{ drainTimeoutMs: MINUTE_MS }, 'SIGTERM'],
   [{}, { drainTimeoutMs: MINUTE_MS }],
 ])('with the options %o, close(%o) waits for a long step', async (options, argument) => {

@@ -55,10 +55,10 @@ export class WorkerNode implements ModelNode<WorkflowTypes> {
       leaseMs: LEASE_MS,
       isStopping: false,
       isTesting: false,
-      isSlotWanted() {
+      requeueAtMs() {
         const isWanted = chance(random, simulation.settings.contended)
         if (isWanted) simulation.saw('slot given up')
-        return isWanted
+        return isWanted ? connections.nowMs() : undefined
       },
       nowMs: () => connections.nowMs(),
       token: () => connections.token(),

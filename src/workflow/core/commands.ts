@@ -154,8 +154,11 @@ export interface WorkerWorld {
   readonly isStopping: boolean
   /** For `fenbu/testing`: replay after every operation, and run each step twice. */
   readonly isTesting: boolean
-  /** True if a run that has had its slot for `heldMs` should leave it to a waiting one. */
-  isSlotWanted(run: Run, heldMs: number): boolean
+  /**
+   * The due time with which a run leaves its slot to a waiting one, after it has used the slot for `heldMs`
+   * and that many `operations`. Undefined if it keeps the slot.
+   */
+  requeueAtMs(run: Run, heldMs: number, operations: number): number | undefined
   /** The database's time, as a whole number. */
   nowMs(): number
   /** Returns a token that no process has used. */

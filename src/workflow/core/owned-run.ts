@@ -34,7 +34,8 @@ export class OwnedRun {
   #run: Run
   readonly #claimedMs: number
   #renewalMs: number
-  #hasProgressed = false
+  /** Number of attempts and waits that have ended during this execution. */
+  #operations = 0
   #mergedChanges = 0
 
   constructor(claimed: Run, world: WorkerWorld) {
@@ -75,7 +76,7 @@ export class OwnedRun {
 
   /** True if an attempt or a wait has ended during this execution. */
   get hasProgressed(): boolean {
-    return this.#hasProgressed
+    return this.#operations > 0
   }
 
   /** Changes an entry in memory. */
@@ -86,7 +87,7 @@ export class OwnedRun {
   /** Like `amend`, for the end of an attempt or a wait, which shows that the run is neither stuck nor crashing its workers. */
   progress(index: number, entry: Entry): void {
     this.#run = progressed(this.#run, withEntry(this.record, index, entry))
-    this.#hasProgressed = true
+    this.#operations++
   }
 
   /** Waits for the work that was started last, and renews the lease meanwhile. Undefined after each renewal. */
@@ -125,8 +126,8 @@ export class OwnedRun {
   *tryAnnounce(record: RunRecord, busyMs: number): Procedure<boolean> {
     // Each execution makes progress before it gives up its slot, so runs cannot pass a slot around for ever.
     const heldMs = this.world.nowMs() - this.#claimedMs
-    const givesUpSlot = this.#hasProgressed && this.world.isSlotWanted(this.#run, heldMs)
-    if (this.world.isStopping || givesUpSlot) return yield* this.release()
+    const dueMs = this.hasProgressed ? this.world.requeueAtMs(this.#run, heldMs, this.#operations) : undefined
+    if (this.world.isStopping || dueMs !== undefined) return yield* this.release(dueMs)
 
     const isStored = yield* this.tryStore(record, busyMs)
 
@@ -150,7 +151,7 @@ export class OwnedRun {
 
   committed({ run }: Write): void {
     this.#adopt(run)
-    this.#hasProgressed = true
+    this.#operations++
   }
 
   /** Releases the run until `dueMs`. */
@@ -168,9 +169,9 @@ export class OwnedRun {
     })
   }
 
-  /** Releases the run, which any worker may continue at once. */
-  *release(): Procedure<never> {
-    for (;;) yield* this.#tryWrite({ ...this.#run, owner: undefined, dueMs: this.world.nowMs() })
+  /** Releases the run, which any worker may continue at once. An earlier `dueMs` puts it ahead of others. */
+  *release(dueMs: number = this.world.nowMs()): Procedure<never> {
+    for (;;) yield* this.#tryWrite({ ...this.#run, owner: undefined, dueMs })
   }
 
   /** Releases the run as stuck. It is tried again after a backoff, unless it crashes its workers. */

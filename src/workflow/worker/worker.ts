@@ -46,13 +46,20 @@ interface Share {
   executing: number
   /** Slots of the claims and inserts in flight. */
   reserved: number
+  /** The due time of its first waiting run at the last poll. */
+  firstDueMs?: number | undefined
 }
 
 /** Time after the drain for returning the leases of rolled-back transactions, in ms. */
 const RELEASE_MS = 3_000
-/** Time after which a run leaves its slot to a workflow that has fewer slots, and to any waiting run, in ms. Each change costs a replay. */
+/**
+ * Time after which a run leaves its slot to a definition that has fewer slots, and to any other, in ms. Each
+ * change costs a replay.
+ */
 const UNEQUAL_SLICE_MS = 1_000
 const SLICE_MS = 10_000
+/** Operations that a run also gets before it waits behind the whole backlog of its own definition. */
+const SLICE_OPERATIONS = 10
 /** Most runs that one statement claims. */
 const CLAIMED_MAX = 100
 
@@ -94,7 +101,7 @@ export class Worker {
       leaseMs,
       isTesting,
       isStopping: false,
-      isSlotWanted: (run, heldMs) => this.#isSlotWanted(run, heldMs),
+      requeueAtMs: (run, heldMs, operations) => this.#requeueAtMs(run, heldMs, operations),
       nowMs: () => store.clock.nowMs(),
       token: randomUUID,
       jitter: Math.random,
@@ -196,6 +203,8 @@ export class Worker {
 
     const nowMs = this.#world.nowMs()
     this.#grace?.answered(nowMs)
+    for (const share of this.#shares.values())
+      share.firstDueMs = found.find(({ queue }) => share.queues.includes(queue))?.dueMs
     const dueQueues = found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue)
 
     // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
@@ -256,12 +265,21 @@ export class Worker {
     return { dueByMs, expiredByMs, except: expiring.map(({ claimed }) => claimed) }
   }
 
-  #isSlotWanted(run: Run, heldMs: number): boolean {
-    if (heldMs < UNEQUAL_SLICE_MS || this.#freeSlots > 0 || this.#backlog.size === 0) return false
-    if (heldMs >= SLICE_MS) return true
+  #requeueAtMs(run: Run, heldMs: number, operations: number): number | undefined {
+    if (heldMs < UNEQUAL_SLICE_MS || this.#freeSlots > 0 || this.#backlog.size === 0) return undefined
+    const nowMs = this.#world.nowMs()
+    if (isSliceOver(heldMs, operations)) return nowMs
 
-    const ownSlots = this.#shares.get(shareKeyOf(run))?.executing ?? 0
-    return [...this.#backlog].some(({ executing }) => executing < ownSlots)
+    const own = this.#shares.get(shareKeyOf(run))
+    const wantsSlot = (share: Share): boolean =>
+      share !== own && (heldMs >= SLICE_MS || share.executing < (own?.executing ?? 0))
+    if (![...this.#backlog].some(wantsSlot)) return undefined
+
+    // A short run stays ahead of its own backlog. The whole journal counts here, because a long run that
+    // other definitions keep interrupting would never use up a slice in one execution.
+    const { journal } = run.record
+    if (isSliceOver(nowMs - (journal[0]?.startedMs ?? nowMs), journal.length)) return nowMs
+    return Math.min(own?.firstDueMs ?? nowMs, nowMs) - 1
   }
 
   /**
@@ -353,6 +371,10 @@ export class Worker {
 
 function shareKeyOf({ name, version }: Pick<Run, 'name' | 'version'>): string {
   return `${version} ${name}`
+}
+
+function isSliceOver(elapsedMs: number, operations: number): boolean {
+  return elapsedMs >= SLICE_MS && operations >= SLICE_OPERATIONS
 }
 
 function isLimited({ definition }: Share): boolean {
