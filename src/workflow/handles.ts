@@ -81,21 +81,22 @@ export function runsOf<Result>(
     return { name, id: idOf(where, id) }
   }
 
-  async function apply(where: string, id: RunId, change: Change): Promise<void> {
-    const key = checkedKey(where, id)
-    worker.noteDue(await request(where, (signal) => store.change(key, change, signal)))
-  }
-
   return {
     name,
 
     async signal(id, signal, value, options = {}) {
       const where = `${name}.signal`
       checkKnownOptions(where, options, ['key'])
-      await apply(where, id, sending(where, signal, value, options.key))
+      const change = sending(where, signal, value, options.key)
+      const key = checkedKey(where, id)
+      worker.noteDue(await request(where, (deadline) => store.changeInTurn(key, change, deadline)))
     },
 
-    cancel: (id) => apply(`${name}.cancel`, id, cancelled),
+    async cancel(id) {
+      const where = `${name}.cancel`
+      const key = checkedKey(where, id)
+      worker.noteDue(await request(where, (signal) => store.change(key, cancelled, signal)))
+    },
 
     async restart(id) {
       const where = `${name}.restart`

@@ -87,6 +87,10 @@ export class Monitor {
       if (lastSuccessMs !== undefined) this.#noteSuccess(name, lastSuccessMs)
       if (failed === undefined) continue
       failedSchedules.add(name)
+
+      // A restarted or triggered tick can be among the failed runs too.
+      const repeated = problems.indexOf(`${runLabel(failed)} ${failureOf(failed.record)}`)
+      if (repeated >= 0) problems.splice(repeated, 1)
       problems.push(
         `the latest tick of the schedule ${shown(name)}, ${failed.id}, ${failureOf(failed.record)}`,
       )

@@ -59,6 +59,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
         version,
         run: run as WorkflowFunction,
         retry: resolveRetry(where, options.retry),
+        hasRetryOption: options.retry !== undefined,
         concurrency: concurrencyOf(where, options),
       })
       return workflowOf(runtime, name, version)
@@ -90,6 +91,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
           version: resolved.version,
           run,
           retry: resolveRetry(where, options.retry),
+          hasRetryOption: options.retry !== undefined,
           concurrency: concurrencyOf(where, options),
         },
         { ...resolved, name, retentionMs, next },

@@ -142,7 +142,9 @@ export class WorkflowOperator {
 
   /** Fails with `WORKFLOW_NOT_FOUND` or `WORKFLOW_RECORD_UNREADABLE`. */
   async report(key: RunKey, signal: AbortSignal): Promise<RunReport> {
-    return reportOf(await this.#row(key, signal), this.#nowMs)
+    const row = await this.#row(key, signal)
+    const hasParentCompleted = await new RunStore(this.#database).hasParentCompleted(runOf(row), signal)
+    return reportOf(row, this.#nowMs, hasParentCompleted)
   }
 
   retry(key: RunKey, signal: AbortSignal): Promise<RunState> {
@@ -257,6 +259,7 @@ export class WorkflowOperator {
     const error = state === 'failed' && outcome?.type === 'failed' ? outcome.error : undefined
     if (error && (error.isDeclared ?? isAnswer(errorOf(error)))) return false
 
+    // This refuses every child, because its parent may have done the work in another way.
     const change = state === 'failed' ? restarted : retried
     change(run, this.#nowMs)
     if (!isPreview)

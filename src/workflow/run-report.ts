@@ -52,10 +52,14 @@ export interface RepairReport {
 }
 
 /** Throws `WORKFLOW_RECORD_UNREADABLE`. */
-export function reportOf(row: RunRow, nowMs: number): RunReport {
+export function reportOf(row: RunRow, nowMs: number, hasParentCompleted = false): RunReport {
   const run = runOf(row)
   try {
-    return { ...statusOf(run, nowMs), attention: attentionOf(run, nowMs), actions: actionsOf(run, nowMs) }
+    return {
+      ...statusOf(run, nowMs),
+      attention: attentionOf(run, nowMs),
+      actions: actionsOf(run, nowMs, hasParentCompleted),
+    }
   } catch (cause) {
     const text = `${runLabel(run)} has an invalid record (${shownError(cause)}): restore or delete its row in ${TABLE}`
     throw workflowError('WORKFLOW_RECORD_UNREADABLE', text, { cause })
@@ -99,13 +103,13 @@ function attentionOf(run: Run, nowMs: number): ProblemKind | undefined {
   return isOverdue(run, nowMs) ? 'overdue' : undefined
 }
 
-function actionsOf(run: Run, nowMs: number): readonly RunAction[] {
+function actionsOf(run: Run, nowMs: number, hasParentCompleted: boolean): readonly RunAction[] {
   const { outcome, journal } = run.record
   const attention = attentionOf(run, nowMs)
   const hasRepair = repairOf(run, nowMs) !== undefined
   const actions: RunAction[] = []
   if (attention === 'stuck') actions.push({ type: 'retry' })
-  if (restartObstacleOf(run.record) === undefined) actions.push({ type: 'restart' })
+  if (restartObstacleOf(run.record, hasParentCompleted) === undefined) actions.push({ type: 'restart' })
   if (hasRepair) actions.push({ type: 'resolve' })
 
   // A second cancellation finishes a run that no worker has claimed since the first, if there is nothing to compensate.

@@ -1,8 +1,8 @@
 import { type BackgroundTask, describeError } from '../platform/base/index.ts'
 import { keepAlive, nodeTimers } from '../platform/engines/index.ts'
 import { closeTask } from '../platform/sql/internal.ts'
-import { inspected, isLogging, log, warn } from '../platform/telemetry/index.ts'
-import { type Run, runLabel, stateOf, workflowError } from './core/index.ts'
+import { isLogging, log } from '../platform/telemetry/index.ts'
+import { hasFailedUnexpectedly, type Run, stateOf, workflowError } from './core/index.ts'
 import { WorkflowMetrics } from './metrics.ts'
 import { Monitor } from './monitor.ts'
 import { resolveOptions, type Settings, type WorkflowsOptions } from './options.ts'
@@ -13,6 +13,7 @@ import { WorkflowDatabase } from './store/database.ts'
 import { RunStore } from './store/run-store.ts'
 import { workflowTask } from './tasks.ts'
 import { loggedErrorOf } from './values.ts'
+import { warnOfFailedRun } from './warnings.ts'
 import type { Definition } from './worker/running-function.ts'
 import { Worker } from './worker/worker.ts'
 
@@ -152,10 +153,9 @@ export class Runtime {
     if (outcome?.type === 'skipped') log('schedule.skipped', { workflow, id })
     if (outcome?.type !== 'failed') return
 
-    // No caller waits for a tick, so its failure must be visible even without a logger.
+    // No caller may be waiting for the run, so its failure must be visible even without a logger.
     const error = thrown ?? loggedErrorOf(outcome.error)
-    if (isTick && !isLogging())
-      warn(`${runLabel(run)} has failed`, { type: 'FenbuWorkflow', detail: inspected(error) })
+    if ((isTick || hasFailedUnexpectedly(record)) && !isLogging()) warnOfFailedRun(run, error)
     else log(isTick ? 'schedule.failed' : 'workflow.failed', { workflow, id, error })
   }
 }

@@ -101,7 +101,8 @@ export interface RunError {
 
 export function statusOf(run: Run, nowMs: number): RunStatus {
   const { name, id, version, dueMs, record } = run
-  const { outcome, problem, endedMs, parent, continued } = record
+  const { outcome, problem, endedMs, continued } = record
+  const parent = record.parent ?? record.formerParent
   const unread = new Set(unreadSignals(record))
   return {
     name,

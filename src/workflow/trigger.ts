@@ -79,7 +79,8 @@ export async function triggerTick(
     )
 
   for (let tickMs = at?.getTime() ?? nowMs; ; tickMs++) {
-    const run = newTick(settings, tickMs, nowMs)
+    const tick = newTick(settings, tickMs, nowMs)
+    const run: Run = at === undefined ? tick : { ...tick, record: { ...tick.record, isOutOfOrder: true } }
     if (await insertTick(store, run, signal)) return run
 
     const existing = await store.read(run, signal)

@@ -108,6 +108,7 @@ export interface WorkflowRuns<Result> {
   /**
    * Continues a failed run at its failed operation, with fresh attempts and the same step keys and signals. Fails with
    * `WORKFLOW_NOT_RESTARTABLE` if the run has not failed or has compensated anything, and with `WORKFLOW_NOT_FOUND`.
+   * A child can be restarted once its parent has completed, whose result does not change.
    */
   restart(id: RunId): Promise<void>
 }

@@ -1,10 +1,12 @@
 import { expect, it, vi } from 'vitest'
+import { openWorkflows } from '../../src/workflow/index.ts'
 import { closing, openShop } from '../platform/orm/databases.ts'
 import { defineAlbum } from '../workflow/fixtures/album.mjs'
-import { codeOf, HOUR_MS, open, recordWarnings } from '../workflow/setup.ts'
+import { codeOf, HOUR_MS, latch, open, recordWarnings } from '../workflow/setup.ts'
 import { buildRelease, importFrom } from './released-build.js'
 
 const released = await importFrom(await buildRelease('d5e4cd65'), 'fenbu/testing')
+const previous = await importFrom(await buildRelease('89c729c9'), 'fenbu/workflow')
 
 it.each(['postgres', 'mysql', 'sqlite'])(
   'on %s, 0.3.0 shares the runs of format 1, and leaves those of format 2 alone',
@@ -50,5 +52,64 @@ it.each(['postgres', 'mysql', 'sqlite'])(
     await upgraded.advance(3 * HOUR_MS)
     expect(await upgraded.define('order', order).result(1)).toBe(5)
     expect(await defineAlbum(upgraded).album.result(1)).toEqual(['a', 'late', 'quick', 'b'])
+  },
+)
+
+it.each(['postgres', 'mysql', 'sqlite'])(
+  'on %s, 0.4.0 continues a parent with shortened errors, and executes a restarted child',
+  async (dialect) => {
+    recordWarnings()
+    const { client, query } = await openShop('driver', dialect)
+    const worker = (openWith) => closing(openWith(client, { pollMs: 20 }))
+    const send = vi.fn().mockRejectedValue(Object.assign(new Error('down'), { data: 'x'.repeat(15_000) }))
+    const mail = (await worker(previous.openWorkflows)).define('mail', () => send())
+    const batch = async (flow) => {
+      const outcomes = await flow.all('mails', mail, Array(20).fill('Ada'))
+      await flow.waitFor('go')
+      return flow.step('count', () => outcomes.filter(({ error }) => error.message.startsWith('down')).length)
+    }
+
+    const old = await worker(previous.openWorkflows)
+    const digest = old.define('digest', batch)
+    await digest.start(1)
+    await expect.poll(async () => (await digest.status(1)).problem?.code).toBe('WORKFLOW_TOO_LARGE')
+    await old.close()
+
+    const current = await worker(openWorkflows)
+    current.define('digest', batch)
+    await expect.poll(async () => (await digest.status(1)).operations.length).toBe(2)
+    await current.close()
+    await digest.signal(1, 'go', true)
+    expect(await (await worker(previous.openWorkflows)).define('digest', batch).result(1)).toBe(20)
+
+    send.mockResolvedValue('sent')
+    const [id] = (await digest.status(1)).operations[0].children.ids
+    await current.handle('mail').restart(id)
+    expect(await mail.result(id)).toBe('sent')
+    expect((await current.handle('mail').status(id)).parent).toEqual({ name: 'digest', id: '1' })
+    expect(await query(`select id from fenbu_workflow where due_ms = ${Number.MAX_SAFE_INTEGER}`)).toEqual([])
+  },
+)
+
+it.each(['postgres', 'mysql'])(
+  'on %s, 0.4.0 and this version execute one batch together',
+  async (dialect) => {
+    const { client, insert, ids } = await openShop('driver', dialect)
+    const begun = [latch(), latch()]
+    const batches = []
+    for (const [index, openWith] of [previous.openWorkflows, openWorkflows].entries()) {
+      const workflows = await closing(openWith(client, { pollMs: 20, concurrency: 2 }))
+      const item = workflows.define('item', async (flow, id) => {
+        await flow.step('wait for both', () => begun[index].resolve() ?? Promise.all(begun))
+        await flow.sleep('change workers', 1)
+        await flow.transaction('insert', async (tx) => void (await insert(tx, id)))
+      })
+      batches.push(workflows.define('batch', (flow, items) => flow.all('items', item, items)))
+    }
+
+    const items = [...Array(40).keys()]
+    await batches[0].start(1, items)
+    expect(await batches[1].result(1)).toEqual(items.map(() => ({ state: 'completed' })))
+    expect(await ids()).toEqual(items)
   },
 )

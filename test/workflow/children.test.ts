@@ -248,3 +248,48 @@ it('a child that has the only slot begins no further step after a cancellation',
   expect(await codeOf(parent.result(1))).toBe('WORKFLOW_CANCELLED')
   expect(charge).not.toHaveBeenCalled()
 })
+
+it.each([
+  ['a TypeError', new TypeError('fetch failed'), 2],
+  ['a declared error', Declined('no'), 0],
+])('a parent that rethrows %s from flow.all fails and compensates', async (_, error, reported) => {
+  const compensate = vi.fn()
+  const { workflows, parent } = await family(
+    (flow) => flow.step('book', () => Promise.reject(error), { retry: { attempts: 1 } }),
+    async (flow, child) => {
+      await flow.step('charge', () => {}, { compensate })
+      throw (await flow.all('book', child, [1]))[0].error
+    },
+  )
+  expect(await parent.status(1)).toMatchObject({ state: 'failed', error: { message: error.message } })
+  expect(compensate).toHaveBeenCalledOnce()
+  expect(workflows.problems).toHaveLength(reported)
+})
+
+it('a failed child is restarted only by its id, once its parent has completed, and then expires', async () => {
+  const send = vi.fn().mockRejectedValue(new Error('down'))
+  const { db, workflows, parent, child, ids } = await family(
+    (flow, user) => (user === 'slow' ? flow.waitFor('go') : send()),
+    (flow, child) => flow.all('mails', child, ['Ada', 'slow']),
+  )
+  const operator = await WorkflowOperator.open(db, undefined)
+  const actions = async () => (await operator.report({ name: 'child', id: ids[0] }, signal)).actions
+  expect([await actions(), await codeOf(child.restart(ids[0]))]).toEqual([[], 'WORKFLOW_NOT_RESTARTABLE'])
+  await child.signal(ids[1], 'go', true)
+  await workflows.advance(0)
+
+  // The first restart comes before the end of the outage.
+  for (const isUp of [false, true]) {
+    const inBulk = await operator.continueAll({ workflow: 'child', state: 'failed', isPreview: false }).next()
+    expect(inBulk.value.refusal).toContain('by its id')
+    expect(await actions()).toEqual([{ type: 'restart' }])
+    if (isUp) send.mockResolvedValue('sent')
+    await child.restart(ids[0])
+    await workflows.advance(0)
+  }
+  expect(await child.status(ids[0])).toMatchObject({ result: 'sent', parent: PARENT })
+  expect([(await parent.result(1))[0].state, workflows.problems]).toEqual(['failed', []])
+
+  await workflows.advance(2 * HOUR_MS)
+  expect(await child.status(ids[0])).toBeUndefined()
+})

@@ -133,3 +133,17 @@ it('transactions that wait for a full pool leave its last connection to the rene
   ended.resolve()
   expect(begun).toEqual(['first'])
 })
+
+it('a renewal that waits for a full pool causes a warning', async () => {
+  const { client, close } = await openDatabase((await sharedPostgres()).url, 1)
+  onTestFinished(close)
+  const warned = latch()
+  const warning = recordWarnings()
+  const job = (await open(client, { leaseMs: 300 })).define('archive', async () => {
+    const connection = await client.connect()
+    warning.mockImplementation(warned.resolve)
+    return warned.finally(() => connection.release())
+  })
+  await job.start(1)
+  expect(await job.result(1)).toMatch(/renew its lease.*a pool of its own/)
+})

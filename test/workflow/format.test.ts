@@ -82,3 +82,21 @@ it('runs of format 2 continue with their children, their first input and their s
   await resize.signal(operations[1].children.ids[0], 'done', 'late')
   expect(await album.result(1)).toEqual(['a', 'late', 'quick', 'b'])
 })
+
+it('a stored child and a stored tick that have failed after a restart can be restarted again', async () => {
+  recordWarnings()
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  await workflows.advance(Date.parse('2090-01-01') - Date.now())
+  db.exec(readFileSync(new URL('fixtures/restarts-3.sql', import.meta.url), 'utf8'))
+
+  const parents = []
+  for (const { name, id } of db.prepare('select name, id from fenbu_workflow order by name').all()) {
+    const runs = workflows.define(name, () => Promise.reject(new Error('still down')))
+    await runs.restart(id)
+    parents.push((await runs.status(id)).parent)
+  }
+  await workflows.advance(0)
+  expect(parents).toEqual([{ name: 'digest', id: '1' }, undefined])
+  expect(workflows.problems).toEqual(Array(2).fill(expect.stringContaining('still down')))
+})

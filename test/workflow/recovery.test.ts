@@ -165,6 +165,27 @@ describe('problems', () => {
     expect(workflows.problems).toEqual([])
   })
 
+  it('names a failed tick for an earlier time, also after a later tick has succeeded', async () => {
+    recordLog()
+    const workflows = await open()
+    let work = typo
+    const report = workflows.schedule('report', NEVER, () => work(), { catchUpMs: 0 })
+    const problemsAfter = async (started) => {
+      await started
+      await workflows.advance(MINUTE_MS)
+      return workflows.problems.length
+    }
+    expect(await problemsAfter(report.trigger({ at: new Date('2020-01-01') }))).toBe(1)
+    const id = await report.trigger()
+    await workflows.advance(2 * HOUR_MS)
+    work = () => {}
+    expect(await problemsAfter(report.trigger())).toBe(0)
+
+    work = typo
+    expect(await problemsAfter(report.trigger({ at: new Date('2020-01-02') }))).toBe(1)
+    expect(await problemsAfter(report.restart(id))).toBe(2)
+  })
+
   it('names a schedule until a tick succeeds, also while later ticks are skipped or unfinished', async () => {
     recordLog()
     const workflows = await open()

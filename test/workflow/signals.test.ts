@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { RunStore } from '../../src/workflow/store/run-store.ts'
 import { codeOf, HOUR_MS, MINUTE_MS, open, recordWarnings } from './setup.ts'
 
 async function started(run) {
@@ -154,4 +155,19 @@ it.each([
   await order.cancel(1)
   await workflows.advance(0)
   expect(await order.status(1)).toMatchObject({ state: 'cancelled', signals: [{ isRead }] })
+})
+
+it('concurrent signals of one process take one write each, in order, also after one is refused', async () => {
+  const account = (await open()).handle('account')
+  await account.start(1)
+  const write = vi.spyOn(RunStore.prototype, 'replaceWithin')
+  onTestFinished(() => write.mockRestore())
+
+  const values = [1, 2, 'x'.repeat(200_000), 3, 4]
+  const codes = await Promise.all(
+    values.map((value, key) => codeOf(account.signal(1, 'job', value, { key }))),
+  )
+  expect(codes[2]).toBe('WORKFLOW_TOO_LARGE')
+  expect((await account.status(1)).signals.map(({ value }) => value)).toEqual([1, 2, 3, 4])
+  expect(write).toHaveBeenCalledTimes(4)
 })

@@ -107,12 +107,22 @@ export function retried(run: Run, nowMs: number): Run {
   return dueNow(run, nowMs)
 }
 
-/** Continues a failed run. Its failed operation keeps its key, because one of its attempts may have taken effect. */
-export function restarted(run: Run, nowMs: number): Run {
-  const obstacle = restartObstacleOf(run.record)
+/**
+ * Continues a failed run. Its failed operation keeps its key, because one of its attempts may have taken
+ * effect. A child is refused without `hasParentCompleted`.
+ */
+export function restarted(run: Run, nowMs: number, hasParentCompleted = false): Run {
+  const obstacle = restartObstacleOf(run.record, hasParentCompleted)
   if (obstacle !== undefined) throw notRestartable(run, obstacle)
 
-  const record = { ...run.record, outcome: undefined, endedMs: undefined }
+  const { parent, overlap } = run.record
+  const record: RunRecord = {
+    ...run.record,
+    ...(parent && { parent: undefined, formerParent: { name: parent.name, id: parent.id } }),
+    ...(overlap && { isOutOfOrder: true }),
+    outcome: undefined,
+    endedMs: undefined,
+  }
   const last = record.journal.at(-1)
   if (last?.state !== 'failed') return { ...run, dueMs: nowMs, record }
 
@@ -121,20 +131,18 @@ export function restarted(run: Run, nowMs: number): Run {
 }
 
 /** The reason why a run cannot be restarted, as a clause. Undefined if it can. */
-export function restartObstacleOf({
-  outcome,
-  endedMs,
-  journal,
-  areSignalsResolved,
-  parent,
-}: RunRecord): string | undefined {
+export function restartObstacleOf(
+  { outcome, endedMs, journal, areSignalsResolved, parent, formerParent }: RunRecord,
+  hasParentCompleted: boolean,
+): string | undefined {
   if (outcome === undefined) return 'it is unfinished'
   if (outcome.type !== 'failed') return `its outcome is "${outcome.type}"`
   if (endedMs === undefined) return 'it is being compensated'
 
-  // A parent may have undone its own work because of the failure, so the outcome of a child is final.
-  if (parent)
-    return `it is a child of ${runLabel(parent)}, which acts on its failure: start a run with another id`
+  // A parent that has not completed may undo its own work because of the failure, or has done so.
+  const starter = parent ?? formerParent
+  if (starter && !hasParentCompleted)
+    return `it is a child of ${runLabel(starter)}: restart it by its id once that run has completed, or else start a run with another id`
   const last = journal.at(-1)
   if (last?.children && last.state === 'failed')
     return `the child of ${labelOf(last)} has failed, which is final: start a run with another id`

@@ -87,7 +87,7 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_NOT_RESTARTABLE: {
     outcome: 'not-executed',
     meaning:
-      'The run has not failed, a part of it was undone, it is a child or has failed through one, or another tick of its schedule is unfinished.',
+      'The run has not failed, a part of it was undone, its parent has not completed, it has failed through flow.call, or another tick of its schedule is unfinished.',
     remedy:
       'Start a run with another id to repeat undone work. Restart a tick when the other one has ended. Use retry for a stuck run.',
   },

@@ -55,6 +55,10 @@ export interface RunRecord {
   /** True if an operator has dealt with the signals that the finished run never read. */
   readonly areSignalsResolved?: true
   readonly parent?: Parent | undefined
+  /** Replaces `parent` when a child is restarted, so that it ends and expires like any other run. */
+  readonly formerParent?: RunKey | undefined
+  /** True for a tick that was restarted or triggered for a given time, and so need not be the latest. */
+  readonly isOutOfOrder?: true | undefined
   readonly continued?: Continued | undefined
 }
 
@@ -198,9 +202,13 @@ export function hasFailedUnexpectedly({ outcome, endedMs }: RunRecord): boolean 
   return endedMs !== undefined && outcome?.type === 'failed' && outcome.error.isDeclared === false
 }
 
-/** The end of a run that is reported as failed for `FAILURE_REPORT_MS`. A tick is reported through its schedule instead. */
+/**
+ * The end of a run that is reported as failed for `FAILURE_REPORT_MS`. A regular tick is reported through its
+ * schedule instead, which shows only the latest one.
+ */
 export function reportedFailureMs(record: RunRecord): number | undefined {
-  return hasFailedUnexpectedly(record) && record.overlap === undefined ? record.endedMs : undefined
+  const isRegularTick = record.overlap !== undefined && !record.isOutOfOrder
+  return hasFailedUnexpectedly(record) && !isRegularTick ? record.endedMs : undefined
 }
 
 /** The unique column `mutex`, which keeps a schedule from having two unfinished runs. */

@@ -13,6 +13,7 @@ import {
   woken,
   workflowError,
 } from '../core/index.ts'
+import { warnOfReplayedFailures } from '../warnings.ts'
 import { writeChildren } from './children.ts'
 import type { DatabaseClock } from './clock.ts'
 import { backOff, type Query, type WorkflowDatabase } from './database.ts'
@@ -43,6 +44,8 @@ export class RunStore {
   readonly clock: DatabaseClock
   readonly #sql: RunSql
   readonly #table: string
+  /** By run: the end of the last call of `changeInTurn`. */
+  readonly #lastChanges = new Map<string, Promise<unknown>>()
 
   constructor(database: WorkflowDatabase) {
     this.database = database
@@ -141,11 +144,21 @@ export class RunStore {
   }
 
   /** Takes no lock and reads no record, because all children of a run ask for the same row. */
-  async isAnyCancelled(keys: readonly RunKey[], signal: AbortSignal): Promise<boolean> {
+  async hasAnyOutcome(
+    keys: readonly RunKey[],
+    type: 'cancelled' | 'completed',
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { source, values } = this.#byKey(keys)
     const text = `select outcome from ${source} limit ${keys.length}`
     const rows = await this.database.query<{ outcome: string | null }>(text, values, signal)
-    return rows.some(({ outcome }) => outcome === 'cancelled')
+    return rows.some(({ outcome }) => outcome === type)
+  }
+
+  /** That outcome is final, so the answer needs no lock. False for a run that is no child. */
+  async hasParentCompleted({ record }: Run, signal: AbortSignal): Promise<boolean> {
+    if (record.parent === undefined) return record.formerParent !== undefined
+    return this.hasAnyOutcome([record.parent], 'completed', signal)
   }
 
   /** Applies one of the core's changes, and returns the row after it. `known` saves the first read. Fails with `WORKFLOW_NOT_FOUND`. */
@@ -184,10 +197,30 @@ export class RunStore {
     }
   }
 
+  /** Like `change`, after the earlier calls for that run. Of concurrent writes, all but one would conflict. */
+  changeInTurn(key: RunKey, change: (run: Run, nowMs: number) => Run, signal: AbortSignal): Promise<Run> {
+    const id = keyOf(key)
+    const previous = this.#lastChanges.get(id) ?? Promise.resolve()
+    const changed = previous.then(() => this.change(key, change, signal))
+
+    const ended = Promise.allSettled([changed]).then(() => {
+      if (this.#lastChanges.get(id) === ended) this.#lastChanges.delete(id)
+    })
+    this.#lastChanges.set(id, ended)
+    return changed
+  }
+
   /** Like `change`, for a restart, with which a tick takes the mutex of its schedule again. */
   async restart(key: RunKey, signal: AbortSignal): Promise<Run> {
+    const found = await this.read(key, signal)
+    if (found === undefined) throw notFound(key)
+    const hasParentCompleted = await this.hasParentCompleted(found, signal)
+    const change = (run: Run, nowMs: number): Run => restarted(run, nowMs, hasParentCompleted)
+
     try {
-      return await this.change(key, restarted, signal)
+      const run = await this.change(key, change, signal, found)
+      warnOfReplayedFailures(run)
+      return run
     } catch (error) {
       if (isFenbuError(error)) throw error
 

@@ -63,7 +63,8 @@ export class Attempts {
 
   async step(call: StepCommand): Promise<Attempt> {
     const { steps, leaseMs } = this.#tools
-    const { timeoutMs } = this.#function.effectAt(call.index).operation
+    const { operation } = this.#function.effectAt(call.index)
+    const { timeoutMs } = operation
     const graceMs = Math.max(leaseMs, timeoutMs)
     if (call.step.operation === 'cancel') await steps.endOfActions(call.step)
 
@@ -78,6 +79,7 @@ export class Attempts {
         { signal, timeoutMs },
         graceMs,
       )
+      if (call.step.operation === 'action' && !signal.aborted) this.#function.noteReturn(operation)
       return this.#encoded(call, result)
     })
   }

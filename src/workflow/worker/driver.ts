@@ -2,6 +2,7 @@ import {
   backoffMs,
   isFenbuError,
   sleep,
+  type Timer,
   unlessCode,
   unreachable,
   withTimeout,
@@ -21,12 +22,15 @@ import {
   workflowError,
 } from '../core/index.ts'
 import { withDeadline } from '../store/database.ts'
+import { warnOfLateRenewal } from '../warnings.ts'
 import { Attempts, type AttemptTools } from './attempts.ts'
 import { type Definition, RunningFunction } from './running-function.ts'
 
 const READ_BACKOFF_MS = 50
 const STATEMENT_MS_MIN = 2_000
 const STATEMENT_MS_MAX = 120_000
+/** Least wait for the database that causes a warning, in ms. */
+const WARNING_MS_MIN = 500
 
 /** Executes one claimed run: it carries out the core's commands with SQL, timers and the application's functions. */
 export class Driver {
@@ -43,6 +47,8 @@ export class Driver {
   /** True while the function or a step runs. Unlike a transaction, neither can be stopped by force. */
   #isWorking = false
   #failures = 0
+  /** Runs until a statement is answered, also across the failures that the timeout of a full pool causes. */
+  #waitWarning: Timer | undefined
 
   constructor(claimed: Run, definition: Definition, world: WorkerWorld, tools: AttemptTools) {
     this.claimed = claimed
@@ -80,6 +86,7 @@ export class Driver {
       if (!signal.aborted) throw error
     } finally {
       freeConnection?.()
+      this.#waitWarning?.cancel()
     }
 
     this.abandon()
@@ -88,7 +95,7 @@ export class Driver {
 
   /** Tells the function through `flow.signal` that the process is closing. */
   requestStop(): void {
-    this.#function.requestStop(this.#interruption('is closing, and another one continues'))
+    this.#function.requestStop(this.#interruption('is closing, and another one continues'), true)
   }
 
   /** Rolls back a transaction, after which the execution releases its run. Other work in flight is abandoned. */
@@ -136,7 +143,7 @@ export class Driver {
       case 'read-children':
         return this.#untilAnswered((deadline) => store.findAll(command.keys, deadline))
       case 'check-ancestors':
-        return this.#untilAnswered((deadline) => store.isAnyCancelled(command.keys, deadline))
+        return this.#untilAnswered((deadline) => store.hasAnyOutcome(command.keys, 'cancelled', deadline))
       case 'change-child':
         return this.#untilAnswered((deadline) =>
           unlessCode(
@@ -197,10 +204,18 @@ export class Driver {
    * A renewal that is given up loses its place in the queue of a busy pool, so the first time limit is long. It still leaves a sixth
    * of the lease to renew it on another connection, in case the first one is silent. The limit then doubles.
    */
-  #statement<Result>(send: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+  async #statement<Result>(send: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    // A renewal begins with two thirds of the lease left, so this warns before the lease expires.
+    const warningMs = Math.max(WARNING_MS_MIN, Math.ceil(this.#tools.leaseMs / 3))
+    this.#waitWarning ??= nodeTimers.after(warningMs, () => warnOfLateRenewal(this.claimed, warningMs))
+
     const firstMs = Math.max(STATEMENT_MS_MIN, Math.ceil(this.#tools.leaseMs / 2))
     const timeoutMs = backoffMs(firstMs, STATEMENT_MS_MAX, this.#failures)
-    return withDeadline('storing a run', send, timeoutMs, this.#abandoned.signal)
+    const result = await withDeadline('storing a run', send, timeoutMs, this.#abandoned.signal)
+
+    this.#waitWarning?.cancel()
+    this.#waitWarning = undefined
+    return result
   }
 
   #failed(error: unknown): void {

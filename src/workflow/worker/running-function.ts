@@ -10,12 +10,14 @@ import {
   type Run,
   type Settlement,
   type StoredError,
+  type StoredOutcome,
   workflowError,
 } from '../core/index.ts'
 import type { Flow, WaitOptions } from '../flow.ts'
 import type { Retry } from '../options.ts'
-import { childOutcomeOf } from '../status.ts'
+import { type ChildOutcome, childOutcomeOf } from '../status.ts'
 import { decode, encodeResult, errorOf, loggedErrorOf, storedErrorOf } from '../values.ts'
+import { warnOfReturnAfterAbort, warnOfUnusedRetry } from '../warnings.ts'
 import { isAnswer, readableErrorOf } from './failures.ts'
 import { childrenOf, continuationOf, type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
 import { isInAttempt } from './transactions.ts'
@@ -26,6 +28,7 @@ export interface Definition extends Pick<Run, 'name' | 'version'> {
   readonly run: WorkflowFunction
   /** The defaults of its steps and transactions. */
   readonly retry: Retry
+  readonly hasRetryOption: boolean
   /** Most of its runs that this process executes at once. Infinity if only the limit of the process applies. */
   readonly concurrency: number
 }
@@ -65,6 +68,10 @@ export class RunningFunction {
   readonly #operationErrors = new Map<unknown, StoredError>()
   readonly #stop = new AbortController()
   #hasReadSignal = false
+  /** Unlike `#hasReadSignal`, it is not set by an interruptible step. */
+  #hasReadFlowSignal = false
+  /** True while a shutdown is the only reason to stop. After any other, a result has no effect. */
+  #isDraining = false
   #operations = 0
   #pending: Pending | undefined
   #onRequest: (request: Request) => void = () => {}
@@ -101,8 +108,15 @@ export class RunningFunction {
   }
 
   /** Aborts `flow.signal`. */
-  requestStop(reason: Error): void {
+  requestStop(reason: Error, isShutdown = false): void {
+    this.#isDraining = isShutdown && !this.#stop.signal.aborted
     this.#stop.abort(reason)
+  }
+
+  /** Warns if an action, or else a plain job, may have returned early because of a shutdown. */
+  noteReturn(step?: EffectOperation): void {
+    if (this.#isDraining && (step?.isInterruptible || this.#hasReadFlowSignal))
+      warnOfReturnAfterAbort(this.#run, step ? labelOf(step) : 'its function')
   }
 
   /** True if an error counts as the reaction to `flow.signal`. Libraries replace the reason of an abort by errors of their own. */
@@ -115,6 +129,7 @@ export class RunningFunction {
     try {
       const workflowFunction = this.#definition.run
       const result = await workflowFunction(this.#flow(), decode(this.#run.record.input))
+      if (this.#operations === 0) this.noteReturn()
       const encoded = encodeResult('the result of the function', result)
       end =
         typeof encoded === 'string'
@@ -137,6 +152,8 @@ export class RunningFunction {
     const isDeclared = ofOperation?.isDeclared ?? isAnswer(thrown)
     const error = { ...storedErrorOf(thrown), ...(causes && { causes }), isDeclared }
     this.thrown = causes ? loggedErrorOf(error) : thrown
+    if (this.#definition.hasRetryOption && this.#effects.size === 0 && !isDeclared)
+      warnOfUnusedRetry(this.#run)
 
     const location = /^\s+(at .{1,500})/m.exec(String(propertyOf(thrown, 'stack')))?.[1]
     return { type: 'threw', error, location, isBug: BUGS.includes(error.name) && !ofOperation }
@@ -147,7 +164,9 @@ export class RunningFunction {
     this.#pending = undefined
     if (!('error' in settlement)) {
       pending?.resolve(
-        'value' in settlement ? decode(settlement.value) : settlement.outcomes.map(childOutcomeOf),
+        'value' in settlement
+          ? decode(settlement.value)
+          : settlement.outcomes.map((each) => this.#outcomeOf(each)),
       )
       return
     }
@@ -155,6 +174,13 @@ export class RunningFunction {
     const error = errorOf(settlement.error)
     this.#operationErrors.set(error, settlement.error)
     pending?.reject(error)
+  }
+
+  #outcomeOf(stored: StoredOutcome): ChildOutcome<unknown> {
+    const outcome = childOutcomeOf(stored)
+    if (outcome.state === 'failed' && typeof stored === 'object')
+      this.#operationErrors.set(outcome.error, stored)
+    return outcome
   }
 
   #flow(): Flow {
@@ -173,7 +199,10 @@ export class RunningFunction {
           return operation
         })
 
-    const readSignal = (): AbortSignal => this.readSignal()
+    const readSignal = (): AbortSignal => {
+      this.#hasReadFlowSignal = true
+      return this.readSignal()
+    }
     return {
       id: this.#run.id,
       get signal() {

@@ -438,7 +438,7 @@ export const ENGLISH = {
     action: 'Action',
     restart: 'Restart',
     restartMeans:
-      'The run continues at its failed operation, with fresh attempts. Completed operations are not repeated. A job without steps runs again from its beginning.',
+      'The run continues at its failed operation, with fresh attempts. Completed operations are not repeated, and neither are the failed children of flow.all. A job without steps runs again from its beginning.',
     restarted: 'The run was restarted. A worker continues it at its next poll.',
     trigger: 'Run now',
     triggerMeans:

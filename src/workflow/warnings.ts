@@ -1,0 +1,43 @@
+// Warnings about single runs. An outage affects thousands at once, so each has a rate limit for each workflow.
+import { shown } from '../platform/base/index.ts'
+import { warnOfHook } from '../platform/telemetry/index.ts'
+import { labelOf, type Run, type RunKey, runLabel } from './core/index.ts'
+
+export function warnOfFailedRun(run: RunKey, error: unknown): void {
+  warnOfRun(run, 'failure', 'has failed', error)
+}
+
+export function warnOfUnusedRetry(run: RunKey): void {
+  const text =
+    'has thrown without having run a step, and the option retry applies only to its steps and transactions: put the work into flow.step'
+  warnOfRun(run, 'retry', text)
+}
+
+/** `work` names the step or the function. */
+export function warnOfReturnAfterAbort(run: RunKey, work: string): void {
+  const text = `was told to stop by close(), and ${work} has then returned, so it counts as completed: if its work can be unfinished, stop with signal.throwIfAborted(), and another process continues it`
+  warnOfRun(run, 'abort', text)
+}
+
+export function warnOfLateRenewal(run: RunKey, waitedMs: number): void {
+  const text = `has waited ${waitedMs} ms to renew its lease, and another process repeats its work if the lease expires: if the database is up, the pool is probably full, so give openWorkflows a pool of its own, and run the queries of steps and jobs on another`
+  warnOfRun(run, 'renewal', text)
+}
+
+/** Does nothing unless the journal of the restarted run has a failed outcome of `flow.all`. */
+export function warnOfReplayedFailures(run: Run): void {
+  for (const entry of run.record.journal) {
+    const failed = entry.outcomes?.filter((outcome) => typeof outcome === 'object').length
+    if (!failed) continue
+
+    const text = `was restarted, but the failed children of ${labelOf(entry)} (${failed} of ${shown(entry.children?.name)}) do not run again, and flow.all returns the same outcomes: to repeat their work, start a run with another id`
+    warnOfRun(run, 'restart', text)
+  }
+}
+
+function warnOfRun(run: RunKey, topic: string, predicate: string, error?: unknown): void {
+  warnOfHook(`${topic} ${run.name}`, 'FenbuWorkflow', () => ({
+    problem: `${runLabel(run)} ${predicate}`,
+    error,
+  }))
+}
