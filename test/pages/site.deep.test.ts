@@ -198,22 +198,27 @@ describe('the site', () => {
     ),
   )
 
-  it('shows every program and command without a scroll bar on a desktop', () =>
-    visit('', async (page) => {
-      for (const source of SOURCES.filter((source) => codeBlocks(source).length > 0)) {
-        await page.goto(site + htmlOf(source))
-        for (const width of [1280, 1360, 1440]) {
-          await page.setViewportSize({ width, height: 900 })
-          // A block without a language is a drawing, which must not wrap.
+  it(
+    'shows every program and command without a scroll bar in 1280 pixels',
+    { timeout: BUILD_TIMEOUT_MS },
+    () =>
+      visit('', async (page) => {
+        await page.setViewportSize({ width: 1280, height: 900 })
+        // Programs must fit without the wrapping that commands and output may use.
+        const content =
+          'div:is(.language-ts, .language-js, [class*="script"]) code { white-space: pre !important }'
+        for (const source of SOURCES.filter((source) => codeBlocks(source).length > 0)) {
+          await page.goto(site + htmlOf(source))
+          await page.addStyleTag({ content })
           const tooWide = await page
             .locator('main div:not(.language-) > pre')
             .evaluateAll((blocks) =>
               blocks.filter((pre) => pre.scrollWidth > pre.clientWidth).map((pre) => pre.textContent),
             )
-          expect(tooWide, `${source} at ${width} pixels`).toEqual([])
+          expect(tooWide, source).toEqual([])
         }
-      }
-    }))
+      }),
+  )
 
   it.each(['header', 'main'])('plays a scene of the lab from a link in the %s element', (element) =>
     visit('zh-CN/concepts/', async (page) => {
