@@ -3,6 +3,7 @@ export {
   type AppCertificates,
   type AppHealth,
   type AppStatus,
+  type AppTransactionsOptions,
   type CloseOnSignalOptions,
   type ConnectOptions,
   type ConnectTargets,
@@ -11,4 +12,5 @@ export {
   type ShutdownOptions,
 } from './app/index.ts'
 export { FenbuError, isFenbuError, type Outcome } from './platform/base/index.ts'
+export type { TlsOptions } from './platform/host/index.ts'
 export { type Logger, type LogRecord, useLogger } from './platform/telemetry/index.ts'

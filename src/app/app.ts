@@ -121,6 +121,8 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
 
 /** The argument of `App.reloadTls`. */
 export interface AppCertificates {
+  /** New certificates of the RPC server. */
   readonly provide?: ProviderCertificates
+  /** New certificates of the RPC client. */
   readonly consume?: Certificates
 }

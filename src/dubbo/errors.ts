@@ -69,7 +69,12 @@ export class JavaException extends FenbuError<'DUBBO_JAVA_EXCEPTION'> {
   constructor(
     javaClass: string,
     message: string | null,
-    options: { readonly fields?: Readonly<Record<string, unknown>>; readonly cause?: unknown } = {},
+    options: {
+      /** Further fields of the Java exception, by name. Default none. */
+      readonly fields?: Readonly<Record<string, unknown>>
+      /** The error that caused this one. */
+      readonly cause?: unknown
+    } = {},
   ) {
     const { fields = {}, cause } = options
     const text = message === null ? javaClass : `${javaClass}: ${message}`

@@ -8,6 +8,10 @@ const RESERVE_MS = 3_000
 
 /** A manually assigned worker id. Each process needs its own number and its own persistent file. */
 export interface FixedWorkerOptions {
+  /**
+   * The worker id, which must fit the worker bits of the layout. Two processes with the same one can repeat
+   * ids.
+   */
   readonly number: number
   /**
    * File that stores the reserved time, so that a clock rollback between two runs repeats no id. It is locked through

@@ -85,7 +85,12 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
   /** Returns the counter of this name, without I/O. On Redis its `add` fails with `LOCK_NOT_FENCED`. */
   counter(name: string): SharedCounter
   /** Resolves once the engine has answered; fails with `LOCK_UNREACHABLE`. */
-  ready(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
+  ready(options?: {
+    /** Longest wait, in ms. Default: the value given to `connect`, or 10 000. */
+    readonly timeoutMs?: number
+    /** Aborting ends the wait, and rejects with the signal's reason. */
+    readonly signal?: AbortSignal
+  }): Promise<void>
   /**
    * A step of an application's shutdown: ends every term and campaign of `lead`, and waits for their `work` up to
    * `timeoutMs`, by default its `ttlMs`. All other methods keep working. `willClose` promises that `close` follows without

@@ -53,6 +53,7 @@ export interface Consumer {
    * may await it. The pause outlasts a reconnect. Rejects with `MQ_CLOSED`, as `resume` and `resize` do.
    */
   pause(): Promise<void>
+  /** Takes messages again after `pause`. */
   resume(): Promise<void>
   /**
    * Changes `concurrency` or `prefetch`. A prefetch that is not given follows the concurrency, but not below the last given

@@ -8,6 +8,7 @@ import type { Definitions, DefinitionsOptions } from './topology/definitions.ts'
 export interface WaitOptions {
   /** Time limit, in ms. Default: the client's `sendTimeoutMs`. */
   readonly timeoutMs?: number
+  /** Aborting ends the wait, and rejects with the signal's reason. */
   readonly signal?: AbortSignal
 }
 

@@ -31,16 +31,19 @@ import { isToken } from './workflows/provider.ts'
  * an object can inject the providers of `imports` and of global modules.
  */
 export interface FenbuFeatureOptions extends Pick<ModuleMetadata, 'imports'> {
+  /** The remote services to inject with `@InjectService`. */
   readonly services?: readonly (
     | string
     | AnyServiceDefinition
     | ({ readonly service: string | AnyServiceDefinition } & ServiceOptions &
         FenbuOptionsFactory<ServiceOptions>)
   )[]
+  /** The queues to inject with `@InjectQueue`. */
   readonly queues?: readonly (
     | string
     | ({ readonly name: string } & QueueOptions & FenbuOptionsFactory<QueueOptions>)
   )[]
+  /** The topics to inject with `@InjectTopic`. */
   readonly topics?: readonly (
     | string
     | ({ readonly name: string } & TopicOptions & FenbuOptionsFactory<TopicOptions>)

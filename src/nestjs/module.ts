@@ -34,7 +34,9 @@ export interface FenbuModuleOptions extends ConnectOptions {
 }
 
 export interface FenbuModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'> {
+  /** The providers that `useFactory` gets as its arguments. Default none. */
   readonly inject?: FactoryProvider['inject']
+  /** Returns the options that `forRoot` takes. */
   readonly useFactory: (...injected: never[]) => FenbuModuleOptions | Promise<FenbuModuleOptions>
 }
 

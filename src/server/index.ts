@@ -10,6 +10,7 @@ export type {
 } from './backup/types.ts'
 export type { ClusterOptions, ConsensusName } from './cluster-options.ts'
 export type { ConnectionLimits } from './connection-limits.ts'
+export type { CoordinationServerOptions } from './coordination/index.ts'
 export * from './deprecated.ts'
 export { type EmbeddedServer, startEmbedded } from './embedded-server.ts'
 export { SERVER_ERRORS, type ServerErrorCode } from './errors.ts'

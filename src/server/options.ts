@@ -41,6 +41,10 @@ export interface ServerOptions {
   readonly host?: string
   /** The main port, which serves all protocols. Default 7430; 0 picks a free port. */
   readonly port?: number
+  /**
+   * The server's certificate and key, and its check of client certificates. Default: connections are in plain
+   * text.
+   */
   readonly tls?: TlsOptions
   /** Allows a non-loopback `host` without authentication. Default false. */
   readonly insecure?: boolean

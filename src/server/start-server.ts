@@ -23,7 +23,9 @@ export async function startServer(
     signal,
     onStarting,
   }: {
+    /** Aborting ends the start, closes what it has opened, and rejects with the signal's reason. */
     readonly signal?: AbortSignal
+    /** Gets the server before it is ready. */
     readonly onStarting?: (server: Pick<FenbuServer, 'reloadTls'>) => void
   } = {},
 ): Promise<FenbuServer> {

@@ -148,7 +148,13 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   }
 
   /** Logs a user out everywhere, except in the session with the id `except`. Resolves with the number of sessions ended. */
-  destroyAllOf(user: UserId, options: { readonly except?: string } = {}): Promise<number> {
+  destroyAllOf(
+    user: UserId,
+    options: {
+      /** Id of a session to keep, usually the current one. Default: all sessions end. */
+      readonly except?: string
+    } = {},
+  ): Promise<number> {
     return this.#run(async (repository) => {
       checkUser('destroyAllOf', user)
       checkKnownOptions('sessions.destroyAllOf', options, ['except'])

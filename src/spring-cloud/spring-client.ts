@@ -11,7 +11,7 @@ import { rpcError } from '../rpc/core/index.ts'
 import { withExactJson } from './exact-response.ts'
 import { encodeRequest, HttpLink, type HttpRequest, HttpResponse } from './http-link.ts'
 
-/** Options of `createSpringClient`. `registry` comes from `openSpringRegistry`. */
+/** Options of `createSpringClient`. `registry` comes from `openSpringRegistry`. @interface */
 export type SpringClientOptions = ForeignClientOptions
 
 /**
@@ -22,6 +22,7 @@ export type SpringServiceOptions = Omit<ServiceOptions, 'version' | 'group' | 'e
 
 /** The options of the standard `fetch` that apply, and those of a call. */
 export interface SpringRequestInit extends Omit<CallOptions, 'streamTimeoutMs' | 'sticky'> {
+  /** The HTTP method. Default `GET`. */
   readonly method?: string
   /** An object, a list of pairs, or `Headers`. An object's undefined values are left out. */
   readonly headers?: Readonly<Record<string, string | undefined>> | Iterable<readonly [string, string]>

@@ -10,7 +10,9 @@ import {
 
 /** A broker user for a test. */
 export interface TestUser {
+  /** The name with which the user logs in. */
   readonly name: string
+  /** The user's password, in plain text. */
   readonly password: string
   /** Regular expressions for names, by virtual host. Default: everything in every virtual host. */
   readonly permissions?: Readonly<

@@ -485,7 +485,10 @@ export class Transactions implements AsyncClosable {
    * still be run, and their own steps and events are completed. Resolves when those that are running now have ended, or
    * after `timeoutMs` (default 10 000).
    */
-  async stopRecovery(options?: { readonly timeoutMs?: number | undefined }): Promise<void> {
+  async stopRecovery(options?: {
+    /** Longest wait, in ms. Default 10 000. */
+    readonly timeoutMs?: number | undefined
+  }): Promise<void> {
     const timeoutMs = wholeNumberOption(
       'stopRecovery',
       'timeoutMs',

@@ -124,6 +124,8 @@ export interface SignalOptions {
 
 /** Options of `result`. They end only the wait, and never the run. */
 export interface ResultOptions {
+  /** Longest wait for the result, in ms. Default: no limit. */
   readonly timeoutMs?: number
+  /** Aborting ends the wait, and rejects with the signal's reason. */
   readonly signal?: AbortSignal
 }

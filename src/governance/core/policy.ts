@@ -30,9 +30,15 @@ import {
 export interface PolicyOptions {
   /** One or several rate limits; a call must pass all of them. */
   readonly limit?: LimitOptions | readonly LimitOptions[]
+  /** A fixed limit of concurrent calls, with an optional queue. Default: off. */
   readonly bulkhead?: BulkheadOptions
+  /**
+   * A circuit breaker, which rejects calls for a while after too many have failed or were slow. Default: off.
+   */
   readonly breaker?: BreakerOptions
+  /** A limit of concurrent calls that adapts to the measured latency. Default: off. */
   readonly adaptive?: AdaptiveOptions
+  /** Rejects calls while the event loop is delayed, those of low priority first. Default: off. */
   readonly shedding?: SheddingOptions
   /** Timeout of a call, including time spent waiting for admission, in ms. Default: none. */
   readonly timeoutMs?: number

@@ -20,15 +20,41 @@ import { type ResolvedRetryOptions, type RetryOptions, resolveRetryOptions } fro
 
 /** The result to return when a call was rejected or failed. */
 export type FallbackOptions<Answer> =
-  | { readonly type: 'call'; readonly call: (error: unknown, key: string) => Answer | Promise<Answer> }
-  | { readonly type: 'value'; readonly value: Answer }
-  /** The last answer that this key got, for up to `entriesMax` keys (default 1 000) and `maxAgeMs` (default 60 000). */
-  | { readonly type: 'last-good'; readonly entriesMax?: number; readonly maxAgeMs?: number }
+  | {
+      /** Computes the result with a function. */
+      readonly type: 'call'
+      /** Gets the error and the call's key, and returns the result. */
+      readonly call: (error: unknown, key: string) => Answer | Promise<Answer>
+    }
+  | {
+      /** Returns a fixed result. */
+      readonly type: 'value'
+      /** The result. */
+      readonly value: Answer
+    }
+  | {
+      /** Returns the last successful result for the call's key. */
+      readonly type: 'last-good'
+      /** Most keys whose results are kept. Default 1 000. */
+      readonly entriesMax?: number
+      /** Time for which a result is kept, in ms. Default 60 000. */
+      readonly maxAgeMs?: number
+    }
 
 /** The result to return without making the call. */
 export type MockOptions<Answer> =
-  | { readonly type: 'call'; readonly call: (key: string) => Answer | Promise<Answer> }
-  | { readonly type: 'value'; readonly value: Answer }
+  | {
+      /** Computes the result with a function. */
+      readonly type: 'call'
+      /** Gets the call's key, and returns the result. */
+      readonly call: (key: string) => Answer | Promise<Answer>
+    }
+  | {
+      /** Returns a fixed result. */
+      readonly type: 'value'
+      /** The result. */
+      readonly value: Answer
+    }
 
 export interface GuardOptions<Answer = never> extends PolicyOptions {
   /** Name for error messages and `status()`. Default `guard`. */
@@ -43,9 +69,11 @@ export interface GuardOptions<Answer = never> extends PolicyOptions {
    * retry budget. Default: off.
    */
   readonly hedge?: HedgeOptions
+  /** The result to return when a call was rejected or failed. Default: the caller gets the error. */
   readonly fallback?: FallbackOptions<Answer>
   /** Selects the errors that use the fallback. Default: all. The caller's own abort never does. */
   readonly fallbackWhen?: (error: unknown) => boolean
+  /** The result to return without making the call. Default: off. */
   readonly mock?: MockOptions<Answer>
   /** Selects the errors that the breaker counts as failures. Default: all but a NestJS `HttpException` below 500 or `RpcException`, also as `RPC_HTTP_EXCEPTION`. */
   readonly isFailure?: (error: unknown) => boolean

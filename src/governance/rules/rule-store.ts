@@ -31,13 +31,15 @@ export interface RuleStore {
   rollback(version: number): Promise<number>
 }
 
-/**
- * Creates a rule store, which never closes the client. `root`: top-level znode, default `fenbu`. `wallMs`: clock for
- * timestamps.
- */
+/** Creates a rule store, which never closes the client. */
 export function ruleStore(
   client: CoordinationClient,
-  options: { readonly root?: string; readonly wallMs?: () => number } = {},
+  options: {
+    /** Name of the top-level znode. Default `fenbu`. */
+    readonly root?: string
+    /** Clock for timestamps. Default `Date.now`. */
+    readonly wallMs?: () => number
+  } = {},
 ): RuleStore {
   checkClient('ruleStore', client)
   checkKnownOptions('ruleStore', options, ['root', 'wallMs'])

@@ -33,7 +33,12 @@ export interface LimitStore extends AsyncClosable {
   /** The error of a failed request, while some limits follow their `whenStoreDown`; otherwise undefined. */
   readonly problem: Error | undefined
   /** Resolves once the store has answered. Default time limit 5 000 ms, after which the store counts as down. */
-  ready(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
+  ready(options?: {
+    /** Longest wait, in ms. Default 5 000. */
+    readonly timeoutMs?: number
+    /** Aborting ends the wait, and rejects with the signal's reason. */
+    readonly signal?: AbortSignal
+  }): Promise<void>
 }
 
 const TIMEOUT_MS_DEFAULT = 500

@@ -32,6 +32,7 @@ export interface KvCallOptions {
 }
 
 export interface KvReadOptions extends KvCallOptions {
+  /** Consistency of this read. Default: the client's `consistency`. */
   readonly consistency?: Consistency
 }
 

@@ -22,7 +22,9 @@ import type { ApBackend, ApTarget, Call, Link } from './backend.ts'
 
 /** Options of an AP data set. */
 export interface ApOptions<Type extends ApType = ApType> {
+  /** Selects an AP data set: each server accepts writes during a partition, and they are merged later. */
   readonly consistency: 'ap'
+  /** The data type, which decides how concurrent writes are merged. */
   readonly type: Type
   /**
    * Time within which all servers should have each other's writes, in ms, from 1 000. Default 5 000. A server that

@@ -28,6 +28,7 @@ import type { Call, Link } from './backend.ts'
 
 /** Options of a CP data set. */
 export interface CpOptions<Value = unknown> {
+  /** Selects a CP data set: each write needs a majority of the servers. */
   readonly consistency: 'cp'
   /** Default level of reads. Default `linearizable`. */
   readonly read?: ReadLevel
@@ -59,7 +60,12 @@ export interface CpWatchOptions {
    */
   readonly afterVersion?: number
   /** Resumes an earlier watch after this change of it, also within an atomic write. */
-  readonly afterChange?: { readonly key: string; readonly version: number }
+  readonly afterChange?: {
+    /** Key of the last change that was handled. */
+    readonly key: string
+    /** Version of that change. */
+    readonly version: number
+  }
   /** Ends the iteration. */
   readonly signal?: AbortSignal
 }
@@ -140,6 +146,7 @@ export class CpDataSet<Value = unknown> {
     this.#format = new ValueFormat(name, schema)
   }
 
+  /** Reads a key's value with its version. Resolves with undefined if the key does not exist. */
   async get(key: string, options: CpReadOptions = {}): Promise<Versioned<Value> | undefined> {
     const call = callOf(this.#link, options, READ_OPTIONS)
     const level = levelOf(options.read, this.#read)

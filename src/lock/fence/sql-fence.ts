@@ -7,6 +7,7 @@ import { fencedOff } from './memory-fence.ts'
 export type SqlDialect = 'postgres' | 'mysql' | 'sqlite'
 
 export interface SqlFenceOptions {
+  /** SQL dialect of the protected database. `mysql` includes MariaDB. */
   readonly dialect: SqlDialect
   /** Name of the table, in letters, digits and `_`; it may be qualified, as `shop.fenbu_fence`. Default `fenbu_fence`. */
   readonly table?: string

@@ -44,5 +44,6 @@ export interface WorkerOptions {
   readonly ttlMs?: number
   /** Time to wait while all worker ids are taken or reserved, in ms; 0 tries each one once. */
   readonly timeoutMs?: number
+  /** Aborting ends the wait, and rejects with the signal's reason. */
   readonly signal?: AbortSignal
 }

@@ -38,7 +38,9 @@ export interface ChannelHandlers {
 
 /** Exchange and routing key of a publish. */
 export interface PublishTo {
+  /** Name of the exchange. The empty name is the default exchange, which routes by queue name. */
   readonly exchange: string
+  /** The key by which the exchange routes the message. */
   readonly routingKey: string
   /** Makes the broker return an unroutable message instead of dropping it. Default false. */
   readonly mandatory?: boolean
@@ -103,7 +105,10 @@ export class Channel {
   /** Fetches one message (`basic.get`); undefined if the queue is empty. Rejects as `call` does. */
   get(
     queue: string,
-    options: { readonly noAck?: boolean } = {},
+    options: {
+      /** True to have the broker remove the message without an acknowledgement. Default false. */
+      readonly noAck?: boolean
+    } = {},
   ): Promise<ReceivedMessage<'basic.get-ok'> | undefined> {
     const answers = ['basic.get-ok', 'basic.get-empty']
     return this.#request('basic.get', { queue, ...options }, answers) as Promise<

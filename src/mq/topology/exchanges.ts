@@ -17,6 +17,7 @@ export type ExchangeType = 'topic' | 'direct' | 'fanout' | 'headers'
 
 /** A binding that routes messages from an exchange to a queue or subscription. */
 export interface QueueBinding {
+  /** Name of the exchange from which the messages come. */
   readonly exchange: string
   /** If given, the exchange is created as a durable one of this type if it does not exist. Default: it must exist. */
   readonly exchangeType?: ExchangeType

@@ -28,7 +28,15 @@ export class FenbuError<Code extends string = string> extends Error {
   readonly code: Code
   readonly outcome: Outcome
 
-  constructor(code: Code, outcome: Outcome, message: string, options: { readonly cause?: unknown } = {}) {
+  constructor(
+    code: Code,
+    outcome: Outcome,
+    message: string,
+    options: {
+      /** The error that caused this one. */
+      readonly cause?: unknown
+    } = {},
+  ) {
     super(message, options)
     this.name = 'FenbuError'
     this.code = code

@@ -49,8 +49,11 @@ export interface InstanceList {
 
 /** The fields that a provider passes to `register`. */
 export interface InstanceDescription {
+  /** Name of the service. */
   readonly service: string
+  /** Host name or IP address at which consumers reach the instance. */
   readonly host: string
+  /** Port at which consumers reach the instance. */
   readonly port: number
   /** Default `1.0.0`. */
   readonly version?: string
@@ -66,6 +69,8 @@ export interface InstanceDescription {
 
 /** The fields that can change while an instance is registered. */
 export interface InstanceChange {
+  /** The instance's share of the calls, relative to the other instances. Default: unchanged. */
   readonly weight?: number
+  /** `draining` tells consumers to stop sending new calls. Default: unchanged. */
   readonly state?: InstanceState
 }

@@ -345,7 +345,12 @@ function serviceChoices(where: string, options: ServiceOptions): ServiceChoices 
 
 /** Options for one call, or for all calls of a proxy returned by `with`. */
 export interface CallOptions {
+  /**
+   * Timeout over all attempts, until the response arrives or the stream opens, in ms. Defaults to the
+   * service's, or else the client's.
+   */
   readonly timeoutMs?: number
+  /** Maximum lifetime of an open stream, in ms. Defaults to the service's, or else the client's. */
   readonly streamTimeoutMs?: number
   /** Aborting rejects the call, or ends its stream, with the signal's reason and cancels the handler. */
   readonly signal?: AbortSignal
@@ -390,6 +395,7 @@ export interface OutgoingCall {
 
 /** The changes that a client's interceptor can pass to `next`: other arguments, and options as for `with`. */
 export interface OutgoingCallChanges extends Omit<CallOptions, 'signal'> {
+  /** Replaces the arguments of the call. */
   readonly args?: readonly unknown[]
 }
 
@@ -401,9 +407,13 @@ export type ClientInterceptor = Interceptor<OutgoingCall, OutgoingCallChanges>
 
 /** Options of `invoke` and `broadcast`: call options, and the service options that apply to one call. */
 export interface InvokeOptions extends CallOptions {
+  /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default all. */
   readonly version?: string
+  /** The group of instances to call. Default `default`. */
   readonly group?: string
+  /** Maximum number of retries, made only when retrying is safe. Default 2; 0 to 10. */
   readonly retries?: number
+  /** Load-balancing strategy. Default `p2c`. */
   readonly loadBalance?: BalancerName
   /** Declares the method idempotent in every version that `version` allows. */
   readonly idempotent?: boolean

@@ -41,7 +41,10 @@ export async function restoreData(
   path: string,
   address: string | undefined,
   ledger: string,
-  options: { readonly newLedger?: boolean } = {},
+  options: {
+    /** Creates the ledger. Pass it only for the first restore. Default false. */
+    readonly newLedger?: boolean
+  } = {},
 ): Promise<ServerIdentity> {
   const { restored } = await import('../restoration.ts')
   return await restored(path, address, ledger, options.newLedger === true)

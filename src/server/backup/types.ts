@@ -11,6 +11,7 @@ export interface BackupProgress {
 }
 
 export interface ProgressOptions {
+  /** Called repeatedly with the current phase and the bytes that it has processed. */
   readonly onProgress?: (progress: BackupProgress) => void
   /** Aborting removes what was written so far, and rejects with the signal's reason. */
   readonly signal?: AbortSignal
@@ -22,8 +23,11 @@ export interface BackupOptions extends ProgressOptions {
   readonly servers: readonly string[]
   /** The credentials of the cluster's members. For a standalone server, `secret` is its `adminSecret`. */
   readonly credentials?: {
+    /** The cluster's `secret`, or the `adminSecret` of a standalone server. */
     readonly secret?: string
+    /** Name that the members' certificates carry and clients' certificates do not. */
     readonly certificateName?: string
+    /** TLS options of the connection, if the servers listen with TLS. */
     readonly tls?: TlsOptions
   }
   /** Time limit for each response, in ms. The first one waits for the server's snapshots. Default 120 000. */

@@ -23,13 +23,14 @@ import { type IdempotentContext, type RunningStep, signalOf } from '../saga/step
 import { markGuarded } from '../saga/unstarted-actions.ts'
 import { NODE_WORLD } from '../world.ts'
 
-/** Options of `openInbox`. */
+/** Options of `openInbox`. @interface */
 export type InboxOptions = LocalOptions
 
 /** One delivery of a message to a consumer. */
 export interface InboxDelivery {
   /** The name under which the message is recorded. Each consumer has its own records. */
   readonly consumer: string
+  /** The id by which a redelivery is recognised. */
   readonly messageId: string | undefined
   /** If given, a different message with the same id fails with `TX_KEY_REUSED`. */
   readonly message?: unknown

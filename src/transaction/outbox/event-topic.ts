@@ -13,7 +13,14 @@ export interface EventTopic<Event = never> {
    */
   checkOutboxEvent?(
     event: Event,
-    options: { readonly key?: string; readonly at?: Date; readonly headers?: StoredHeaders },
+    options: {
+      /** The event's ordering key, if it has one. */
+      readonly key?: string
+      /** Earliest time of delivery, if the event is delayed. */
+      readonly at?: Date
+      /** The event's headers, if it has any. */
+      readonly headers?: StoredHeaders
+    },
   ): void | Promise<void>
   /**
    * Resolves only when the destination has durably accepted the event, which the relay then deletes. After a rejection the relay
@@ -24,9 +31,11 @@ export interface EventTopic<Event = never> {
     options: {
       /** The same in each attempt. The receiver needs it to deduplicate. */
       readonly messageId: string
+      /** The headers to send with the event. */
       readonly headers: StoredHeaders & { readonly 'fenbu-gid': string }
       /** Time after which the call must reject, in ms. */
       readonly timeoutMs: number
+      /** The event's ordering key, if it has one. */
       readonly key?: string
       /** Earliest time of delivery. A destination without delays must refuse it in `checkOutboxEvent`. */
       readonly at?: Date

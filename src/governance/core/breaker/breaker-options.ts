@@ -4,6 +4,7 @@ import { Fields } from '../fields.ts'
 export interface BreakerOptions {
   /** Length of the sliding window, in ms; or set `windowCalls` for a count-based window. Default 10 000 ms. */
   readonly windowMs?: number
+  /** Length of the sliding window as a number of calls, instead of `windowMs`. */
   readonly windowCalls?: number
   /**
    * Calls that the window must hold before the breaker can open. Default 20, or `windowCalls` if that is less. Too

@@ -20,35 +20,57 @@ export const COLD_FACTOR_DEFAULT = 3
 /** Keys with a limiter of their own; each costs a few hundred bytes. */
 export const LIMIT_KEYS_MAX = 1_000_000
 
-interface Keyed {
-  /**
-   * Limits each `key` of the calls separately, for up to this many keys. Further keys share one limit. A provider counts
-   * an authenticated caller by its principal, unless the service has `limitBy: 'key'`.
-   */
-  readonly keysMax?: number
-}
-
-/** One rate limit. */
+/**
+ * One rate limit. With `keysMax`, further keys share one limit, and a provider counts an authenticated caller
+ * by its principal, unless the service has `limitBy: 'key'`.
+ */
 export type LimitOptions =
-  /** Allows bursts up to `burst` (default `perSecond`, at least 1), then `perSecond`. With `shared`, for all processes together. */
-  | ({
+  | {
+      /** Allows a burst, and then a steady rate. */
       readonly type: 'token-bucket'
+      /** Permits that are added to the bucket each second. */
       readonly perSecond: number
+      /** Capacity of the bucket. Default `perSecond`, and at least 1. */
       readonly burst?: number
+      /** Applies the limit to all processes together. Default: to each process. */
       readonly shared?: SharedLimitOptions
-    } & Keyed)
-  /** At most `permits` in any `windowMs` (default 1 000). */
-  | ({ readonly type: 'sliding-window'; readonly permits: number; readonly windowMs?: number } & Keyed)
-  /** Spaces calls evenly; a call waits up to `maxWaitMs` (default 500). */
-  | ({ readonly type: 'pacing'; readonly perSecond: number; readonly maxWaitMs?: number } & Keyed)
-  /** Evenly spaced, from `perSecond / coldFactor` (default 3) up to `perSecond` within `warmUpMs` (default 10 000). */
-  | ({
-      readonly type: 'warm-up'
+      /** Limits each `key` of the calls separately, for up to this many keys. Default: one limit. */
+      readonly keysMax?: number
+    }
+  | {
+      /** Allows a number of calls in any window of time. */
+      readonly type: 'sliding-window'
+      /** Most permits in one window. */
+      readonly permits: number
+      /** Length of the window, in ms. Default 1 000. */
+      readonly windowMs?: number
+      /** Limits each `key` of the calls separately, for up to this many keys. Default: one limit. */
+      readonly keysMax?: number
+    }
+  | {
+      /** Spaces calls evenly. */
+      readonly type: 'pacing'
+      /** Calls per second. */
       readonly perSecond: number
-      readonly warmUpMs?: number
-      readonly coldFactor?: number
+      /** Longest wait of a call for its turn, in ms. Default 500. */
       readonly maxWaitMs?: number
-    } & Keyed)
+      /** Limits each `key` of the calls separately, for up to this many keys. Default: one limit. */
+      readonly keysMax?: number
+    }
+  | {
+      /** Spaces calls evenly, at a rate that starts low and rises. */
+      readonly type: 'warm-up'
+      /** Calls per second after the warm-up. */
+      readonly perSecond: number
+      /** Time in which the rate rises to `perSecond`, in ms. Default 10 000. */
+      readonly warmUpMs?: number
+      /** The rate starts at `perSecond / coldFactor`. Default 3. */
+      readonly coldFactor?: number
+      /** Longest wait of a call for its turn, in ms. Default 500. */
+      readonly maxWaitMs?: number
+      /** Limits each `key` of the calls separately, for up to this many keys. Default: one limit. */
+      readonly keysMax?: number
+    }
 
 export type ResolvedLimitOptions = ResolvedLimit & { readonly keysMax: number | undefined }
 

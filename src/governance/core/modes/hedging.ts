@@ -11,10 +11,14 @@ export const HEDGE_ATTEMPTS_MAX = 2
 
 /** Hedging: starts a second attempt while a slow first one is still in flight. Only for idempotent calls. */
 export type HedgeOptions =
-  /** Hedges after a fixed delay, in ms. */
-  | { readonly delayMs: number }
-  /** Hedges after this percentile of the measured latency. Default 0.95. */
-  | { readonly percentile?: number }
+  | {
+      /** Hedges after this fixed delay, in ms. */
+      readonly delayMs: number
+    }
+  | {
+      /** Hedges after this percentile of the measured latency. Default 0.95. */
+      readonly percentile?: number
+    }
 
 export interface HedgePolicy {
   /** A fixed delay in ms, or a latency percentile between 0 and 1. */

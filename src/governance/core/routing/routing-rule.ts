@@ -17,6 +17,7 @@ export interface RoutedCall {
 export interface CallMatch {
   /** A name, or a prefix followed by `*`. */
   readonly method?: string
+  /** Entries that the call's metadata must have. */
   readonly metadata?: Readonly<Record<string, string>>
 }
 
@@ -26,7 +27,9 @@ export interface RouteTarget {
   readonly weight?: number
   /** A version or a version prefix: `1.4` matches every 1.4.x. */
   readonly version?: string
+  /** The zone that an instance must be in. */
   readonly zone?: string
+  /** Entries that an instance's metadata must have. */
   readonly tags?: Readonly<Record<string, string>>
 }
 
@@ -37,6 +40,7 @@ export interface RouteTarget {
 export interface RoutingRule {
   /** Default every call. */
   readonly when?: CallMatch
+  /** The targets that share the matching calls. */
   readonly to: readonly RouteTarget[]
   /** Action if no instance fits the target: use `all` instances (default), or `refuse` the call. */
   readonly ifNone?: 'all' | 'refuse'

@@ -25,8 +25,11 @@ export type MockRule = { readonly type: 'value'; readonly value: unknown }
 
 /** Selects calls by a name, or by a prefix followed by `*`. An omitted field matches anything. */
 export interface RuleSelector {
+  /** Name of the service, or a prefix followed by `*`. Default: every service. */
   readonly service?: string
+  /** Name of the method, or a prefix followed by `*`. Default: every method. */
   readonly method?: string
+  /** Name of the group, or a prefix followed by `*`. Default: every group. */
   readonly group?: string
 }
 
@@ -37,11 +40,17 @@ export interface RuleSelector {
 export interface Rule extends RuleSelector, PolicyOptions {
   /** Default `consumer`. */
   readonly side?: RuleSide
+  /** The retry count and the retry budget. Only for consumers. */
   readonly retries?: RetryRule
+  /** Load-balancing strategy. Only for consumers. */
   readonly balancer?: BalancerName
+  /** Routing rules, of which the first that matches applies. Only for consumers. */
   readonly routing?: readonly RoutingRule[]
+  /** The result to return when a call was rejected or failed. Only for consumers. */
   readonly fallback?: FallbackRule
+  /** The result to return without making the call. Only for consumers. */
   readonly mock?: MockRule
+  /** Priority of the calls under overload. */
   readonly priority?: Priority
   /** A free-text comment. */
   readonly note?: string
@@ -49,11 +58,13 @@ export interface Rule extends RuleSelector, PolicyOptions {
 
 /** The rules of an application: JSON. */
 export interface RuleDocument {
+  /** Version of the document's format: `RULE_FORMAT`. */
   readonly format: typeof RULE_FORMAT
   /** Allows rules that reject every call. */
   readonly force?: boolean
   /** A free-text comment. */
   readonly note?: string
+  /** The rules. Each setting of a call comes from the most specific rule that has it. */
   readonly rules: readonly Rule[]
 }
 

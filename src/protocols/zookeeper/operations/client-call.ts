@@ -130,6 +130,9 @@ export interface ReadOptions extends CallOptions {
 }
 
 export interface WatchOptions extends ReadOptions {
+  /**
+   * Sets a one-time watch, which calls this listener at the next change of what was read. Default: no watch.
+   */
   readonly watch?: WatchListener
 }
 

@@ -35,7 +35,13 @@ export class RemoteError extends FenbuError {
   readonly details: unknown
   readonly #httpStatus: number | undefined
 
-  constructor(failure: RemoteFailure, options: { readonly cause?: unknown } = {}) {
+  constructor(
+    failure: RemoteFailure,
+    options: {
+      /** The error that caused this one. */
+      readonly cause?: unknown
+    } = {},
+  ) {
     super(failure.code, failure.outcome, failure.message, options)
     this.details = failure.details
     this.#httpStatus = failure.httpStatus

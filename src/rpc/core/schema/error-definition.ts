@@ -32,7 +32,10 @@ export class DefinedError<Code extends string = string, Data = unknown> extends 
     outcome: Outcome,
     message: string,
     data: Data,
-    options: { readonly cause?: unknown } = {},
+    options: {
+      /** The error that caused this one. */
+      readonly cause?: unknown
+    } = {},
   ) {
     super(definition.code, outcome, message, options)
     this.data = data

@@ -17,6 +17,7 @@ import type { ErrorsOf, MethodDefinition, MethodDefinitions } from './method-def
 export interface DefineServiceOptions<Methods extends MethodDefinitions> {
   /** Semantic version. Providers register it, and consumers call compatible versions (`^1.2.0`). Default `1.0.0`. */
   readonly version?: string
+  /** The definition of each method, by its name. */
   readonly methods: Methods
 }
 

@@ -23,6 +23,7 @@ export interface IncomingCall extends CurrentCall {
 
 /** The changes that a provider's interceptor can pass to `next`. */
 export interface IncomingCallChanges {
+  /** Replaces the arguments of the call. */
   readonly args?: readonly unknown[]
 }
 

@@ -42,7 +42,14 @@ const POLL_MS = 1
  */
 export async function openSqlite(
   url: string | URL,
-  { driver }: { readonly driver?: SqliteDriver } = {},
+  {
+    driver,
+  }: {
+    /**
+     * The class that opens the file. Default: that of `node:sqlite`, or before Node 22.16 that of `libsql`.
+     */
+    readonly driver?: SqliteDriver
+  } = {},
 ): Promise<SqliteFile> {
   const { path, connect } = await sqliteOf(url, driver)
   const file = new SqliteFile(path, connect, NODE_FILE_WORLD)
