@@ -30,6 +30,7 @@ export {
   propertyOf,
   shownError,
   unlessCode,
+  withReloadAdvice,
 } from './error.ts'
 export {
   describeCauses,
@@ -75,7 +76,6 @@ export { isNotExecuted, withOverallOutcome } from './overall-outcome.ts'
 export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
 export { escapeControls, printable, printableLines } from './printable.ts'
-export { withReloadAdvice } from './reload-advice.ts'
 export { HIDDEN, hideSecrets, isSecretName, withoutLoggedSecrets } from './secrets.ts'
 export { Semaphore } from './semaphore.ts'
 export {
