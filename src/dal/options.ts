@@ -7,9 +7,9 @@ import {
   wholeNumberOption,
   withoutCredentials,
 } from '../platform/base/index.ts'
-import type { BaseEngine, Engine, Engines } from './engines/engine.ts'
+import type { BaseEngine, Engine, Engines, UtcOffset } from './engines/engine.ts'
 import type { Decode } from './engines/raw-result.ts'
-import { type ColumnType, decoderOf } from './engines/values.ts'
+import { type ColumnType, decoderOf, timeDecoder } from './engines/values.ts'
 
 /** A primary with read replicas. PostgreSQL only. */
 export interface ReplicatedSource {
@@ -31,9 +31,20 @@ export interface DialectOptions {
   readonly connectTimeoutMs?: number
   /** Longest wait for a lock, in ms; MySQL rounds it up to seconds. Default: that of the server, 5 000 on SQLite. */
   readonly lockTimeoutMs?: number
+  /**
+   * MySQL and MariaDB only: the fixed offset of the times in `datetime` and `date` columns, such as `'+08:00'`.
+   * The default is `'+00:00'`. Give every process the same value. Changing it converts no stored time.
+   */
+  readonly utcOffset?: string
 }
 
-export const DIALECT_OPTIONS: readonly string[] = ['columns', 'poolSize', 'connectTimeoutMs', 'lockTimeoutMs']
+export const DIALECT_OPTIONS: readonly string[] = [
+  'columns',
+  'poolSize',
+  'connectTimeoutMs',
+  'lockTimeoutMs',
+  'utcOffset',
+]
 
 interface ResolvedSource {
   readonly name: string
@@ -52,6 +63,8 @@ export interface ResolvedOptions<Kind extends BaseEngine = Engine> {
 }
 
 const ALIASES = new Map(Object.entries({ postgresql: 'postgres', mariadb: 'mysql' }))
+/** The range that MariaDB accepts, which is narrower than that of MySQL. */
+const UTC_OFFSET = /^(?:[+-](?:0\d|1[0-2]):[0-5]\d|\+13:00)$/
 const COLUMN_TYPE = /^(?:boolean|number|bigint|decimal(?:\(\d+, ?\d+\))?|timestamp|json)$/
 
 /** A source without a name is called by its URL. */
@@ -80,8 +93,11 @@ export function resolveOptions<Kind extends BaseEngine>(
         'none: only PostgreSQL replicas are supported',
       )
   }
+
+  const offset = utcOffsetOf(where, options.utcOffset, engine)
   checkRecord(where, 'columns', options.columns ?? {}, '{ name: type, … }')
   const columns = Object.entries(options.columns ?? {}).map(([name, type]) => {
+    if (offset && type === 'timestamp') return [name, timeDecoder(offset.ms)] as const
     if (COLUMN_TYPE.test(type)) return [name, decoderOf(type)!] as const
     throw invalidOption(
       where,
@@ -93,13 +109,29 @@ export function resolveOptions<Kind extends BaseEngine>(
   const timeOf = (name: 'connectTimeoutMs' | 'lockTimeoutMs'): number =>
     wholeNumberOption(where, name, options[name], 10_000, 1, TIMER_MS_MAX)
   return {
-    engine,
+    engine: { ...engine, ...(offset && engine.atOffset?.(offset)) },
     sources,
     columns: new Map(columns),
     poolSize: wholeNumberOption(where, 'poolSize', options.poolSize, 10, 1),
     connectTimeoutMs: timeOf('connectTimeoutMs'),
     lockTimeoutMs: options.lockTimeoutMs === undefined ? undefined : timeOf('lockTimeoutMs'),
   }
+}
+
+function utcOffsetOf(where: string, text: unknown, engine: BaseEngine): UtcOffset | undefined {
+  if (text === undefined) return undefined
+  if (!engine.atOffset) throw invalidOption(where, 'utcOffset', text, 'none: only MySQL and MariaDB take it')
+  if (typeof text !== 'string' || !UTC_OFFSET.test(text))
+    throw invalidOption(
+      where,
+      'utcOffset',
+      text,
+      "a fixed offset from '-12:59' to '+13:00', such as '+08:00'",
+    )
+
+  const ms = (Number(text.slice(1, 3)) * 60 + Number(text.slice(4))) * 60_000
+  if (ms === 0) return undefined
+  return { text, ms: text.startsWith('-') ? -ms : ms }
 }
 
 function resolveSource(

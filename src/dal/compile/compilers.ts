@@ -3,6 +3,7 @@
 import type * as K from 'kysely'
 import { createQueryId, MysqlQueryCompiler, PostgresQueryCompiler, SqliteQueryCompiler } from 'kysely'
 import { ast, type Node } from '../core/index.ts'
+import { localTimeText } from '../engines/values.ts'
 import { isTranslatable, ordered, withOnDuplicateKey } from './mysql-upsert.ts'
 import {
   checkSqliteCast,
@@ -127,6 +128,19 @@ class PostgresCompiler extends withTemplates(PostgresQueryCompiler, '$') {
 }
 
 class MysqlCompiler extends withTemplates(MysqlQueryCompiler, undefined, MYSQL_OPERATORS) {
+  readonly #utcOffsetMs: number
+
+  constructor(utcOffsetMs: number) {
+    super()
+    this.#utcOffsetMs = utcOffsetMs
+  }
+
+  /** Kysely writes `sql.lit(date)` in UTC with a Z, which the server may ignore. */
+  protected override appendImmediateValue(value: unknown): void {
+    const isLocal = value instanceof Date && this.#utcOffsetMs !== 0
+    super.appendImmediateValue(isLocal ? localTimeText(value, this.#utcOffsetMs) : value)
+  }
+
   protected override visitInsertQuery(node: K.InsertQueryNode): void {
     super.visitInsertQuery(node.onConflict && isTranslatable(node) ? withOnDuplicateKey(node) : node)
   }
@@ -204,5 +218,9 @@ function compileWith(compiler: { compileTemplate: Compile }): Compile {
 }
 
 export const compilePostgres: Compile = compileWith(new PostgresCompiler())
-export const compileMysql: Compile = compileWith(new MysqlCompiler())
+export const compileMysql: Compile = mysqlCompilerAt(0)
 export const compileSqlite: Compile = compileWith(new SqliteCompiler())
+
+export function mysqlCompilerAt(utcOffsetMs: number): Compile {
+  return compileWith(new MysqlCompiler(utcOffsetMs))
+}

@@ -32,6 +32,10 @@ export interface ColumnInfo {
   readonly type: string
   /** Digits of a second to which the engine rounds a timestamp; undefined if it does not round. */
   readonly precision?: number | undefined
+  /** MySQL: the offset in which the session reads and writes the text of a time. */
+  readonly utcOffsetMs?: number
+  /** MySQL: a `timestamp`, which the server converts from that offset. A `datetime` or `date` keeps its text. */
+  readonly isStoredInUtc?: boolean
   /** MySQL: outside strict mode, the engine cuts a text or clamps an integer that does not fit. */
   readonly cutsToFit?: boolean
   /** Set for a `uuid` column that is text to the engine. One that a release created holds the spelling that it was given. */

@@ -78,7 +78,11 @@ export function shardOfValue(given: unknown, table: ShardedTable, key: ColumnInf
   }
 
   const canonical = canonicalKey(given, key)
-  if (canonical === undefined) throw invalid(`a shard key of type ${key.type} must be ${EXPECTED[key.kind]}`)
+  if (canonical === undefined) {
+    const isLocal = key.kind === 'time' && key.utcOffsetMs
+    const expected = isLocal ? "a Date or a local time such as '2026-01-31 08:00:00'" : EXPECTED[key.kind]
+    throw invalid(`a shard key of type ${key.type} must be ${expected}`)
+  }
   const fitted = fittedKey(canonical, key)
   if (fitted === undefined) throw invalid(`it is out of the range of ${key.type}`)
   const shard = table.algorithm.shardOf(fitted)

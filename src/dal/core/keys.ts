@@ -9,7 +9,7 @@ import { parseMs } from './time.ts'
 
 /** Printable ASCII without capitals. Collations that ignore case and accents still tell such texts apart. */
 const UNFOLDED = /^[ -@[-~]*$/
-const UTC_TIME = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:\.\d{1,3})?Z?)?$/
+const ISO_TIME = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:\.\d{1,3})?Z?)?$/
 const INT64_DIGITS = 19
 const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n }
 
@@ -48,7 +48,8 @@ export function checkKeyKind(table: ShardedTable, column: Pick<ColumnInfo, 'kind
  * The one text that stands for all values which the column treats as equal: `4`, `4n`, `'4'` and, in an integer column,
  * `'04'`. A time becomes its milliseconds since 1970. Undefined if engines could read the value in different ways.
  */
-export function canonicalKey(value: unknown, { kind }: ColumnInfo): string | undefined {
+export function canonicalKey(value: unknown, column: ColumnInfo): string | undefined {
+  const { kind, utcOffsetMs = 0 } = column
   const isInteger = typeof value === 'bigint' || Number.isSafeInteger(value)
   if (kind === 'integer') {
     if (isInteger) return String(value)
@@ -64,10 +65,17 @@ export function canonicalKey(value: unknown, { kind }: ColumnInfo): string | und
 
   if (kind === 'uuid') return typeof value === 'string' && UUID.test(value) ? value.toLowerCase() : undefined
 
-  // The engine would read an instant without Z in the time zone of the session.
-  const isUtc = typeof value === 'string' && UTC_TIME.test(value) && (kind === 'time' || value.endsWith('Z'))
-  const ms = isUtc ? parseMs(value) : (value as { getTime?(): number } | null)?.getTime?.()
-  return Number.isFinite(ms) ? String(ms) : undefined
+  if (typeof value !== 'string') return timeKey((value as { getTime?(): number } | null)?.getTime?.(), column)
+
+  // PostgreSQL would read an instant without Z in the time zone of the session, and MySQL may ignore a Z.
+  const isCertain = value.endsWith('Z') ? utcOffsetMs === 0 : kind === 'time'
+  return isCertain && ISO_TIME.test(value) ? timeKey(parseMs(value, utcOffsetMs), column) : undefined
+}
+
+/** The key of an instant is the time that the column stores, so the shard of a row never depends on `utcOffset`. */
+function timeKey(ms: number | undefined, { utcOffsetMs = 0, isStoredInUtc }: ColumnInfo): string | undefined {
+  if (ms === undefined || !Number.isFinite(ms)) return undefined
+  return String(isStoredInUtc ? ms : ms + utcOffsetMs)
 }
 
 /** The canonical key of a value in a condition. Undefined if the condition may also find other keys, as 4 finds '04' on MySQL. */
@@ -79,7 +87,7 @@ export function comparedKey(value: unknown, column: ColumnInfo, rules: EngineRul
 /** The canonical key of a value as a session returns it. */
 function storedKey(raw: unknown, column: ColumnInfo): string | undefined {
   if (column.kind !== 'time' && column.kind !== 'instant') return canonicalKey(raw, column)
-  return parseMs(String(raw))?.toString()
+  return timeKey(parseMs(String(raw), column.utcOffsetMs), column)
 }
 
 /** The shard in which a row with that stored key belongs. Undefined if there is none. */

@@ -9,13 +9,13 @@ export function parseMicros(text: string): bigint | undefined {
   return time && BigInt(time.seconds) * 1_000_000n + BigInt(time.micros)
 }
 
-/** The same in milliseconds, rounded down. */
-export function parseMs(text: string): number | undefined {
-  const time = parseTime(text)
+/** The same in milliseconds, rounded down. `utcOffsetMs` applies to a text that has no offset of its own. */
+export function parseMs(text: string, utcOffsetMs = 0): number | undefined {
+  const time = parseTime(text, utcOffsetMs)
   return time && time.seconds * 1_000 + Math.floor(time.micros / 1_000)
 }
 
-function parseTime(text: string): { seconds: number; micros: number } | undefined {
+function parseTime(text: string, utcOffsetMs = 0): { seconds: number; micros: number } | undefined {
   const match = TIME.exec(text)
   if (!match) return undefined
   const part = (index: number): number => Number(match[index] ?? 0)
@@ -32,7 +32,8 @@ function parseTime(text: string): { seconds: number; micros: number } | undefine
   const days = daysOf(year, month) + day - 1
   if (days >= daysOf(year, month + 1)) return undefined
 
-  const offsetSeconds = (match[8] === '-' ? -1 : 1) * (part(9) * 3_600 + part(10) * 60 + part(11))
+  const ownSeconds = (match[8] === '-' ? -1 : 1) * (part(9) * 3_600 + part(10) * 60 + part(11))
+  const offsetSeconds = match[8] || text.includes('Z') ? ownSeconds : utcOffsetMs / 1_000
   return {
     seconds: days * 86_400 + hour * 3_600 + minute * 60 + second - offsetSeconds,
     micros: Number((match[7] ?? '').padEnd(6, '0').slice(0, 6)),

@@ -19,6 +19,13 @@ export interface PoolOptions {
   readonly sockets?: OwnedSockets
 }
 
+/** The fixed time zone of a database. */
+export interface UtcOffset {
+  /** Such as `+08:00`. */
+  readonly text: string
+  readonly ms: number
+}
+
 export interface Pool {
   /** Rejects with the driver's error if no connection is free or can be made within `connectTimeoutMs`. */
   acquire(): Promise<Session>
@@ -41,6 +48,10 @@ export interface BaseEngine extends EngineSyntax {
   /** Undefined if the engine cannot take part in distributed transactions, and so cannot be sharded. */
   readonly sharding?: ShardingSupport
   readonly replication?: ReplicationSupport
+  /** The time zone that the engine gives its sessions. Undefined if it sets none. */
+  readonly utcOffset?: UtcOffset
+  /** The same engine, with all its members, for a database in another time zone. Only an engine with `utcOffset` has it. */
+  atOffset?(offset: UtcOffset): BaseEngine
 }
 
 /** Everything in which one kind of database differs from the others. */

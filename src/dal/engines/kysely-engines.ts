@@ -6,11 +6,11 @@ import {
   SqliteAdapter,
   SqliteIntrospector,
 } from 'kysely'
-import { compileMysql, compilePostgres, compileSqlite } from '../compile/compilers.ts'
+import { compilePostgres, compileSqlite, mysqlCompilerAt } from '../compile/compilers.ts'
 import { createUnlessExists } from './concurrent-create.ts'
-import type { Engine, Engines } from './engine.ts'
+import type { Engine, Engines, UtcOffset } from './engine.ts'
 import { mssql } from './mssql.ts'
-import { mysql } from './mysql.ts'
+import { mysqlAt, UTC } from './mysql.ts'
 import { emulateOnMysql } from './mysql-emulation.ts'
 import { postgres } from './postgres.ts'
 import { sqlite } from './sqlite.ts'
@@ -25,13 +25,7 @@ export const KYSELY_ENGINES: Engines<Engine> = new Map(
       createIntrospector: (db) => new PostgresIntrospector(db),
       emulate: createUnlessExists,
     },
-    mysql: {
-      ...mysql,
-      compile: compileMysql,
-      createAdapter: () => Object.create(new MysqlAdapter(), { supportsReturning: { value: true } }),
-      createIntrospector: (db) => new MysqlIntrospector(db),
-      emulate: emulateOnMysql,
-    },
+    mysql: kyselyMysqlAt(UTC),
     sqlite: {
       ...sqlite,
       compile: compileSqlite,
@@ -42,3 +36,14 @@ export const KYSELY_ENGINES: Engines<Engine> = new Map(
     mssql,
   }),
 )
+
+function kyselyMysqlAt(offset: UtcOffset): Engine {
+  return {
+    ...mysqlAt(offset),
+    atOffset: kyselyMysqlAt,
+    compile: mysqlCompilerAt(offset.ms),
+    createAdapter: () => Object.create(new MysqlAdapter(), { supportsReturning: { value: true } }),
+    createIntrospector: (db) => new MysqlIntrospector(db),
+    emulate: emulateOnMysql,
+  }
+}

@@ -10,6 +10,7 @@ import {
 } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
+  type ColumnInfo,
   type ColumnKind,
   type DalErrorCode,
   dalError,
@@ -19,12 +20,12 @@ import {
   type RawValue,
   type ValueType,
 } from '../core/index.ts'
-import type { BaseEngine, PoolOptions } from './engine.ts'
+import type { BaseEngine, PoolOptions, UtcOffset } from './engine.ts'
 import { acquireOrWarn, type ReentrantLock } from './lock-wait.ts'
 import { KYSELY_LOCK, namedLock } from './mysql-locks.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { type SchemaLock, Session } from './session.ts'
-import { decodeBoolean, decodeJson, decodeTime, scalarParameter } from './values.ts'
+import { decodeJson, decodeTime, localTimeText, scalarParameter, timeDecoder } from './values.ts'
 
 interface Field {
   readonly name: string
@@ -44,6 +45,11 @@ interface Header {
   readonly insertId: number | string
   readonly affectedRows: number
   readonly changedRows: number
+}
+
+/** All sessions of an engine share one decoder, because a merge compares the decoders of its results. */
+interface Zone extends UtcOffset {
+  readonly decode: Decode
 }
 
 type ByteRow = readonly (Buffer | null)[]
@@ -85,17 +91,19 @@ from information_schema.columns where table_schema = database() and table_name =
 
 class MysqlSession extends Session {
   readonly #connection: Connection
+  readonly #zone: Zone
   readonly #onRelease: () => void
 
-  constructor(connection: Connection, label: string, onRelease = (): void => {}) {
+  constructor(connection: Connection, label: string, zone: Zone, onRelease = (): void => {}) {
     super(mysql, label)
     this.#connection = connection
+    this.#zone = zone
     this.#onRelease = onRelease
   }
 
   protected async run(statement: Statement): Promise<RawResult> {
     const described = statement.describe && (await this.run(statement.describe)).columns
-    let [result, fields] = await this.#connection.query(optionsOf(statement))
+    let [result, fields] = await this.#connection.query(optionsOf(statement, this.#zone))
     // A procedure returns its result sets, then a header.
     if (Array.isArray((fields as unknown[] | undefined)?.[0]))
       [result, fields] = [result, fields].map((list) => (list as unknown[])[0])
@@ -116,7 +124,7 @@ class MysqlSession extends Session {
   protected async *runStream(statement: Statement, size: number): AsyncGenerator<RawResult> {
     // Also fails if the connection was lent by a transaction that has ended, which the callback API would not notice.
     const described = await this.run(statement.describe ?? statementOf('do 0'))
-    const query = this.#connection.connection.query(optionsOf(statement))
+    const query = this.#connection.connection.query(optionsOf(statement, this.#zone))
     const stream = query.stream({ highWaterMark: size })
     let fields: Field[] = []
     stream.once('fields', (given: Field[]) => (fields = given))
@@ -139,7 +147,7 @@ class MysqlSession extends Session {
 
   /** Fails if a schema change has come between the statement that describes the result and the one that returns it. */
   #columnsOf(fields: readonly Field[], described: RawResult['columns'] | undefined): RawResult['columns'] {
-    const own = fields.map(columnOf)
+    const own = fields.map((field) => columnOf(field, this.#zone))
     const shapeOf = (columns: RawResult['columns']): string =>
       columns.map(({ name, type }) => `${name} ${type === 'integer' || type === 'decimal'}`).join()
     if (!described || shapeOf(described) === shapeOf(own)) return described ?? own
@@ -186,9 +194,9 @@ class MysqlSession extends Session {
 }
 
 /** Values arrive as bytes, so the options of the pool do not change results. */
-function optionsOf({ sql, parameters }: Statement): object {
+function optionsOf({ sql, parameters }: Statement, zone: Zone): object {
   const values = parameters.map((each) => {
-    const value = scalarParameter(each, (iso) => iso.replace('T', ' ').replace(/(?:\.000)?Z/, ''))
+    const value = each instanceof Date ? localTimeText(each, zone.ms) : scalarParameter(each)
     return value instanceof Uint8Array && !Buffer.isBuffer(value) ? Buffer.from(value) : value
   })
   return { sql, values, rowsAsArray: true, typeCast: false, nestTables: false }
@@ -217,17 +225,24 @@ function decodeShortInteger(raw: NonNullable<RawValue>): unknown {
   return Number.isSafeInteger(value) ? value : raw
 }
 
-function columnOf(field: Field): ResultColumn {
+/** `boolean` is an alias of `tinyint(1)`, which holds any byte and often serves as a status. */
+function decodeFlag(raw: NonNullable<RawValue>): unknown {
+  const value = Number(raw)
+  return value === 0 || value === 1 ? value === 1 : value
+}
+
+function columnOf(field: Field, zone: Zone): ResultColumn {
   const { name, columnType, columnLength, flags, extendedFormat, extendedTypeName } = field
   if (extendedFormat === 'json') return { name, type: 'other', decode: decodeJson }
   const castType = castTypeOf(field)
   if (columnType === TINY && columnLength === 1)
-    return { name, type: 'integer', decode: decodeBoolean, castType }
+    return { name, type: 'integer', decode: decodeFlag, castType }
   // MySQL reports every computed integer as a BIGINT, conditions too. Only the length tells them from a real one.
   if (columnType === BIGINT && columnLength <= SAFE_DIGITS && !field.orgTable)
     return { name, type: 'integer', decode: decodeShortInteger, castType }
   const known = TYPES.get(columnType)
-  if (known) return { name, type: known[0], decode: known[1], castType }
+  if (known)
+    return { name, type: known[0], decode: known[1] === decodeTime ? zone.decode : known[1], castType }
   if (columnType === BIT) return { name, type: 'bits', decode: undefined }
   // MariaDB's uuid and inet6 sort by their stored bytes.
   const type = flags & ENUM_OR_SET_FLAGS || extendedTypeName ? 'enum' : isBytes(field) ? 'ordered' : 'text'
@@ -299,9 +314,10 @@ async function declaredKind(
 async function openDriverPool(
   url: string,
   { size, connectTimeoutMs, lockTimeoutMs, onSocket, sockets }: PoolOptions,
+  zone: Zone,
 ) {
   const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
-  const settings = [`time_zone = '+00:00'`]
+  const settings = [`time_zone = '${zone.text}'`]
   if (lockTimeoutMs !== undefined)
     for (const name of ['innodb_lock_wait_timeout', 'lock_wait_timeout'])
       settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)
@@ -319,78 +335,90 @@ async function openDriverPool(
   return pool
 }
 
-export const mysql: BaseEngine = {
-  name: 'mysql',
+export const UTC: UtcOffset = { text: '+00:00', ms: 0 }
+export const mysql: BaseEngine = mysqlAt(UTC)
 
-  async openPool(url, options) {
-    const pool = await openDriverPool(url, options)
-    // The pool of mysql2 lets a caller wait for a free connection without limit.
-    const slots = new Semaphore(nodeTimers, options.size)
-    return {
-      async acquire() {
-        if (!(await slots.acquire(options.connectTimeoutMs)))
-          throw new Error('timeout while all connections are in use')
-        try {
-          const connection = (await pool.getConnection()) as unknown as Connection
-          return new MysqlSession(connection, options.label, () => slots.release())
-        } catch (error) {
-          slots.release()
-          throw error
-        }
-      },
-      handle: pool,
-      // mysql2 rejects with the error of a connection that fails while it closes, such as one to a silent server.
-      close: () => pool.end().catch(() => {}),
-    }
-  },
+export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
+  const zone = { ...utcOffset, decode: timeDecoder(utcOffset.ms) }
+  return {
+    name: 'mysql',
+    utcOffset,
+    atOffset: mysqlAt,
 
-  async handshake(url, options) {
-    const pool = await openDriverPool(url, options)
-    try {
-      await pool.getConnection()
-    } finally {
-      pool.end().catch(() => {})
-    }
-  },
-
-  idleLimitSql: { set: mysqlIdleLimit(OWN_IDLE_MS), restore: MYSQL_RESTORE_IDLE_LIMIT },
-
-  beginSql({ isolationLevel, accessMode }) {
-    const modes = [isolationLevel && `isolation level ${isolationLevel}`, accessMode].filter(Boolean)
-    return modes.length > 0 ? [`set transaction ${modes.join(', ')}`, 'begin'] : ['begin']
-  },
-
-  sharding: {
-    adopt: (lent, label) => new MysqlSession(lent as Connection, label),
-    async columnsOf(session, table) {
-      const { rows } = await session.query(statementOf(COLUMNS, table))
-      return rows.map((row) => {
-        const [name, type, base, collation, precision, fallback, extra, comment, key] = row.map((each) =>
-          each instanceof Uint8Array ? Buffer.from(each).toString() : (each as string | null),
-        )
-        const isUuid = type === 'char(36)' && collation === 'ascii_bin'
-        const isGenerated = /(?:virtual|stored) generated/i.test(extra!)
-        return {
-          name: name!,
-          type: type!,
-          kind: kindOf(type!, base!, collation!),
-          precision: precision === null ? undefined : Number(precision),
-          cutsToFit: true,
-          uuid: !isUuid ? undefined : comment!.endsWith(MYSQL_UUID_COMMENT) ? 'lower-case' : 'as-given',
-          isGenerated,
-          isInPrimaryKey: key === 'PRI',
-          hasVolatileDefault:
-            /auto_increment|default_generated/i.test(extra!) || isVolatileDefault(fallback ?? ''),
-          // MariaDB quotes a literal, and prints no default as NULL.
-          default: fallback === 'NULL' ? undefined : fallback?.replace(/^'(.*)'$/s, '$1'),
-          countsFor: /auto_increment/i.test(extra!) ? ([null, '0'] as const) : undefined,
-          changesOnUpdate: /on update/i.test(extra!),
-        }
-      })
+    async openPool(url, options) {
+      const pool = await openDriverPool(url, options, zone)
+      // The pool of mysql2 lets a caller wait for a free connection without limit.
+      const slots = new Semaphore(nodeTimers, options.size)
+      return {
+        async acquire() {
+          if (!(await slots.acquire(options.connectTimeoutMs)))
+            throw new Error('timeout while all connections are in use')
+          try {
+            const connection = (await pool.getConnection()) as unknown as Connection
+            return new MysqlSession(connection, options.label, zone, () => slots.release())
+          } catch (error) {
+            slots.release()
+            throw error
+          }
+        },
+        handle: pool,
+        // mysql2 rejects with the error of a connection that fails while it closes, such as one to a silent server.
+        close: () => pool.end().catch(() => {}),
+      }
     },
-    unmarkedUuidSql: `select 1 from information_schema.columns where table_schema = database() and column_type = 'char(36)'
+
+    async handshake(url, options) {
+      const pool = await openDriverPool(url, options, zone)
+      try {
+        await pool.getConnection()
+      } finally {
+        pool.end().catch(() => {})
+      }
+    },
+
+    idleLimitSql: { set: mysqlIdleLimit(OWN_IDLE_MS), restore: MYSQL_RESTORE_IDLE_LIMIT },
+
+    beginSql({ isolationLevel, accessMode }) {
+      const modes = [isolationLevel && `isolation level ${isolationLevel}`, accessMode].filter(Boolean)
+      return modes.length > 0 ? [`set transaction ${modes.join(', ')}`, 'begin'] : ['begin']
+    },
+
+    sharding: {
+      adopt: (lent, label) => new MysqlSession(lent as Connection, label, zone),
+      columnsOf: (session, table) => readColumns(session, table, zone),
+      unmarkedUuidSql: `select 1 from information_schema.columns where table_schema = database() and column_type = 'char(36)'
   and collation_name = 'ascii_bin' and column_comment not like '%${MYSQL_UUID_COMMENT}' and coalesce(generation_expression, '') = ''
   and table_name not in (select table_name from information_schema.views where table_schema = database()) limit 1`,
-    declaredKind,
-  },
+      declaredKind,
+    },
+  }
+}
+
+async function readColumns(session: Session, table: string, zone: Zone): Promise<ColumnInfo[]> {
+  const { rows } = await session.query(statementOf(COLUMNS, table))
+  return rows.map((row) => {
+    const [name, type, base, collation, precision, fallback, extra, comment, key] = row.map((each) =>
+      each instanceof Uint8Array ? Buffer.from(each).toString() : (each as string | null),
+    )
+    const isUuid = type === 'char(36)' && collation === 'ascii_bin'
+    const isGenerated = /(?:virtual|stored) generated/i.test(extra!)
+    return {
+      name: name!,
+      type: type!,
+      kind: kindOf(type!, base!, collation!),
+      precision: precision === null ? undefined : Number(precision),
+      utcOffsetMs: zone.ms,
+      isStoredInUtc: base === 'timestamp',
+      cutsToFit: true,
+      uuid: !isUuid ? undefined : comment!.endsWith(MYSQL_UUID_COMMENT) ? 'lower-case' : 'as-given',
+      isGenerated,
+      isInPrimaryKey: key === 'PRI',
+      hasVolatileDefault:
+        /auto_increment|default_generated/i.test(extra!) || isVolatileDefault(fallback ?? ''),
+      // MariaDB quotes a literal, and prints no default as NULL.
+      default: fallback === 'NULL' ? undefined : fallback?.replace(/^'(.*)'$/s, '$1'),
+      countsFor: /auto_increment/i.test(extra!) ? ([null, '0'] as const) : undefined,
+      changesOnUpdate: /on update/i.test(extra!),
+    }
+  })
 }

@@ -50,6 +50,8 @@ const TYPES = new Map<number, readonly [ValueType, castType: string, Decode?]>([
   [3802, ['other', 'jsonb', decodeJson]],
 ])
 const BYTEA = 17
+/** `timestamp[]` and `date[]`. */
+const ZONELESS_ARRAYS = [1115, 1182]
 
 const KINDS: Readonly<Record<string, ColumnKind>> = {
   ...{
@@ -131,6 +133,8 @@ class PostgresSession extends Session {
     const columns = fields.map(({ name, dataTypeID }): ResultColumn => {
       const known = TYPES.get(dataTypeID)
       if (known) return { name, type: known[0], decode: known[2], castType: known[1] }
+      if (ZONELESS_ARRAYS.includes(dataTypeID))
+        return { name, type: 'other', decode: withUtcDates(parserOf(dataTypeID)) }
       return { name, type: dataTypeID === BYTEA ? 'ordered' : 'other', decode: parserOf(dataTypeID) }
     })
     const isWrite =
@@ -233,6 +237,22 @@ async function connectForLocks(url: string, options: PoolOptions): Promise<LockC
       client.release(true)
       return pool.end()
     },
+  }
+}
+
+/**
+ * `pg` reads the elements of an array in the time zone of the process, so each `Date` is read again as UTC.
+ * Other values stay, such as the strings of a parser that the application has registered.
+ */
+function withUtcDates(parse: Decode): Decode {
+  return (raw) => {
+    const texts = String(raw).matchAll(/\d{4,}-[^",}]+/g)
+    const corrected = (value: unknown): unknown => {
+      if (Array.isArray(value)) return value.map(corrected)
+      const text = types.isDate(value) ? texts.next().value?.[0] : undefined
+      return text === undefined ? value : decodeTime(text)
+    }
+    return corrected(parse(raw))
   }
 }
 

@@ -15,10 +15,23 @@ export type ColumnType =
 
 export const decodeBoolean: Decode = (raw) => raw === 't' || (raw !== 'f' && Number(raw) !== 0)
 
-/** Text without an offset is UTC. Values that are no point in time, such as `infinity` and `0000-00-00`, stay as they are. */
-export const decodeTime: Decode = (raw) => {
-  const ms = typeof raw === 'string' ? parseMs(raw) : undefined
-  return ms === undefined ? raw : new Date(ms)
+/**
+ * Reads a text that has no offset at this one. Values that are no point in time, such as `infinity` and
+ * `0000-00-00`, stay as they are.
+ */
+export function timeDecoder(utcOffsetMs: number): Decode {
+  return (raw) => {
+    const ms = typeof raw === 'string' ? parseMs(raw, utcOffsetMs) : undefined
+    return ms === undefined ? raw : new Date(ms)
+  }
+}
+
+export const decodeTime: Decode = timeDecoder(0)
+
+/** The time at that offset, as MySQL takes it. */
+export function localTimeText(date: Date, utcOffsetMs: number): string {
+  const iso = new Date(date.getTime() + utcOffsetMs).toISOString()
+  return iso.replace('T', ' ').replace(/(?:\.000)?Z/, '')
 }
 
 /** SQLite stores the JSON text `1` as a number. */
@@ -48,9 +61,9 @@ export function decoderOf(declared: string): Decode | undefined {
 }
 
 /** A parameter for an engine without array or JSON parameters. */
-export function scalarParameter(value: unknown, formatDate: (iso: string) => string = String): unknown {
+export function scalarParameter(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
-  if (value instanceof Date) return formatDate(value.toISOString())
+  if (value instanceof Date) return value.toISOString()
   if (!Array.isArray(value)) return jsonParameter(value)
   const message = `a parameter is ${shown(value)}, which only PostgreSQL has; pass JSON.stringify(array) for JSON, or sql.join(array) for a list`
   throw dalError('DAL_UNSUPPORTED', message)

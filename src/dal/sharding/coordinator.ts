@@ -206,17 +206,18 @@ export class ShardCoordinator implements Coordinator {
     })
 
     const { utcOffsetSql } = rulesOf(engine.name)
+    const { utcOffset } = engine
     for (const source of added) {
       const { name, control } = sources[source]!
       await transactions.run({ independent: true }, async (tx) => {
         const session = engine.sharding!.adopt(await tx.use(handles[source]!), name, await control.open())
         await this.#guard.checkSession(source, session)
-        if (utcOffsetSql && (await session.scalar(utcOffsetSql)) !== '0')
+        if (utcOffsetSql && utcOffset && Number(await session.scalar(utcOffsetSql)) * 1_000 !== utcOffset.ms)
           throw invalidOption(
             'sharded',
             `the time zone of transactions.databases.${name}`,
-            'not UTC',
-            "time_zone = '+00:00' on its connections",
+            utcOffset.ms === 0 ? 'not UTC' : 'not that of utcOffset',
+            `time_zone = '${utcOffset.text}' on its connections`,
           )
       })
       this.#handles.set(source, handles[source]!)

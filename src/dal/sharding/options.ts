@@ -49,7 +49,7 @@ export interface ShardedTableOptions {
   readonly tablesPerSource?: number
   /** For an integer key: one actual table for each range, in ascending order. The last one may leave out `below`. */
   readonly ranges?: readonly { readonly below?: number | bigint; readonly source: string }[]
-  /** For a time key: one actual table for each period from `from` until `to` (`YYYY-MM-DD`, UTC). Sources take turns. */
+  /** For a time key: one actual table for each period from `from` until `to` (`YYYY-MM-DD`, in UTC or as `utcOffset` stores it). Sources take turns. */
   readonly interval?: { readonly unit: IntervalUnit; readonly from: string; readonly to: string }
   /** Returns the index of a key's shard, from 0 to `shards - 1`. The key is given as text. It must be deterministic. */
   readonly shard?: ShardFunction

@@ -63,7 +63,7 @@ const ENGINES: Readonly<Partial<Record<Flavor, SettingsEngine>>> = {
           ],
   },
   mysql: {
-    // The sessions of `sharded()` use UTC. Those of an ORM use the zone of the server.
+    // The sessions of `sharded()` use `utcOffset`. Those of an ORM use the zone of the server.
     sqlFor: ({ isPlain }) => (isPlain ? `${MYSQL}, ${MYSQL_TIME_ZONE}` : MYSQL),
     remedyOf: (name, wanted, database) =>
       name === 'collation_database'

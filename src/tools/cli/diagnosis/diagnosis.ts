@@ -27,6 +27,7 @@ import {
   etcdRightsFindings,
   mysqlQuery,
   mysqlRightsFindings,
+  mysqlTimeZoneFindings,
   openConsul,
   openEtcd,
   openMysqlPool,
@@ -251,7 +252,14 @@ async function examineMysql(url: string, { timeoutMs = 5_000 }: DiagnosisOptions
     const [{ version }] = (await ask<{ version: string }>('select version() as version')) as [
       { version: string },
     ]
-    return { version, findings: [...(await mysqlFindings(ask)), ...(await mysqlRightsFindings(ask))] }
+    return {
+      version,
+      findings: [
+        ...(await mysqlFindings(ask)),
+        ...(await mysqlRightsFindings(ask)),
+        ...(await mysqlTimeZoneFindings(ask)),
+      ],
+    }
   } finally {
     await pool.end()
   }

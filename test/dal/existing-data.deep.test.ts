@@ -1,0 +1,3 @@
+import { localTime } from './local-time.ts'
+
+localTime('mysql')

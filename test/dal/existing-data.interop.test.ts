@@ -1,0 +1,5 @@
+import { localTime } from './local-time.ts'
+
+localTime('sqlite')
+localTime('postgres')
+localTime('mariadb')
