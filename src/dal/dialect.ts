@@ -77,7 +77,15 @@ export function sharded(options: ShardedOptions): DalDialect {
 }
 
 /** Shows where a query of a sharded database would run, without running it. It reads the types of the columns. */
-export async function preview(query: Compilable | CompiledQuery): Promise<Preview> {
+export function preview(query: Compilable | CompiledQuery): Promise<Preview> {
+  return previewWithWarnings(query, () => {})
+}
+
+/** For `fenbu dal explain`, whose configuration may differ from that of the application. */
+export async function previewWithWarnings(
+  query: Compilable | CompiledQuery,
+  onWarning: (warning: string) => void,
+): Promise<Preview> {
   const compiled: Query | undefined =
     typeof (query as Compilable)?.compile === 'function'
       ? (query as Compilable).compile()
@@ -86,7 +94,7 @@ export async function preview(query: Compilable | CompiledQuery): Promise<Previe
   if (!(router instanceof ShardRouter))
     throw invalidOption('preview', 'query', query, 'a query of a Kysely instance whose dialect is sharded()')
   // Kysely destroys only a driver that has run a statement.
-  return previewOn(router, compiled).finally(() =>
+  return previewOn(router, compiled, onWarning).finally(() =>
     router.cluster.hasDriver ? undefined : router.cluster.close(),
   )
 }

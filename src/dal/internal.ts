@@ -7,3 +7,9 @@ export { verify } from './sharding/verify.ts'
 export function loadKysely(): Promise<typeof import('kysely')> {
   return import('kysely')
 }
+
+/** It needs Kysely too. */
+export async function loadPreview(): Promise<typeof import('./dialect.ts').previewWithWarnings> {
+  const { previewWithWarnings } = await import('./dialect.ts')
+  return previewWithWarnings
+}

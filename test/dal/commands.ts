@@ -94,6 +94,11 @@ export function commands(engine) {
       const db = made.sharded(options)
       await createTables(db)
       const explain = (query) => fenbu(['explain', ...configOf(options, 'shards.mjs'), query])
+      const misspelled = configOf({ ...options, tables: { orders: { key: 'userId' } } }, 'misspelled.json')
+      expect(await fenbu(['explain', ...misspelled, "db.selectFrom('orders').selectAll()"])).toMatchObject({
+        code: 0,
+        stderr: expect.stringContaining('warning: orders has no column userId'),
+      })
       expect(
         (await explain(`db.selectFrom('orders').select('id').where('user_id', '=', ${KEYS[2]})`)).stdout,
       ).toMatch(

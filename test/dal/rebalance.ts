@@ -140,9 +140,9 @@ export function rebalancing(engine) {
 
     it('keeps the rows of the other periods if the oldest table is missing', async () => {
       const sources = await made.sources(2)
-      const optionsOf = (from, to = '2026-05-01') => ({
+      const optionsOf = (from) => ({
         sources,
-        tables: { events: { key: 'at', interval: { unit: 'month', from, to } } },
+        tables: { events: { key: 'at', interval: { unit: 'month', from, to: '2026-05-01' } } },
         crossSourceWrites: 'best-effort',
       })
       const db = made.sharded(optionsOf('2026-01-01'))
@@ -152,9 +152,6 @@ export function rebalancing(engine) {
       await made.plain(sources.ds0).schema.dropTable('events_202601').execute()
 
       await expect(rebalance(optionsOf('2026-03-01'))).rejects.toThrow(/events_202602.* has no shard/)
-      await expect(rebalance(optionsOf('2026-01-01', '2026-06-01'))).rejects.toThrow(
-        /events_202601.* does not exist/,
-      )
 
       // Each remaining month changes its source.
       await rebalance(optionsOf('2026-02-01'))

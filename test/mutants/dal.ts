@@ -181,4 +181,22 @@ export const DAL_MUTANTS: readonly Mutant[] = [
     tests: REBALANCE,
     title: 'refuses to abort the cleanup',
   },
+  {
+    id: 'dal: drops a table without checking its rows',
+    file: 'src/dal/sharding/move/cleanup.ts',
+    find: 'await move.checkDrops(source)',
+    replace: 'void move',
+    why: 'Rows that the plan has missed would be lost.',
+    tests: ['test/dal/existing-data.interop.test.ts'],
+    title: 'drops no table that has returned',
+  },
+  {
+    id: 'dal: routes a local time by its instant',
+    file: 'src/dal/core/keys.ts',
+    find: 'isStoredInUtc ? ms : ms + utcOffsetMs',
+    replace: 'ms',
+    why: 'With utcOffset, existing rows near the end of a period would not be found.',
+    tests: ['test/dal/existing-data.interop.test.ts'],
+    title: 'in the same period under every offset',
+  },
 ]

@@ -153,9 +153,9 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
   },
   DAL_TABLE_MISSING: {
     outcome: 'not-executed',
-    meaning: 'A configured table, or its shard key column, does not exist in the databases.',
+    meaning: 'A table that the statement needs, or its shard key column, does not exist in the databases.',
     remedy:
-      'Run the migrations through the sharded dialect, or for `shards()` in every source, and check the names in `tables`.',
+      'Run the migrations through the sharded dialect, or for `shards()` in every source, and check the names in `tables`. Exclude a retired period with a condition on the key.',
   },
   DAL_EACH_FAILED: {
     outcome: 'unknown',

@@ -51,7 +51,15 @@ export {
   shardOfStored,
   storedUuid,
 } from './keys.ts'
-export { actualName, Layout, type ShardedTable, specOf, type Table, type TableSpec } from './layout.ts'
+export {
+  actualName,
+  hasPeriods,
+  Layout,
+  type ShardedTable,
+  specOf,
+  type Table,
+  type TableSpec,
+} from './layout.ts'
 export type { Group } from './merge/aggregator.ts'
 export { evaluationOf } from './merge/computation.ts'
 export { hiddenName, type MergePlan } from './merge/merge-plan.ts'
@@ -60,8 +68,9 @@ export type { RawRow, RawValue, ValueType } from './merge/raw-values.ts'
 export type { DefaultCollation } from './merge/sort-keys.ts'
 export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-tables.ts'
 export { type Plan, planQuery, type Unit } from './plan.ts'
-export { noRawDdl, partWithoutTable, planRawDdl, type TablePart } from './raw-ddl.ts'
+export { changedTableIn, noRawDdl, partWithoutTable, planRawDdl, type TablePart } from './raw-ddl.ts'
 export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
+export { possibleOuterAggregate } from './raw-subqueries.ts'
 export { rulesOf } from './rules-by-engine.ts'
 export { Analysis, namesOf } from './scopes.ts'
 export {

@@ -68,6 +68,11 @@ export function actualName(table: string, { suffix }: Shard): string {
   return suffix === '' ? table : `${table}_${suffix}`
 }
 
+/** True for a table with an actual table for each period. An operator retires a period by dropping its table. */
+export function hasPeriods(table: Table | undefined): boolean {
+  return table?.type === 'sharded' && table.algorithm.spec.type === 'interval'
+}
+
 export function specOf(table: Table): TableSpec {
   if (table.type === 'sharded') return { type: 'sharded', key: table.key, algorithm: table.algorithm.spec }
   return table.type === 'broadcast' ? { type: 'broadcast' } : { type: 'unsharded', source: table.source }

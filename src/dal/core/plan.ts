@@ -10,7 +10,7 @@ import { checkCopy, checkFanOut, checkUnshardedTables, drivingOccurrence } from 
 import { hasOnlyKey, shardOfValue, splitInsert } from './insert.ts'
 import { sourceOfInsert } from './insert-select.ts'
 import { keyColumnOf, storedUuid } from './keys.ts'
-import type { Layout, ShardedTable, Table } from './layout.ts'
+import { hasPeriods, type Layout, type ShardedTable, type Table } from './layout.ts'
 import type { MergePlan } from './merge/merge-plan.ts'
 import { planMerge } from './merge/planner.ts'
 import { isRawDdl } from './raw-ddl.ts'
@@ -172,7 +172,10 @@ function planSingle(
     if (chosen.has(table.name)) continue
     const shard = table.algorithm.shards.find((each) => agreesOn(each.source))
     if (!shard) return undefined
-    chosen.set(table.name, shard)
+
+    // The oldest periods may have been retired.
+    const newest = hasPeriods(table) && table.algorithm.shards.findLast((each) => each.source === source)
+    chosen.set(table.name, newest || shard)
   }
 
   // If no table has chosen a source, all are broadcast tables. Row locks still need the same copy each time.

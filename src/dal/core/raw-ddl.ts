@@ -28,6 +28,11 @@ const EXCLUSIVE_NAME: Readonly<Record<Flavor, RegExp>> = {
   sqlite: new RegExp(String.raw`\b(?:index|trigger)${TYPED_NAME}`, 'i'),
 }
 
+/** The text before the table that a statement needs. It needs none that follows `if exists`. */
+const BEFORE_TABLE =
+  /^\s*(?:(?:alter|drop)\s+(?:(?:online|ignore)\s+)*table|(?:create|drop)\s+(?:\w+\s+){0,3}?(?:index|trigger)\b(?!\s+if\s+exists)[^;(]*?\son)\s+(?:only\s+)?/i
+const TABLE_NAME = /^(?!if\s)[\p{L}\p{N}_$]+(?:\s*\.\s*[\p{L}\p{N}_$]+)*/iu
+
 /** An index or a trigger, by its logical name. */
 export interface TablePart {
   readonly kind: 'index' | 'trigger'
@@ -42,6 +47,20 @@ interface MarkedName {
 
 export function isRawDdl({ sqlFragments: [start = ''] }: K.RawNode): boolean {
   return CHANGES_SCHEMA.test(mapSql(start, 'common', (span, kind) => (kind === 'comment' ? ' ' : span)))
+}
+
+/** The table that a statement alters or drops, or whose index or trigger it changes, as the text spells it. */
+export function changedTableIn(sql: string): string | undefined {
+  // The masked text has the same positions.
+  const code = mapSql(sql, 'common', (span, kind) => {
+    if (kind === 'code') return span
+    return (kind === 'comment' ? ' ' : '_').repeat(span.length)
+  })
+  const start = BEFORE_TABLE.exec(code)?.[0].length
+  if (start === undefined) return undefined
+
+  const name = TABLE_NAME.exec(code.slice(start))?.[0]
+  return name && sql.slice(start, start + name.length)
 }
 
 /** The index or trigger of a statement that names no table, so that only the catalog can tell where it must run. */

@@ -15,13 +15,34 @@ const SCALAR_FUNCTIONS = new Set(
   all and any as between by case else exists from in is join like not on or row select then using when where
   char decimal numeric timestamp varchar`.split(/\s+/),
 )
+/**
+ * MySQL's further date, string, numeric and JSON functions of one row, and its keywords that a parenthesis may
+ * follow. Some depend on the clock or on settings of the server, so only reads across shards accept them.
+ */
+const READ_FUNCTIONS = new Set(
+  `adddate addtime convert_tz curdate current_date current_time current_timestamp curtime dayname dayofmonth
+  dayofweek dayofyear from_days from_unixtime get_format last_day localtime localtimestamp makedate
+  maketime microsecond monthname period_add period_diff quarter sec_to_time second str_to_date subdate
+  subtime sysdate time time_format time_to_sec timediff timestampadd timestampdiff to_days to_seconds
+  unix_timestamp utc_date utc_time utc_timestamp week weekday weekofyear yearweek
+  bin bin_to_uuid bit_length convert elt export_set field find_in_set format from_base64 inet_aton
+  inet_ntoa inet6_aton inet6_ntoa insert is_ipv4 is_ipv6 is_uuid isnull lcase locate make_set mid oct ord
+  quote regexp_instr regexp_like regexp_substr sha sha1 sha2 soundex space strcmp substring_index to_base64
+  ucase unhex uuid_to_bin weight_string
+  acos asin atan atan2 bit_count conv cos cot crc32 degrees log10 log2 pi radians sin tan truncate
+  json_array_append json_array_insert json_compact json_contains json_contains_path json_depth json_exists
+  json_insert json_keys json_length json_merge json_merge_patch json_merge_preserve json_overlaps
+  json_pretty json_query json_quote json_remove json_replace json_schema_valid
+  json_schema_validation_report json_search json_storage_free json_storage_size json_type json_valid
+  binary div float interval nchar of regexp rlike xor`.split(/\s+/),
+)
 /** Functions of one row whose result differs from call to call. */
 const VOLATILE_FUNCTIONS = new Set(['now', 'rand', 'random', 'uuid', 'gen_random_uuid'])
 const CURRENT_TIME = /\b(?:current_(?:timestamp|date|time)|localtime(?:stamp)?|utc_\w+)\b|'now'/i
 const SESSION_VALUE = /\b(?:current_(?:user|role|schema|catalog)|session_user|next\s+value)\b|@@/i
 /** The words of an expression that are no columns: date fields, the types of casts, function names and keywords. */
 const NOT_COLUMNS =
-  /\bextract\s*\(\s*\w+\s+from\b|(?:::|\bas\s)\s*\w+(?: precision| integer)?|\w+\s*\(|\b(?:and|between|case|else|end|false|is|like|not|null|or|then|true|when)\b/gi
+  /\bextract\s*\(\s*\w+\s+from\b|\btimestamp(?:add|diff)\s*\(\s*\w+\s*,|\binterval\s+(?:-?\d+|\?)\s+(?:second|minute|hour|day|week|month|quarter|year)\b|(?:::|\bas\s)\s*\w+(?: precision| integer)?|\w+\s*\(|\b(?:and|between|case|else|end|false|is|like|not|null|or|then|true|when)\b/gi
 const READ_ONLY_AGGREGATES = /^(?:count|sum|avg|min|max|\w+_agg|json_arrayagg|json_group_array|group_concat)$/
 
 /** The text of a fragment without string literals and comments, with `?` for each parameter. */
@@ -34,6 +55,22 @@ export function codeOf({ sqlFragments }: RawNode): string {
     if (kind === 'code') return span
     return kind === 'identifier' ? span.replace(/[()]/g, '') : ' '
   })
+}
+
+/** The text of an expression with its nested fragments, calls and columns, and with `?` for any other part. */
+export function textWithNames(node: Node): string {
+  if (is(node, 'IdentifierNode')) return node.name
+  if (is(node, 'FunctionNode')) return `${node.func}(${node.arguments.map(textWithNames).join(', ')})`
+  if (is(node, 'AggregateFunctionNode'))
+    return `${node.func}(${node.aggregated.map(textWithNames).join(', ')})`
+  if (is(node, 'RawNode')) {
+    const parameters = node.parameters.map(textWithNames)
+    return node.sqlFragments.map((text, at) => text + (parameters[at] ?? '')).join('')
+  }
+
+  const reference = columnOf(node)
+  if (!reference) return '?'
+  return reference.table === undefined ? reference.column : `${reference.table}.${reference.column}`
 }
 
 /** The code outside all parentheses; undefined if they are unbalanced or the text cannot be split safely. */
@@ -111,14 +148,16 @@ export function mayNameColumn(code: string): boolean {
 /** The first call in a node itself, outside raw subqueries, that may be more than a function of one row. */
 export function unknownCallOf(node: Node): string | undefined {
   return callsOf(node, withoutSubqueries).find(
-    (name) => !SCALAR_FUNCTIONS.has(name) && !VOLATILE_FUNCTIONS.has(name),
+    (name) => !SCALAR_FUNCTIONS.has(name) && !READ_FUNCTIONS.has(name) && !VOLATILE_FUNCTIONS.has(name),
   )
 }
 
 /** The first expression in a statement that may give different results on different databases. */
-export function volatileCallIn(statement: Node): string | undefined {
+export function volatileCallIn(statement: Node, use: 'read' | 'write' = 'write'): string | undefined {
+  const isKnown = (name: string): boolean =>
+    SCALAR_FUNCTIONS.has(name) || (use === 'read' && READ_FUNCTIONS.has(name))
   for (const node of nodesOf(statement)) {
-    const call = callsOf(node).find((name) => !SCALAR_FUNCTIONS.has(name))
+    const call = callsOf(node).find((name) => !isKnown(name))
     const time = is(node, 'RawNode') ? CURRENT_TIME.exec(node.sqlFragments.join(' '))?.[0] : undefined
     if (call ?? time) return call ?? time
   }

@@ -160,7 +160,8 @@ export function withoutCtes({ with: ctes, ...rest }: K.SelectQueryNode): K.Selec
 
   // An expression can use only those before it, so the last is replaced first.
   for (const { name: declared, expression } of ctes.expressions.toReversed()) {
-    if (!is(expression, 'SelectQueryNode') || declared.columns || volatileCallIn(expression)) return undefined
+    if (!is(expression, 'SelectQueryNode') || declared.columns || volatileCallIn(expression, 'read'))
+      return undefined
 
     // A nested WITH could hide the name, and a row lock would extend to a derived table.
     const nodes = nodesOf(select)

@@ -1,11 +1,11 @@
 import type * as K from 'kysely'
-import { columnOf, is, type Node, nodesOf, unwrapRaw } from './ast.ts'
+import { aliasOf, columnOf, is, type Node, nodesOf, unwrapRaw } from './ast.ts'
 import type { ColumnInfo } from './catalog.ts'
 import type { EngineRules } from './engine-rules.ts'
 import { dalError } from './errors.ts'
 import { countDefaults, entriesOf } from './insert.ts'
 import type { ShardedTable } from './layout.ts'
-import { codeOf, isVolatileDefault, volatileCallIn, withEmptyStrings } from './raw-sql.ts'
+import { codeOf, isVolatileDefault, textWithNames, volatileCallIn, withEmptyStrings } from './raw-sql.ts'
 import { hasUnorderedLimit, systemColumnIn } from './row-storage.ts'
 
 /**
@@ -21,10 +21,7 @@ export function checkShardedWrite(
     const assigned = columnOf(update.column)?.column.toLowerCase()
     if (assigned !== undefined && assigned !== key.toLowerCase()) continue
 
-    // Every unique index includes the key, so conflicting rows have the same one.
-    const source = columnOf(update.value)
-    if (assigned && is(node, 'InsertQueryNode') && source?.table === 'excluded' && source.column === key)
-      continue
+    if (assigned && assignsOwnKey(node, update, name, key)) continue
     const value = unwrapRaw(update.value)
     if (assigned && is(value, 'ValueNode') && keepsKey(value.value)) continue
 
@@ -41,6 +38,25 @@ export function checkShardedWrite(
       'DAL_CONSTRAINT_UNSUPPORTED',
       `the conflict target on ${name} lacks the shard key, so it would miss rows of other shards; add ${key} to it`,
     )
+}
+
+/** True if an assignment to the key has that key as its value, as in `on duplicate key update id = id`. */
+function assignsOwnKey(
+  node: Node,
+  { column, value }: K.ColumnUpdateNode,
+  table: string,
+  key: string,
+): boolean {
+  // In an update of several tables, either side may belong to another one.
+  const own = (is(node, 'UpdateQueryNode') && node.table && aliasOf(node.table)) || table
+  if ((columnOf(column)?.table ?? own) !== own) return false
+
+  const spellings = [key, `${own}.${key}`]
+  // Every unique index includes the key, so conflicting rows have the same one.
+  if (is(node, 'InsertQueryNode')) spellings.push(`excluded.${key}`, `values(${key})`)
+
+  const text = textWithNames(value).replaceAll('`', '').trim()
+  return spellings.includes(text.replace(/^values?\s*\(\s*(\S+)\s*\)$/i, 'values($1)'))
 }
 
 /** Refuses a write whose effect could differ between the copies of a broadcast table. */

@@ -132,7 +132,11 @@ async function changeByKeys(
 ): Promise<RawResult> {
   const { session, compile, name, primaryKey, select } = context
   const isUpdate = is(node, 'UpdateQueryNode')
-  const assigned = isUpdate ? (node.updates ?? []).map(({ column }) => ast.columnOf(column)?.column) : []
+  const assigned = (isUpdate ? (node.updates ?? []) : []).flatMap(({ column, value }) => {
+    const own = ast.columnOf(column)?.column
+    const isUnchanged = own !== undefined && !node.joins && ast.columnOf(value)?.column === own
+    return isUnchanged ? [] : [own]
+  })
   if (
     primaryKey.length === 0 ||
     assigned.some((column) => column === undefined || primaryKey.includes(column))

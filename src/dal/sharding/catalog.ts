@@ -4,7 +4,6 @@ import {
   type ColumnInfo,
   type DefaultCollation,
   type Layout,
-  type Shard,
   type Table,
 } from '../core/index.ts'
 import type { Cluster } from '../runtime/cluster.ts'
@@ -118,23 +117,35 @@ export class CatalogCache {
     return found.size > 1 ? 'mixed' : found.has('binary') ? 'binary' : 'shared'
   }
 
-  /** Asks the next source if one is down, and an overdue source last. */
+  /** Asks the next source if one is down or lacks the table, and an overdue source last. */
   async #columnsOf(table: Table): Promise<ColumnInfo[]> {
-    const { engine, sources } = this.#cluster
-    const rankOf = ({ source }: Shard): number => Number(sources[source]!.health.isOverdue)
-    const shards = this.#layout
-      .shardsOf(table)
-      .filter((shard, at, all) => all.findIndex(({ source }) => source === shard.source) === at)
-      .sort((a, b) => rankOf(a) - rankOf(b))
+    const rankOf = (source: number): number => Number(this.#cluster.sources[source]!.health.isOverdue)
+    const sources = new Set(this.#layout.shardsOf(table).map(({ source }) => source))
 
-    for (const shard of shards) {
+    let outage: unknown
+    let hasAnswer = false
+    for (const source of [...sources].sort((a, b) => rankOf(a) - rankOf(b))) {
       try {
-        return await this.#cluster.inspect(shard.source, (session) =>
-          engine.sharding!.columnsOf(session, actualName(table.name, shard)),
-        )
+        const columns = await this.#columnsIn(source, table)
+        if (columns.length > 0) return columns
+        hasAnswer = true
       } catch (error) {
-        if (!isOutage(error) || shard === shards.at(-1)) throw error
+        if (!isOutage(error)) throw error
+        outage = error
       }
+    }
+    if (!hasAnswer) throw outage
+    return []
+  }
+
+  /** If the first actual table is missing, the search goes on from the last, because the oldest periods are retired first. */
+  async #columnsIn(source: number, table: Table): Promise<ColumnInfo[]> {
+    const shards = this.#layout.shardsOf(table).filter((shard) => shard.source === source)
+    for (const shard of [...shards.slice(0, 1), ...shards.slice(1).reverse()]) {
+      const columns = await this.#cluster.inspect(source, (session) =>
+        this.#cluster.engine.sharding!.columnsOf(session, actualName(table.name, shard)),
+      )
+      if (columns.length > 0) return columns
     }
     return []
   }

@@ -12,6 +12,7 @@ import {
   existingNameOf,
   type Flavor,
   filledColumnsOf,
+  hasPeriods,
   type Layout,
   type Node,
   partWithoutTable,
@@ -32,6 +33,7 @@ import { holesForName } from './constraint-names.ts'
 import { dropInvalidIndex } from './invalid-index.ts'
 import { mismatch } from './layout-record.ts'
 import { type MigrationRun, readSnapshot } from './migration-run.ts'
+import { checkChangedTable, shardsWithout } from './missing-tables.ts'
 import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
 import { ownerOf } from './part-owner.ts'
 import { SCHEMA_CHECK_MS } from './schema-watch.ts'
@@ -82,17 +84,57 @@ export class DdlJournal {
     return this.#cluster.sources[0]!.control.use(readEntries)
   }
 
-  /** The change that a statement makes, with the names that the actual tables have now. */
-  async changeOf(node: Node, entries: readonly Entry[]): Promise<Change> {
-    return this.#withActualNames(node, await this.#compile(node, entries))
+  /** The change that a statement makes, with the names that the actual tables have now, and where it runs. */
+  async preview(node: Node): Promise<{ change: Change; shards: readonly Shard[] }> {
+    const entries = await this.entries()
+    const compiled = await this.#compile(node, entries)
+    const shards = await this.#shardsToChange(compiled, entries)
+    return { change: await this.#withActualNames(node, compiled, shards), shards }
   }
 
-  shardsOf({ table }: Change): readonly Shard[] {
+  #shardsOf({ table }: Change): readonly Shard[] {
     if (table === undefined || table === EVERY_SOURCE)
       return this.#layout.shardsOf({ type: 'broadcast', name: '' })
     return this.#layout.shardsOf(
       this.#layout.tables.get(table) ?? { type: 'unsharded', name: table, source: 0 },
     )
+  }
+
+  /** Leaves out the retired periods of the table, and of the tables to which the change refers. */
+  async #shardsToChange(change: Change, entries: readonly Entry[]): Promise<readonly Shard[]> {
+    const { table = '', references, sql } = change
+    const all = this.#shardsOf(change)
+    if (!hasPeriods(this.#layout.tables.get(table))) return all
+
+    let retired = await shardsWithout(this.#cluster, table, all)
+    const [creates, ifNotExists] = /^\s*create\s+(?:\w+\s+)?table\b(\s+if\s+not\b)?/i.exec(sql) ?? []
+    if (creates) {
+      // `if not exists` restores a period, unless its definition may be outdated. An interrupted run lacks the newest ones.
+      const isAltered = entries.some(
+        (each) => each.change.table === table && /^\s*alter\b/i.test(each.change.sql),
+      )
+      const createsAll = retired.length === all.length || (ifNotExists && !isAltered)
+      retired = createsAll ? [] : retired.filter((shard, at) => shard === all[at])
+    }
+    for (const parent of references.filter(
+      (name) => name !== table && hasPeriods(this.#layout.tables.get(name)),
+    ))
+      retired.push(...(await shardsWithout(this.#cluster, parent, all)))
+
+    // An interrupted `drop table` has removed some of the tables itself.
+    const started = entries.find((each) => each.state === 'started' && each.change.sql === sql)
+    const shards = []
+    for (const shard of all)
+      if (!retired.includes(shard) || (started && (await this.#hasReached(started, shard))))
+        shards.push(shard)
+
+    // The engine reports a table that exists nowhere.
+    return shards.length > 0 ? shards : all
+  }
+
+  #hasReached({ seq, change }: Entry, shard: Shard): Promise<boolean> {
+    const { control } = this.#cluster.sources[shard.source]!
+    return control.use((session) => isApplied(session, seq, change, shard))
   }
 
   /** Applies a schema change to each shard that lacks it. `untyped` is the statement as the application built it. */
@@ -120,7 +162,8 @@ export class DdlJournal {
       )
     const texts = [change.sql, this.#cluster.engine.compile(untyped, { asReleased: true }).sql]
     const isSame = (entry: Entry): boolean => texts.includes(entry.change.sql)
-    if (!migration && (await this.#isCreated(connection, node, change, entries.findLast(isSame)))) return
+    if (!migration && (await this.#isCreated(connection, node, change, entries, entries.findLast(isSame))))
+      return
 
     await connection.use(0, access, async (session) => {
       await session.setMigrationLock!(true, 'change')
@@ -187,14 +230,14 @@ export class DdlJournal {
     return (await ownerOf(this.#cluster, this.#layout, part)) ?? resumed?.change.table
   }
 
-  async #withActualNames(node: Node, change: Change): Promise<Change> {
+  async #withActualNames(node: Node, change: Change, shards: readonly Shard[]): Promise<Change> {
     const { table = '' } = change
     const [existing] = ast.nodesOf(node).flatMap((each) => existingNameOf(each) ?? [])
     const name = (existing ?? partWithoutTable(node))?.name
     if (!name || !this.#sharded.has(table)) return change
 
     const mayBeMissing = ast.is(node, 'DropIndexNode') && node.ifExists === true
-    const holes = await holesForName(this.#cluster, change, table, this.shardsOf(change), {
+    const holes = await holesForName(this.#cluster, change, table, shards, {
       name,
       mayBeMissing,
     })
@@ -216,12 +259,13 @@ export class DdlJournal {
     connection: Connection,
     node: Node,
     change: Change,
+    entries: readonly Entry[],
     last: Entry | undefined,
   ): Promise<boolean> {
     if (!('ifNotExists' in node && node.ifNotExists) || !last || last.state === 'started') return false
     const targets = targetsOf(node, change.table)
     const { part } = targets[change.index === undefined ? 0 : 1]!
-    for (const shard of this.shardsOf(change)) {
+    for (const shard of await this.#shardsToChange(change, entries)) {
       const now = await connection.use(shard.source, {}, (session) => readSnapshot(session, targets, shard))
       if (!(part in Object.values(now)[0]!)) return false
     }
@@ -239,7 +283,7 @@ export class DdlJournal {
     const entries = await this.entries()
     const use = <Result>({ source }: Shard, action: (session: Session) => Promise<Result>): Promise<Result> =>
       connection.use(source, accessOf(compiled), action)
-    const shards = this.shardsOf(compiled)
+    const shards = await this.#shardsToChange(compiled, entries)
     const targets = targetsOf(node, compiled.table)
     const open = entries.filter(
       ({ seq, state }) =>
@@ -277,9 +321,14 @@ export class DdlJournal {
 
     const unfinished = open.find((entry) => entry.state === 'started' && entry !== resumed)
     if (unfinished && resumed?.state !== 'applied') await this.#discard(unfinished)
+    if (!resumed && ast.is(node, 'RawNode') && shards.length > 1) {
+      for (const shard of shards)
+        await use(shard, (session) => checkChangedTable(session, renderChange(compiled, shard)))
+    }
+
     // A change that has reached some shards keeps its SQL, so that all end equal. Its names can no longer be looked up.
     const change = resumed?.change ?? {
-      ...(await this.#withActualNames(node, compiled)),
+      ...(await this.#withActualNames(node, compiled, shards)),
       fills: await this.#filledColumn(node, compiled),
     }
     const seq = resumed?.seq ?? (await this.#append(change, entries))
@@ -319,11 +368,8 @@ export class DdlJournal {
 
   /** Forgets a started change that has reached no shard. Fails if it has reached one. */
   async #discard(entry: Entry): Promise<void> {
-    for (const shard of this.shardsOf(entry.change)) {
-      const { control } = this.#cluster.sources[shard.source]!
-      if (await control.use((session) => isApplied(session, entry.seq, entry.change, shard)))
-        throw incomplete(entry, '')
-    }
+    for (const shard of this.#shardsOf(entry.change))
+      if (await this.#hasReached(entry, shard)) throw incomplete(entry, '')
     await this.#inFirstSource(raw`delete from fenbu_ddl where seq = ${value(entry.seq)}`)
   }
 

@@ -2,7 +2,14 @@
 import { createHash } from 'node:crypto'
 import { describeError } from '../../platform/base/index.ts'
 import { statementOf } from '../compile/template.ts'
-import { actualName, type Layout, logicalConstraintName, type Shard, type Table } from '../core/index.ts'
+import {
+  actualName,
+  hasPeriods,
+  type Layout,
+  logicalConstraintName,
+  type Shard,
+  type Table,
+} from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { isDriverError } from './command.ts'
 import { PLAIN_ENGINES } from './move/plain-engines.ts'
@@ -41,7 +48,7 @@ async function schemaDifferences(
   table: Table,
   programs: readonly Program[][],
 ): Promise<string[]> {
-  const schemas = []
+  const schemas: { label: string; parts: Set<string> }[] = []
   for (const shard of layout.shardsOf(table)) {
     const actual = actualName(table.name, shard)
     const logical = (text: string): string => withLogicalNames(text, layout, shard)
@@ -50,6 +57,8 @@ async function schemaDifferences(
         ? ['the table', ...(await PLAIN_ENGINES[sources.flavor].partsOf(session, actual))]
         : [],
     )
+    const isRetired = hasPeriods(table) && parts.length === 0 && schemas.length === 0
+    if (isRetired) continue
 
     for (const { kind, name, table: owner, code, activation } of programs[shard.source]!) {
       if (owner !== actual) continue

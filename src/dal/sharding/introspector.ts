@@ -1,5 +1,5 @@
 import type { DatabaseIntrospector, DatabaseMetadataOptions, Kysely, TableMetadata } from 'kysely'
-import { actualName } from '../core/index.ts'
+import { actualName, hasPeriods } from '../core/index.ts'
 import { route } from '../runtime/query.ts'
 import type { ShardRouter } from './shard-router.ts'
 
@@ -10,12 +10,16 @@ export function logicalIntrospector(
   { cluster, layout }: ShardRouter,
 ): DatabaseIntrospector {
   const getTables = async (options?: DatabaseMetadataOptions): Promise<TableMetadata[]> => {
-    const homes = [...layout.tables.values()].map((table) => ({
-      name: table.name,
-      shard: layout.shardsOf(table)[0]!,
-    }))
+    // The actual tables that can stand for the logical ones which are not listed yet. Any period may be retired.
+    let homes = [...layout.tables.values()].flatMap((table) =>
+      layout
+        .shardsOf(table)
+        .slice(0, hasPeriods(table) ? undefined : 1)
+        .map((shard) => ({ name: table.name, shard })),
+    )
     const tables: TableMetadata[] = []
     for (const source of new Set([0, ...homes.map(({ shard }) => shard.source)])) {
+      if (source > 0 && !homes.some(({ shard }) => shard.source === source)) continue
       const hinted = db.withPlugin(route({ source: layout.sources[source]!, primary: true }))
       for (const table of await cluster.engine.createIntrospector(hinted).getTables(options)) {
         const home = homes.find(
@@ -24,6 +28,7 @@ export function logicalIntrospector(
         const isPlain =
           source === 0 && layout.tablesIn(table.name).length === 0 && !table.name.startsWith('fenbu_')
         if (home || isPlain) tables.push({ ...table, name: home?.name ?? table.name })
+        if (home) homes = homes.filter(({ name }) => name !== home.name)
       }
     }
     return tables

@@ -21,23 +21,32 @@ export interface Preview {
   readonly merge: readonly string[]
 }
 
-export async function previewOn(router: ShardRouter, given: Query): Promise<Preview> {
+export async function previewOn(
+  router: ShardRouter,
+  given: Query,
+  onWarning: (warning: string) => void,
+): Promise<Preview> {
   const { cluster } = router
   const query = (await typedQuery(given, cluster.engine, router, new Connection(cluster, router))) ?? given
   const entry = (source: number, tables: readonly string[], { sql, parameters }: Statement) => {
     return { source: router.layout.sources[source]!, tables, sql, parameters }
   }
   if (isSchemaChange(query)) {
-    const change = await router.journal.changeOf(query.query, await router.journal.entries())
+    const { change, shards } = await router.journal.preview(query.query)
     const tablesOf = (shard: Shard): string[] =>
       change.table && change.table !== EVERY_SOURCE ? [actualName(change.table, shard)] : []
-    const statements = router.journal
-      .shardsOf(change)
-      .map((shard) => entry(shard.source, tablesOf(shard), renderChange(change, shard)))
+    const statements = shards.map((shard) =>
+      entry(shard.source, tablesOf(shard), renderChange(change, shard)),
+    )
     return { route: 'ddl', statements, merge: [] }
   }
   const planned = await router.planner.plan(query)
   const { plan, analysis } = planned
+  for (const { name, key } of router.planner.tablesWithoutKey(analysis))
+    onWarning(
+      `${name} has no column ${key}, its configured shard key; write the key as the database names it`,
+    )
+
   const tablesOf = (suffixOf: (table: string) => string): string[] =>
     analysis.tables.map(({ name, type }) => (type === 'sharded' ? `${name}_${suffixOf(name)}` : name))
   if (plan.type !== 'merge') {

@@ -1,5 +1,6 @@
 import type { InsertQueryNode } from 'kysely'
 import { invalidOption, isFenbuError } from '../../platform/base/index.ts'
+import { warnAtStart } from '../../platform/telemetry/index.ts'
 import { render, type Statement, type Template } from '../compile/template.ts'
 import {
   Analysis,
@@ -15,6 +16,8 @@ import {
   noRawDdl,
   type Plan,
   planQuery,
+  possibleOuterAggregate,
+  type ShardedTable,
   type Unit,
   withIds,
 } from '../core/index.ts'
@@ -44,6 +47,8 @@ export class QueryPlanner {
   readonly #router: Router
   readonly #catalog: CatalogCache
   readonly #guard: LayoutGuard
+  /** The columns that a warning has named. */
+  readonly #warned = new Set<string>()
 
   /** Only queries that were compiled for `router` can be routed. */
   constructor(options: ResolvedShardedOptions, router: Router, catalog: CatalogCache, guard: LayoutGuard) {
@@ -124,6 +129,12 @@ export class QueryPlanner {
       )
   }
 
+  /** The tables of a planned statement that have no column with the name of their shard key. */
+  tablesWithoutKey({ occurrences }: Analysis): ShardedTable[] {
+    const tables = new Set(occurrences.map(({ table }) => table))
+    return [...tables].filter(({ name, key }) => this.#catalog.catalog.get(name)?.has(key) === false)
+  }
+
   /** The index of the source that a hint names. */
   sourceOf(hint: Hint | undefined): number | undefined {
     if (hint?.source === undefined) return undefined
@@ -150,6 +161,9 @@ export class QueryPlanner {
       catalog: this.#catalog.catalog,
       flavor: this.#options.engine.name as Flavor,
     }
+    const plan = planQuery(analysis, context, hint && { key: hint.key, source: this.sourceOf(hint) })
+    if (plan.type === 'merge' || plan.type === 'split') this.#warnOfOuterAggregate(analysis)
+
     const haveColumnsChanged = this.#catalog.observe(analysis.tables)
     return {
       query,
@@ -157,8 +171,19 @@ export class QueryPlanner {
       hint,
       isOutdated: () =>
         haveColumnsChanged() || analysis.tables.some(({ name }) => this.#guard.unconfigured.has(name)),
-      plan: planQuery(analysis, context, hint && { key: hint.key, source: this.sourceOf(hint) }),
+      plan,
     }
+  }
+
+  #warnOfOuterAggregate(analysis: Analysis): void {
+    const column = possibleOuterAggregate(analysis, this.#catalog.catalog)
+    if (column === undefined || this.#warned.has(column)) return
+
+    this.#warned.add(column)
+    warnAtStart(
+      `a subquery in raw SQL may aggregate ${column} of the outer query, which would give one result for each shard; move the aggregate into the outer query, or qualify the column with the subquery's own table`,
+      'FenbuRawSubquery',
+    )
   }
 
   async #withIds(node: Node): Promise<{ node: Node; lastId?: unknown }> {

@@ -15,6 +15,7 @@ import { checkKeyDefinition } from './key-definition.ts'
 import { LayoutGuard } from './layout-record.ts'
 import { LookupCache } from './lookup-cache.ts'
 import { type MergePlanned, MergeRunner } from './merge-runner.ts'
+import { missingPeriodError } from './missing-tables.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 import { checkOwnTables } from './own-tables.ts'
 import { type Planned, QueryPlanner, withTables } from './query-planner.ts'
@@ -112,7 +113,8 @@ export class ShardRouter implements Router {
       )
       .then(
         (result) => result ?? this.#planAndExecute(connection, query),
-        (error) => Promise.reject(withTables(error, analysis)),
+        (error) =>
+          Promise.reject(missingPeriodError(withTables(error, analysis), this.cluster.engine.name, analysis)),
       )
   }
 
@@ -127,7 +129,8 @@ export class ShardRouter implements Router {
         }
         return
       } catch (error) {
-        if (hasYielded || !(await this.#mayPlanAgain(query, planned, error, attempt))) throw error
+        if (hasYielded || !(await this.#mayPlanAgain(query, planned, error, attempt)))
+          throw this.#final(error, planned)
       }
     }
   }
@@ -183,7 +186,7 @@ export class ShardRouter implements Router {
         planned = this.planner.planNow(query) ?? (await this.planner.plan(query))
         return await this.#executePlan(connection, planned)
       } catch (error) {
-        if (!(await this.#mayPlanAgain(query, planned, error, attempt))) throw error
+        if (!(await this.#mayPlanAgain(query, planned, error, attempt))) throw this.#final(error, planned)
       }
     }
   }
@@ -238,6 +241,11 @@ export class ShardRouter implements Router {
   #explained(error: unknown, { plan, analysis }: Planned): unknown {
     nameConstraintIn(error, this.layout)
     return withTables(plan.type === 'merge' ? unionError(error, namesOf(analysis)) : error, analysis)
+  }
+
+  /** A missing period gets its code only now. The statement has been sent, so it must not count as a refusal. */
+  #final(error: unknown, planned: Planned | undefined): unknown {
+    return planned ? missingPeriodError(error, this.cluster.engine.name, planned.analysis) : error
   }
 
   async #executeDdl(connection: Connection, query: Query): Promise<RawResult> {

@@ -4,6 +4,7 @@ import { statementOf } from '../compile/template.ts'
 import {
   actualName,
   type ColumnInfo,
+  hasPeriods,
   keyColumnIn,
   type Layout,
   type RawRow,
@@ -55,8 +56,8 @@ export class TableMove {
   /** The table gets another type, key or source. */
   readonly isCorrected: boolean
   readonly old: readonly Shard[]
-  /** The shards that only the new layout has. */
-  readonly added: readonly Shard[]
+  /** The shards that only the new layout has. The survey removes those of retired periods. */
+  added: readonly Shard[]
   /** The shards that only the old layout has. */
   readonly removed: readonly Shard[]
   /** The added shards that the rebalance creates. */
@@ -243,6 +244,11 @@ export class TableMove {
   async clean(referrers: readonly TableMove[], step: Step): Promise<void> {
     const column = this.#key
     if (!column) return
+
+    // A resumed cleanup also finds the rows of a table that was missing during the copy.
+    for (const { from, to } of this.#transfers)
+      if (this.removed.includes(from) && !(await this.#isCopied(to, [from]))) throw this.#notCopied(from)
+
     for (const from of this.#origins()) {
       let left = this.#transfers.reduce((sum, each) => sum + (each.from === from ? each.rows : 0), 0)
       const others = referrers.flatMap((other) =>
@@ -265,6 +271,36 @@ export class TableMove {
     }
   }
 
+  /**
+   * Fails unless each table that the cleanup will drop in this source is empty, or equals a copy that stays.
+   * It uses nothing of the survey, so that a mistake in the plan cannot lose rows.
+   */
+  async checkDrops(source: number): Promise<void> {
+    const dropped = this.removed.filter((shard) => shard.source === source)
+    const [kept] = this.table.type === 'sharded' ? [] : this.#layout.shardsOf(this.table)
+
+    for (const shard of await filledShards(this.#sources, this.table.name, dropped)) {
+      const columns = await this.#columnsOf(shard)
+      const hasCopy =
+        kept && (await this.#checksumOf(kept, columns)) === (await this.#checksumOf(shard, columns))
+      if (!hasCopy) throw this.#notCopied(shard)
+    }
+  }
+
+  #notCopied(shard: Shard): Error {
+    return failed(
+      `${this.#labelOf(shard)} has rows that the rebalance has not copied, so it does not delete them; rename that table, run the command again, and then insert the rows that you need`,
+    )
+  }
+
+  async #checksumOf(shard: Shard, columns: readonly ColumnInfo[]): Promise<string> {
+    const checksum = new Checksum()
+    await this.#scan(shard, this.#selectAll(shard, columns), async (chunk) => {
+      for (const row of chunk) checksum.add(row)
+    })
+    return String(checksum)
+  }
+
   /** Reads every old shard, because any of them may be missing while the others have rows. */
   async #readColumns(isCleaning: boolean): Promise<void> {
     const found = new Map<Shard, readonly ColumnInfo[]>()
@@ -276,12 +312,16 @@ export class TableMove {
     this.#columns = [...found.values()][0] ?? []
     if (found.size === 0 || isCleaning || this.added.length === 0) return
 
-    // New shards get their rows from the old ones. Only a period that the new layout omits may be missing.
+    // A retired period stays retired, also if the new layout gives it another source.
+    const retired = hasPeriods(this.table) ? without(this.old, this.#present) : []
+    this.added = this.added.filter((shard) => !retired.some(({ suffix }) => suffix === shard.suffix))
+
+    // New shards get their rows from the old ones. Only a period, or a shard that the new layout omits, may be missing.
     const suffixes = new Set(this.#layout.shardsOf(this.table).map(({ suffix }) => suffix))
     for (const shard of this.table.type === 'sharded' ? this.old : this.old.slice(0, 1)) {
       const columns = found.get(shard)
       if (columns) this.#checkColumns(shard, columns)
-      else if (suffixes.has(shard.suffix)) {
+      else if (suffixes.has(shard.suffix) && !hasPeriods(this.table)) {
         throw failed(
           `${this.#labelOf(shard)} does not exist, but other shards of ${this.table.name} do; restore it, or create it with the same columns`,
         )
@@ -295,12 +335,8 @@ export class TableMove {
     if (!kept || this.old.length === 1) return
 
     const checksumOf = async (shard: Shard): Promise<string> => {
-      const checksum = new Checksum()
       this.#checkColumns(shard, await this.#columnsOf(shard))
-      await this.#scan(shard, this.#selectAll(shard), async (chunk) => {
-        for (const row of chunk) checksum.add(row)
-      })
-      return String(checksum)
+      return this.#checksumOf(shard, this.#columns)
     }
 
     const expected = await checksumOf(kept)
@@ -312,8 +348,8 @@ export class TableMove {
   }
 
   /** True if an earlier run has copied rows into this new shard. */
-  async #isCopied(to: Shard): Promise<boolean> {
-    for (const from of this.old)
+  async #isCopied(to: Shard, origins = this.old): Promise<boolean> {
+    for (const from of origins)
       if (
         await this.#use(to, (session) => stateOfStep(session, this.#steps.nameOf(this.table.name, from, to)))
       )
@@ -457,12 +493,9 @@ export class TableMove {
   }
 
   /** All columns, then the key. */
-  #selectAll(shard: Shard): string {
+  #selectAll(shard: Shard, columns = this.#columns): string {
     const { engine } = this.#sources
-    const list = [
-      ...this.#columns.map(engine.selected),
-      ...(this.#key ? [engine.selectedKey(this.#key)] : []),
-    ]
+    const list = [...columns.map(engine.selected), ...(this.#key ? [engine.selectedKey(this.#key)] : [])]
     return `select ${list.map((each, at) => `${each} as fenbu_${at}`).join(', ')} from ${this.#nameOf(shard)}`
   }
 

@@ -3,6 +3,7 @@ import { statementOf } from '../compile/template.ts'
 import {
   type ColumnInfo,
   dalError,
+  hasPeriods,
   keyColumnIn,
   type Shard,
   type ShardedTable,
@@ -101,8 +102,17 @@ async function scansOf(sources: MoveSources, table: ShardedTable): Promise<Scan[
   const found = []
   for (const shard of table.algorithm.shards)
     found.push({ shard, columns: await sources.columnsOf(table.name, shard) })
-  if (found.every(({ columns }) => columns.length === 0)) return []
-  return found.map(({ shard, columns }) => ({ shard, key: keyColumnIn(table, columns) }))
+  const oldest = found.findIndex(({ columns }) => columns.length > 0)
+  if (oldest < 0) return []
+
+  // The oldest periods may have been retired. Any other missing table may be a loss.
+  return found.slice(hasPeriods(table) ? oldest : 0).map(({ shard, columns }) => {
+    if (columns.length > 0) return { shard, key: keyColumnIn(table, columns) }
+    throw dalError(
+      'DAL_TABLE_MISSING',
+      `${sources.labelOf(table.name, shard)} does not exist, but other shards of ${table.name} do; run the migrations, restore it, or create it with the same columns`,
+    )
+  })
 }
 
 async function verifyTable(

@@ -33,8 +33,10 @@ export async function cleanUp(
     await move.clean(referrers, step)
   }
 
-  for (const source of sources.names.keys())
+  for (const source of sources.names.keys()) {
+    for (const move of moves) await move.checkDrops(source)
     await sources.write(source, (session) => finish(sources, session, source, cleanup))
+  }
 }
 
 /** The lookups that the deletes in one source cause. */

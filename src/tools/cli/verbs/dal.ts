@@ -102,7 +102,7 @@ async function explainQuery(code: string, { config, json }: Flags): Promise<void
   } catch (error) {
     throw isFenbuError(error) ? error : invalidQuery(describeError(error))
   }
-  const plan = await preview(query)
+  const plan = await preview(query, (warning) => printMessage(`warning: ${warning}`))
   // On stderr, so that programs which read the output are not affected.
   printMessage(
     `note: the route depends on the order of sources (${Object.keys(options.sources).join(', ')}), which must be that of the application; fenbu dal verify compares it with the recorded order`,
@@ -261,8 +261,9 @@ function progressBar(): (progress: Omit<RebalanceProgress, 'phase'> & { readonly
 
 async function loadDal() {
   try {
-    const { Kysely, sql } = await (await import('../../../dal/internal.ts')).loadKysely()
-    return { ...(await import('../../../dal/index.ts')), Kysely, sql }
+    const { loadKysely, loadPreview } = await import('../../../dal/internal.ts')
+    const { Kysely, sql } = await loadKysely()
+    return { ...(await import('../../../dal/index.ts')), Kysely, sql, preview: await loadPreview() }
   } catch (cause) {
     if ((cause as { readonly code?: unknown }).code !== 'ERR_MODULE_NOT_FOUND') throw cause
     const { engineError } = await import('../../../platform/engines/index.ts')

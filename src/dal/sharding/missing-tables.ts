@@ -1,0 +1,69 @@
+// Statements and schema changes on a table of which some actual tables are missing, as those of retired periods are.
+import { errorMessage, isFenbuError } from '../../platform/base/index.ts'
+import { classifySqlError } from '../../platform/engines/index.ts'
+import { type Statement, statementOf } from '../compile/template.ts'
+import {
+  type Analysis,
+  actualName,
+  changedTableIn,
+  dalError,
+  type EngineName,
+  hasPeriods,
+  type Shard,
+} from '../core/index.ts'
+import type { Session } from '../engines/session.ts'
+import type { Cluster } from '../runtime/cluster.ts'
+import { tableExists } from './own-tables.ts'
+
+/** Gives its code and its remedy to a driver's error about the table of a period. Other errors stay as they are. */
+export function missingPeriodError(error: unknown, engine: EngineName, { occurrences }: Analysis): unknown {
+  if (isFenbuError(error) || classifySqlError(engine, error) !== 'missing-table') return error
+
+  const words = errorMessage(error).split(/[^\p{L}\p{N}_]+/u)
+  for (const { table } of occurrences.filter((each) => hasPeriods(each.table))) {
+    const actual = table.algorithm.shards
+      .map((shard) => actualName(table.name, shard))
+      .find((name) => words.includes(name))
+    if (!actual) continue
+
+    const message = `the statement on ${table.name} needs ${actual}, which does not exist; if that period is retired, exclude it with a condition on ${table.key}, or create it as an empty table`
+    return dalError('DAL_TABLE_MISSING', message, { cause: error })
+  }
+  return error
+}
+
+/** Those of the shards that lack their actual table. */
+export async function shardsWithout(
+  { sources }: Cluster,
+  table: string,
+  shards: readonly Shard[],
+): Promise<Shard[]> {
+  const missing = []
+  for (const shard of shards) {
+    const exists = await sources[shard.source]?.control.use((session) =>
+      tableExists(session, actualName(table, shard)),
+    )
+    if (!exists) missing.push(shard)
+  }
+  return missing
+}
+
+/** Refuses raw DDL whose table the source lacks. It could never finish, and would block all later changes. */
+export async function checkChangedTable(session: Session, { sql }: Statement): Promise<void> {
+  const table = changedTableIn(sql)
+  if (table === undefined) return
+
+  try {
+    // The engine resolves the name, with its own rules for case, quotes and schemas.
+    await session.query(statementOf(`select 1 from ${table} where 1 = 0`))
+  } catch (cause) {
+    if (isFenbuError(cause)) throw cause
+    // A role may be allowed to change a table that it cannot read.
+    if (classifySqlError(session.engine.name, cause) !== 'missing-table') return
+    throw dalError(
+      'DAL_TABLE_MISSING',
+      `the schema change would run in ${session.label}, which has no table ${table}, so nothing was changed; name an unsharded table with sql.table(), so that the change runs only in its source, or create the missing table`,
+      { cause },
+    )
+  }
+}
