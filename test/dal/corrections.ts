@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { sql } from 'kysely'
 import { describe, expect, it } from 'vitest'
 import { abortRebalance, rebalance, verify } from '../../src/dal/internal.ts'
+import { repeatsInDeepRun } from '../effort.ts'
 import { ITEM, keysBySource, range, TABLES, threeSources } from '../platform/orm/shards.ts'
 import { node } from './commands.ts'
 import { databases, failure } from './databases.ts'
@@ -20,6 +21,9 @@ const create = (db, name) =>
   db.schema.createTable(name).addColumn('user_id', 'integer').addColumn('id', 'integer')
 
 export function corrections(engine) {
+  // The gate runs the cases with these variants on PostgreSQL only.
+  const variants = engine === 'mariadb' ? repeatsInDeepRun(engine) : [engine]
+
   describe(`corrections on ${engine}`, () => {
     const made = databases(engine, { ownMySql: true })
     const isMysql = engine === 'mysql' || engine === 'mariadb'
@@ -49,23 +53,32 @@ export function corrections(engine) {
       return { db, direct, optionsOf, records, refusal, correct, raw }
     }
 
-    it('changes or removes the entry of a missing table, and the key of a table whose rows stay', async () => {
-      const typo = { key: 'userId' }
-      const { db, optionsOf, correct } = await recorded({ missing: typo, empty: typo, gone: typo, ...ORDERS })
-      for (const name of ['empty', 'orders']) await create(db, name).execute()
-      await db.insertInto('orders').values(ROWS).execute()
+    it.each(variants)(
+      'changes or removes the entry of a missing table, and the key of a table whose rows stay',
+      async () => {
+        const typo = { key: 'userId' }
+        const { db, optionsOf, correct } = await recorded({
+          missing: typo,
+          empty: typo,
+          gone: typo,
+          ...ORDERS,
+        })
+        for (const name of ['empty', 'orders']) await create(db, name).execute()
+        await db.insertInto('orders').values(ROWS).execute()
 
-      const tables = { missing: { key: 'user_id' }, empty: { key: 'user_id' }, orders: { key: 'id' } }
-      const corrected = await correct(tables)
-      for (const name of ['missing', 'gone']) await create(corrected, name).execute()
-      for (const name of ['missing', 'empty', 'gone']) await corrected.insertInto(name).values(ROWS).execute()
-      expect(await verify(optionsOf(tables))).toMatchObject(Array(3).fill({ rows: 4, misplacedRows: 0 }))
-      expect(await failure(db.selectFrom('orders').selectAll())).toMatchObject({
-        code: 'DAL_LAYOUT_MISMATCH',
-      })
-    })
+        const tables = { missing: { key: 'user_id' }, empty: { key: 'user_id' }, orders: { key: 'id' } }
+        const corrected = await correct(tables)
+        for (const name of ['missing', 'gone']) await create(corrected, name).execute()
+        for (const name of ['missing', 'empty', 'gone'])
+          await corrected.insertInto(name).values(ROWS).execute()
+        expect(await verify(optionsOf(tables))).toMatchObject(Array(3).fill({ rows: 4, misplacedRows: 0 }))
+        expect(await failure(db.selectFrom('orders').selectAll())).toMatchObject({
+          code: 'DAL_LAYOUT_MISMATCH',
+        })
+      },
+    )
 
-    it('gives an empty table any other placement, with its indexes', async () => {
+    it.each(variants)('gives an empty table any other placement, with its indexes', async () => {
       const key = { key: 'user_id', tablesPerSource: 2 }
       const { db, direct, correct } = await recorded({ a: key, b: 'broadcast', c: key, d: { source: 'ds0' } })
       const tables = { a: 'broadcast', b: key, c: { source: 'ds1' }, d: { source: 'ds1' }, e: key }
@@ -91,46 +104,52 @@ export function corrections(engine) {
       }
     })
 
-    it('turns the only shard of a table into a broadcast table, while it adds a source', async () => {
-      const sources = await made.sources()
-      const db = made.sharded({ sources: { ds0: sources.ds0 }, tables: ORDERS })
-      await create(db, 'orders').execute()
-      await db.insertInto('orders').values(ROWS).execute()
+    it.each(variants)(
+      'turns the only shard of a table into a broadcast table, while it adds a source',
+      async () => {
+        const sources = await made.sources()
+        const db = made.sharded({ sources: { ds0: sources.ds0 }, tables: ORDERS })
+        await create(db, 'orders').execute()
+        await db.insertInto('orders').values(ROWS).execute()
 
-      await rebalance({ sources, tables: { orders: 'broadcast' } })
-      for (const direct of Object.values(sources).map((url) => made.plain(url)))
-        expect([await tablesIn(direct), await count(direct, 'orders')]).toEqual([['orders'], 4])
-    })
+        await rebalance({ sources, tables: { orders: 'broadcast' } })
+        for (const direct of Object.values(sources).map((url) => made.plain(url)))
+          expect([await tablesIn(direct), await count(direct, 'orders')]).toEqual([['orders'], 4])
+      },
+    )
 
-    it('refuses a correction that would move or hide rows, or weaken a constraint', async () => {
-      const { db, optionsOf, refusal, raw } = await recorded({ ...ORDERS, users: { key: 'user_id' } })
-      await create(db, 'orders').execute()
-      await db.insertInto('orders').values({ user_id: 7, id: 3 }).execute()
-      await create(db, 'users').addUniqueConstraint('once', ['user_id']).execute()
-      await raw(
-        'ds0',
-        PRODUCTS,
-        'insert into products (id) values (1)',
-        'create table prices (id integer, foreign key (id) references products (id))',
-        'create table city (id integer, city integer)',
-      )
-      await raw('ds1', PRODUCTS, 'insert into products (id) values (2)')
+    it.each(variants)(
+      'refuses a correction that would move or hide rows, or weaken a constraint',
+      async () => {
+        const { db, optionsOf, refusal, raw } = await recorded({ ...ORDERS, users: { key: 'user_id' } })
+        await create(db, 'orders').execute()
+        await db.insertInto('orders').values({ user_id: 7, id: 3 }).execute()
+        await create(db, 'users').addUniqueConstraint('once', ['user_id']).execute()
+        await raw(
+          'ds0',
+          PRODUCTS,
+          'insert into products (id) values (1)',
+          'create table prices (id integer, foreign key (id) references products (id))',
+          'create table city (id integer, city integer)',
+        )
+        await raw('ds1', PRODUCTS, 'insert into products (id) values (2)')
 
-      for (const [changed, message] of [
-        [{ orders: { key: 'id' } }, 'would move to ds0.orders_0'],
-        [{ orders: { key: 'userId' } }, 'orders has no column userId'],
-        [{ orders: 'broadcast' }, 'ds1.orders_0 has rows'],
-        [{ orders: { source: 'ds0' } }, 'ds1.orders_0 has rows'],
-        [{ users: { key: 'id' } }, 'the uniqueness of (user_id)'],
-        [{ products: { key: 'id' } }, 'ds0.products has rows'],
-        [{ products: { source: 'ds1' } }, 'ds0.products has rows'],
-        [{ products: 'broadcast' }, 'ds1.products is a new shard, but exists and has rows'],
-        [{ prices: 'broadcast' }, 'make products a broadcast table'],
-        [{ city: { key: 'id' } }, 'a column with the name of its table'],
-      ])
-        expect(await refusal(changed)).toContain(message)
-      await expect(rebalance(optionsOf(ORDERS))).rejects.toThrow('the configuration lacks users')
-    })
+        for (const [changed, message] of [
+          [{ orders: { key: 'id' } }, 'would move to ds0.orders_0'],
+          [{ orders: { key: 'userId' } }, 'orders has no column userId'],
+          [{ orders: 'broadcast' }, 'ds1.orders_0 has rows'],
+          [{ orders: { source: 'ds0' } }, 'ds1.orders_0 has rows'],
+          [{ users: { key: 'id' } }, 'the uniqueness of (user_id)'],
+          [{ products: { key: 'id' } }, 'ds0.products has rows'],
+          [{ products: { source: 'ds1' } }, 'ds0.products has rows'],
+          [{ products: 'broadcast' }, 'ds1.products is a new shard, but exists and has rows'],
+          [{ prices: 'broadcast' }, 'make products a broadcast table'],
+          [{ city: { key: 'id' } }, 'a column with the name of its table'],
+        ])
+          expect(await refusal(changed)).toContain(message)
+        await expect(rebalance(optionsOf(ORDERS))).rejects.toThrow('the configuration lacks users')
+      },
+    )
 
     it('drops no table that gets a row after the first check', async () => {
       const { db, optionsOf } = await recorded(ORDERS)
@@ -188,26 +207,29 @@ export function corrections(engine) {
       expect(await joined.select('name').where('user_id', '=', 7).execute()).toEqual([{ name: 'p7' }])
     })
 
-    it('makes related tables of another source broadcast tables, and unsharded again unless their copies differ', async () => {
-      const placed = (placement) => ({ products: placement, prices: placement })
-      const { direct, optionsOf, refusal, correct, raw } = await recorded(placed({ source: 'ds1' }))
-      await raw(
-        'ds1',
-        PRODUCTS,
-        'create table prices (id integer, foreign key (id) references products (id))',
-        'insert into products (id) values (1)',
-        'insert into prices values (1)',
-      )
-      await correct(placed('broadcast'))
-      await expect(raw('ds0', 'insert into prices values (2)')).rejects.toThrow(/foreign key/i)
+    it.each(variants)(
+      'makes related tables of another source broadcast tables, and unsharded again unless their copies differ',
+      async () => {
+        const placed = (placement) => ({ products: placement, prices: placement })
+        const { direct, optionsOf, refusal, correct, raw } = await recorded(placed({ source: 'ds1' }))
+        await raw(
+          'ds1',
+          PRODUCTS,
+          'create table prices (id integer, foreign key (id) references products (id))',
+          'insert into products (id) values (1)',
+          'insert into prices values (1)',
+        )
+        await correct(placed('broadcast'))
+        await expect(raw('ds0', 'insert into prices values (2)')).rejects.toThrow(/foreign key/i)
 
-      await raw('ds0', `update products set name = 'only here'`)
-      expect(await refusal({})).toContain('ds0.products has other rows than ds1.products')
-      await raw('ds0', 'update products set name = null')
-      await interrupt(optionsOf(placed({ source: 'ds1' })), 'clean')
-      expect(await count(await correct(placed({ source: 'ds1' })), 'prices')).toBe(1)
-      expect(await tablesIn(direct[0])).toEqual([])
-    })
+        await raw('ds0', `update products set name = 'only here'`)
+        expect(await refusal({})).toContain('ds0.products has other rows than ds1.products')
+        await raw('ds0', 'update products set name = null')
+        await interrupt(optionsOf(placed({ source: 'ds1' })), 'clean')
+        expect(await count(await correct(placed({ source: 'ds1' })), 'prices')).toBe(1)
+        expect(await tablesIn(direct[0])).toEqual([])
+      },
+    )
 
     it('corrects the layout of shards(), and fills the empty copies of its broadcast tables', async () => {
       const simple = ['started', 'wrong', 'audit', 'gone'].map((name) => `create table ${name} (id int)`)
