@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { below, seededRandom } from '../../../sim/simulator/random.ts'
-import { firstSeed } from '../../effort.ts'
+import { firstSeed, repeatsInDeepRun } from '../../effort.ts'
 import { firstValue } from '../../interop/postgres-failover.ts'
 import { startRelay } from '../../platform/engines/relay.ts'
 import { closing } from '../../platform/orm/databases.ts'
@@ -20,7 +20,7 @@ const BUSY = { leaseMs: 2_000, timeoutMs: 60_000 }
 it.each([
   ['with a pool of one', postgresUrl, 1],
   ['behind PgBouncer with two server connections', () => pgBouncerUrl(2), 10],
-  ['with the default isolation level serializable', serializableUrl, 10],
+  ...repeatsInDeepRun(['with the default isolation level serializable', serializableUrl, 10]),
 ])('two workers with ten callers each finish all runs %s', async (_, newUrl, poolSize) => {
   const url = await newUrl()
   const checker = await openChecker(url)

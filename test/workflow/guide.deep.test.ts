@@ -1,0 +1,35 @@
+// The advice of the guide that needs an engine or a large batch.
+import { expect, it } from 'vitest'
+import { codeBlocks } from '../docs/markdown.ts'
+import { openShop } from '../platform/orm/databases.ts'
+import { codeOf, Declined, open } from './setup.ts'
+
+const AsyncFunction = (async () => {}).constructor
+
+it('the loops of the guide start 20,000 runs, and none waits for the pool', async () => {
+  const { client, query } = await openShop('driver', 'postgres')
+  const { code } = codeBlocks('docs/guide/workflow.md').find(({ code }) => code.includes('startPending'))
+  const mail = (await open(client)).handle('mail')
+  let connections = 0
+  client.on('acquire', () => (connections = Math.max(connections, client.totalCount)))
+
+  await new AsyncFunction('users', 'mail', code)([...Array(20_000).keys()], mail)
+  expect(await query('select count(*)::int from fenbu_workflow')).toEqual([{ count: 20_000 }])
+  expect(connections).toBeLessThan(10)
+}, 300_000)
+
+it.each(['driver', 'prisma', 'typeorm', 'drizzle', 'kysely', 'knex', 'sequelize'])(
+  "workflows on their own %s client start a run in the application's transaction",
+  async (name) => {
+    const { transaction, another } = await openShop(name, 'postgres')
+    const echo = (await open((await another()).client)).define('echo', (_, input) => input)
+    const refused = transaction(async (tx) => {
+      await echo.start('never', 1, { tx })
+      throw Declined('no')
+    })
+    expect(await codeOf(refused)).toBe('SHOP_DECLINED')
+
+    await transaction((tx) => echo.start('kept', 2, { tx }))
+    expect([await echo.status('never'), await echo.result('kept')]).toEqual([undefined, 2])
+  },
+)
