@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { errorBytesOf, withShortErrors } from '../../src/workflow/core/error-limit.ts'
+import { withShortErrors } from '../../src/workflow/core/error-limit.ts'
 import { Declined, open } from './setup.ts'
 
 /** Sixteen errors with this data fit into a journal. */
@@ -45,6 +45,6 @@ it('flow.all keeps the first error and the small ones whole, and each child keep
 it.each([240_000, 260_000])('10,000 errors fit into %i bytes, without half of a character', (room) => {
   const error = { name: 'Error', message: '🙁'.repeat(500), cause: 'down' }
   const short = withShortErrors(Array(10_000).fill(error), room)
-  expect(errorBytesOf(short)).toBeLessThan(room)
+  expect(Buffer.byteLength(short.map(({ message }) => message).join(''))).toBeLessThan(0.6 * room)
   expect(short.at(-1).message).toMatch(/^🙁+…$/u)
 })

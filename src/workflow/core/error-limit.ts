@@ -6,6 +6,9 @@ import type { Entry, StoredError, StoredOutcome } from './run.ts'
 const ERROR_BYTES_MAX = 256 * 1024
 /** The size that the first error of an operation may have even if the limit is used up. */
 const FIRST_BYTES_MIN = 200
+const ELLIPSIS_BYTES = 3
+
+const encoder = new TextEncoder()
 
 /** The bytes that these entries leave for the errors of the next operation. */
 export function errorRoomAfter(entries: readonly Entry[]): number {
@@ -14,13 +17,14 @@ export function errorRoomAfter(entries: readonly Entry[]): number {
   return Math.max(0, room)
 }
 
+/** The limit counts each character of a text as one byte, so that it does not depend on the language. */
 export function errorBytesOf(outcomes: readonly StoredOutcome[]): number {
-  return outcomes.filter(isError).reduce((sum, error) => sum + sizeOf(error), 0)
+  return outcomes.filter(isError).reduce((sum, error) => sum + textOf(error).length + bytesOf(error.data), 0)
 }
 
 /** Shortens an error only if it exceeds `room`. */
 export function fitted(error: StoredError, room: number): StoredError {
-  return shortened(error, Math.max(FIRST_BYTES_MIN, room))
+  return errorBytesOf([error]) <= room ? error : shortened(error, Math.max(FIRST_BYTES_MIN, room))
 }
 
 /**
@@ -53,15 +57,18 @@ function shortened(error: StoredError, bytesMax: number): StoredError {
   if (sizeOf(error) <= bytesMax) return error
 
   const data = bytesOf(error.data) < bytesMax ? error.data : undefined
-  const length = Math.max(0, bytesMax - bytesOf(data) - 1)
-
-  // Half of a surrogate pair could not be encoded as UTF-8.
-  const message = `${error.message.slice(0, length).replace(/\p{Surrogate}$/u, '')}…`
+  const kept = new Uint8Array(Math.max(0, Math.floor(bytesMax) - bytesOf(data) - ELLIPSIS_BYTES))
+  const message = `${error.message.slice(0, encoder.encodeInto(error.message, kept).read)}…`
   return { name: error.name, code: error.code, isDeclared: error.isDeclared, message, data }
 }
 
-function sizeOf({ message, cause, data }: StoredError): number {
-  return message.length + (cause?.length ?? 0) + bytesOf(data)
+/** Counts UTF-8, as the limit on results does, because a function may return the shortened errors. */
+function sizeOf(error: StoredError): number {
+  return encoder.encode(textOf(error)).length + bytesOf(error.data)
+}
+
+function textOf({ message, cause = '' }: StoredError): string {
+  return message + cause
 }
 
 function isError(outcome: StoredOutcome): outcome is StoredError {
