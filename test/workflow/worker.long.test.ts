@@ -272,6 +272,21 @@ it.each([1, 2])(
   },
 )
 
+it('a signal on a silent connection delays the next one to its run by only a second', async () => {
+  useVirtualTimers()
+  await using workflows = await openWorkflows(memoryDatabase())
+  const account = workflows.handle('account')
+  await account.start(1)
+  const read = vi.spyOn(RunStore.prototype, 'read').mockImplementationOnce(latch)
+  onTestFinished(() => read.mockRestore())
+
+  const codes = [1, 2].map((key) => codeOf(account.signal(1, 'job', key, { key })))
+  await vi.advanceTimersByTimeAsync(1_100)
+  expect((await account.status(1)).signals).toMatchObject([{ value: 2 }])
+  await vi.advanceTimersByTimeAsync(MINUTE_MS)
+  expect(await Promise.all(codes)).toEqual(['WORKFLOW_UNAVAILABLE', 'succeeded'])
+})
+
 it('a write keeps its place in a busy pool for almost half of the lease', async () => {
   useVirtualTimers()
   const { replace } = RunStore.prototype

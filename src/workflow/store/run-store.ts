@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
+import { isFenbuError, unlessCode, withTimeout } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
 import {
   NEVER_MS,
   notRestartable,
@@ -37,6 +38,8 @@ export interface Due {
 }
 
 const FINISHED = ['done', 'unread'] as const
+/** Longest time for which a change keeps the next one waiting, in ms, because its connection may be silent. */
+const TURN_MS = 1_000
 
 /** Reads and writes the rows of runs. */
 export class RunStore {
@@ -44,7 +47,7 @@ export class RunStore {
   readonly clock: DatabaseClock
   readonly #sql: RunSql
   readonly #table: string
-  /** By run: the end of the last call of `changeInTurn`. */
+  /** By run: the end of the last turn of `changeInTurn`. */
   readonly #lastChanges = new Map<string, Promise<unknown>>()
 
   constructor(database: WorkflowDatabase) {
@@ -203,7 +206,8 @@ export class RunStore {
     const previous = this.#lastChanges.get(id) ?? Promise.resolve()
     const changed = previous.then(() => this.change(key, change, signal))
 
-    const ended = Promise.allSettled([changed]).then(() => {
+    const ended: Promise<void> = previous.then(async () => {
+      await withTimeout<unknown>(nodeTimers, TURN_MS, Promise.allSettled([changed]), () => {})
       if (this.#lastChanges.get(id) === ended) this.#lastChanges.delete(id)
     })
     this.#lastChanges.set(id, ended)
