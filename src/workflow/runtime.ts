@@ -155,7 +155,7 @@ export class Runtime {
 
     // No caller may be waiting for the run, so its failure must be visible even without a logger.
     const error = thrown ?? loggedErrorOf(outcome.error)
-    if ((isTick || hasFailedUnexpectedly(record)) && !isLogging()) warnOfFailedRun(run, error)
+    if ((isTick || hasFailedUnexpectedly(record)) && !isLogging()) warnOfFailedRun(run, outcome.error, thrown)
     else log(isTick ? 'schedule.failed' : 'workflow.failed', { workflow, id, error })
   }
 }

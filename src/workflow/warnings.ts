@@ -1,9 +1,14 @@
 // Warnings about single runs. An outage affects thousands at once, so each has a rate limit for each workflow.
-import { shown } from '../platform/base/index.ts'
+import { propertyOf, shown } from '../platform/base/index.ts'
 import { warnOfHook } from '../platform/telemetry/index.ts'
-import { labelOf, type Run, type RunKey, runLabel } from './core/index.ts'
+import { labelOf, type Run, type RunKey, runLabel, type StoredError } from './core/index.ts'
+import { loggedErrorOf } from './values.ts'
 
-export function warnOfFailedRun(run: RunKey, error: unknown): void {
+/** Takes only the stack of `thrown`, because drivers and HTTP clients keep parameters in its other properties. */
+export function warnOfFailedRun(run: RunKey, stored: StoredError, thrown: unknown): void {
+  const error = loggedErrorOf({ ...stored, data: undefined })
+  const stack = propertyOf(thrown, 'stack')
+  if (typeof stack === 'string') error.stack = stack
   warnOfRun(run, 'failure', 'has failed', error)
 }
 
@@ -13,7 +18,7 @@ export function warnOfUnusedRetry(run: RunKey): void {
   warnOfRun(run, 'retry', text)
 }
 
-/** `work` names the step or the function. */
+/** `work` names the operation or the function. */
 export function warnOfReturnAfterAbort(run: RunKey, work: string): void {
   const text = `was told to stop by close(), and ${work} has then returned, so it counts as completed: if its work can be unfinished, stop with signal.throwIfAborted(), and another process continues it`
   warnOfRun(run, 'abort', text)

@@ -22,6 +22,18 @@ it('without a logger, unexpected failures are warnings, at a limited rate for ea
   expect(counts).toEqual([10, 1, 0])
 })
 
+it('the warning of a failure has the stack and the cause of its error, and no other property', async () => {
+  const warning = recordWarnings()
+  const workflows = await open()
+  const error = Object.assign(new Error('down', { cause: 'refused' }), { parameters: ['card'], data: 'card' })
+  await workflows.define('order', () => Promise.reject(error)).start(1)
+  await workflows.advance(0)
+
+  const [, { detail }] = warning.mock.lastCall
+  expect(detail).toMatch(/down.*warnings\.test.*refused/s)
+  expect(detail).not.toContain("'card'")
+})
+
 it('a restart warns if it replays failed outcomes of flow.all', async () => {
   const warningsWith = watchWarnings()
   const workflows = await open()
@@ -43,6 +55,7 @@ it('retry causes a warning when a function without steps fails unexpectedly', as
   await workflows.schedule('job', '0 0 29 2 *', down, { retry, catchUpMs: 0 }).trigger()
   await workflows.define('without retry', down).start(1)
   await workflows.define('with a step', (flow) => flow.step('send', down), { retry }).start(1)
+  await workflows.define('with a wait', (flow) => flow.sleep('pause', 0).then(down), { retry }).start(1)
   await workflows.define('declared', () => Promise.reject(Declined('no')), { retry }).start(1)
   await workflows.advance(0)
 
@@ -53,6 +66,8 @@ it('retry causes a warning when a function without steps fails unexpectedly', as
 it.each([
   ['an interruptible step', 1, (flow, work) => flow.step('export', work, { interruptible: true })],
   ['a step that reads flow.signal', 1, (flow, work) => flow.step('export', () => work(flow))],
+  ['a transaction that reads flow.signal', 1, (flow, work) => flow.transaction('export', () => work(flow))],
+  ['a function after its step', 1, (flow, work) => flow.step('earlier', () => {}).then(() => work(flow))],
   ['a plain job that reads flow.signal', 1, (flow, work) => work(flow)],
   [
     'an ordinary step',

@@ -95,8 +95,10 @@ export class Attempts {
       }
 
       const key = `${call.step.number} ${call.step.gid}`
-      const { timeoutMs } = this.#function.effectAt(call.index).operation
+      const { operation } = this.#function.effectAt(call.index)
+      const { timeoutMs } = operation
       await this.#tools.transactions.run((tx) => this.#invoke(call, tx), writeOf, { key, signal, timeoutMs })
+      if (call.step.operation === 'action') this.#function.noteReturn(operation)
       return value
     })
   }

@@ -70,8 +70,8 @@ export class RunningFunction {
   #hasReadSignal = false
   /** Unlike `#hasReadSignal`, it is not set by an interruptible step. */
   #hasReadFlowSignal = false
-  /** True while a shutdown is the only reason to stop. After any other, a result has no effect. */
-  #isDraining = false
+  /** Set if a shutdown is the only reason to stop. After any other, a result has no effect. */
+  #warnsOfReturn = false
   #operations = 0
   #pending: Pending | undefined
   #onRequest: (request: Request) => void = () => {}
@@ -109,14 +109,15 @@ export class RunningFunction {
 
   /** Aborts `flow.signal`. */
   requestStop(reason: Error, isShutdown = false): void {
-    this.#isDraining = isShutdown && !this.#stop.signal.aborted
+    this.#warnsOfReturn = isShutdown && !this.#stop.signal.aborted
     this.#stop.abort(reason)
   }
 
-  /** Warns if an action, or else a plain job, may have returned early because of a shutdown. */
+  /** Warns once if an action, or else the function, may have returned early because of a shutdown. */
   noteReturn(step?: EffectOperation): void {
-    if (this.#isDraining && (step?.isInterruptible || this.#hasReadFlowSignal))
-      warnOfReturnAfterAbort(this.#run, step ? labelOf(step) : 'its function')
+    if (!this.#warnsOfReturn || !(step?.isInterruptible || this.#hasReadFlowSignal)) return
+    this.#warnsOfReturn = false
+    warnOfReturnAfterAbort(this.#run, step ? labelOf(step) : 'its function')
   }
 
   /** True if an error counts as the reaction to `flow.signal`. Libraries replace the reason of an abort by errors of their own. */
@@ -129,7 +130,7 @@ export class RunningFunction {
     try {
       const workflowFunction = this.#definition.run
       const result = await workflowFunction(this.#flow(), decode(this.#run.record.input))
-      if (this.#operations === 0) this.noteReturn()
+      this.noteReturn()
       const encoded = encodeResult('the result of the function', result)
       end =
         typeof encoded === 'string'
@@ -152,8 +153,7 @@ export class RunningFunction {
     const isDeclared = ofOperation?.isDeclared ?? isAnswer(thrown)
     const error = { ...storedErrorOf(thrown), ...(causes && { causes }), isDeclared }
     this.thrown = causes ? loggedErrorOf(error) : thrown
-    if (this.#definition.hasRetryOption && this.#effects.size === 0 && !isDeclared)
-      warnOfUnusedRetry(this.#run)
+    if (this.#definition.hasRetryOption && this.#operations === 0 && !isDeclared) warnOfUnusedRetry(this.#run)
 
     const location = /^\s+(at .{1,500})/m.exec(String(propertyOf(thrown, 'stack')))?.[1]
     return { type: 'threw', error, location, isBug: BUGS.includes(error.name) && !ofOperation }
