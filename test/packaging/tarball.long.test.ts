@@ -66,7 +66,7 @@ describe('the package, installed into an empty project', () => {
   // All entry points are exported in the same way, and the tests below load and compile each of them.
   it('has types that match its code in each kind of module resolution', () => {
     const rules = ['--profile', 'esm-only', '--ignore-rules', 'false-esm']
-    const checked = ['.', './nestjs', ...repeatsInDeepRun(...Object.keys(manifest.exports))]
+    const checked = ['./nestjs', ...repeatsInDeepRun(...Object.keys(manifest.exports))]
     const report = run(join(BIN, 'attw'), [tarball, ...rules, '--entrypoints', ...new Set(checked)])
     expect(report).toContain('fenbu/nestjs')
   })
