@@ -13,7 +13,9 @@ import { type ColumnType, decoderOf, timeDecoder } from './engines/values.ts'
 
 /** A primary with read replicas. PostgreSQL only. */
 export interface ReplicatedSource {
+  /** URL of the primary, which gets all writes. */
   readonly primary: string | URL
+  /** URLs of its read replicas. Default none. */
   readonly replicas?: readonly (string | URL)[]
   /** A replica that is further behind gets no reads, in ms. Default 1 000. The lag is checked four times as often. */
   readonly maxLagMs?: number

@@ -36,6 +36,7 @@ const SHARD = new UserHook('the function shard of a table')
 
 /** Fills a column in rows that leave it out. */
 export interface IdOption {
+  /** Name of the column to fill. */
   readonly column: string
   /** A generator of `fenbu/id`, such as `await app.ids('order')`, or a function such as `uuidV7`. */
   readonly from: Pick<Ids<unknown>, 'take'> | (() => unknown)
@@ -50,11 +51,19 @@ export interface ShardedTableOptions {
   /** For an integer key: one actual table for each range, in ascending order. The last one may leave out `below`. */
   readonly ranges?: readonly { readonly below?: number | bigint; readonly source: string }[]
   /** For a time key: one actual table for each period from `from` until `to` (`YYYY-MM-DD`, in UTC or as `utcOffset` stores it). Sources take turns. */
-  readonly interval?: { readonly unit: IntervalUnit; readonly from: string; readonly to: string }
+  readonly interval?: {
+    /** Length of one period. */
+    readonly unit: IntervalUnit
+    /** Start of the first period, as `YYYY-MM-DD`. */
+    readonly from: string
+    /** Date until which there are tables, as `YYYY-MM-DD`. */
+    readonly to: string
+  }
   /** Returns the index of a key's shard, from 0 to `shards - 1`. The key is given as text. It must be deterministic. */
   readonly shard?: ShardFunction
   /** Another sharded table. Rows of both with equal keys are in the same shard, so they can be joined. */
   readonly boundTo?: string
+  /** Generates a column's value for inserted rows that leave it out. Default: none is generated. */
   readonly id?: IdOption
 }
 
@@ -64,6 +73,7 @@ export type TableOption = ShardedTableOptions | 'broadcast' | { readonly source:
 export interface ShardedOptions extends DialectOptions {
   /** The databases by name, all of one engine. Their order is part of the layout: add new ones at the end. */
   readonly sources: Readonly<Record<string, SourceOption>>
+  /** The placement of each table, by its logical name. A table that is not listed is in the first source. */
   readonly tables: Readonly<Record<string, TableOption>>
   /**
    * Makes a write to several sources atomic. Either the options of `connect` of `fenbu/transaction` without `databases`, or
