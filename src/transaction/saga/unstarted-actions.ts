@@ -1,7 +1,7 @@
 // A saga that times out in the queue of a pool must still cancel its step. That empty compensation takes a
 // connection for about as long as a short action does, so at twice its capacity a pool would do nothing else.
 // It is needless if the action is itself a guarded function and never reached its barrier, because nothing
-// can then take effect later. Any other action may have sent a call that is still under way.
+// can then take effect later. Any other action may have sent a call that is still in progress.
 import { txError } from '../../platform/sql/internal.ts'
 import { runningStep } from './running-step.ts'
 import type { RunningStep, StepFunctions } from './step.ts'
