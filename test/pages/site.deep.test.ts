@@ -198,24 +198,20 @@ describe('the site', () => {
     ),
   )
 
-  it(
-    'shows every program and command without a scroll bar in 1280 pixels',
-    { timeout: BUILD_TIMEOUT_MS },
-    () =>
-      visit('', async (page) => {
-        await page.setViewportSize({ width: 1280, height: 900 })
-        // Programs must fit without the wrapping that commands and output may use.
-        const content =
-          'div:is(.language-ts, .language-js, [class*="script"]) code { white-space: pre !important }'
-        for (const source of SOURCES.filter((source) => codeBlocks(source).length > 0)) {
-          await page.goto(site + htmlOf(source))
-          await page.addStyleTag({ content })
-          const tooWide = await page
-            .locator('main div:not(.language-) > pre')
-            .evaluateAll((blocks) =>
-              blocks.filter((pre) => pre.scrollWidth > pre.clientWidth).map((pre) => pre.textContent),
-            )
-          expect(tooWide, source).toEqual([])
+  // test/docs/width.test.ts limits the programs of all other pages to the same width.
+  it.each(['', 'zh-CN/', 'guide/nestjs.html', 'zh-CN/guide/transaction/saga-tcc.html'])(
+    'shows the programs of /%s on a desktop without scrolling or wrapping',
+    (path) =>
+      visit(path, async (page) => {
+        await page.addStyleTag({
+          content: 'div:not(.language-sh) > pre code { white-space: pre !important }',
+        })
+        for (const width of [1280, 1360, 1600]) {
+          await page.setViewportSize({ width, height: 900 })
+          const overflows = await page
+            .locator('main pre')
+            .evaluateAll((blocks) => blocks.map((pre) => pre.scrollWidth - pre.clientWidth))
+          expect(Math.max(...overflows), `at ${width} pixels`).toBe(0)
         }
       }),
   )
