@@ -1,4 +1,4 @@
-// A parent with many children on PostgreSQL, in fenbu and in DBOS, and a run without children beside release 0.3.0.
+// A parent with many children on PostgreSQL, in fenbu and in DBOS, and a run without children beside release 0.4.0.
 import { Child } from './harness/child.js'
 import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
@@ -72,8 +72,7 @@ export function report({ sizes, ms, twoSteps, perSecond: { fenbu, released }, ve
 One parent starts its children and collects their results, on one PostgreSQL with fsync on. Each child has one empty step. The parent in DBOS calls
 \`startWorkflow\` and then \`getResult\` in a loop, without a queue. Both have their default options. The figures are medians of alternating rounds.
 
-[Two steps without children](#workflows) reach ${fenbu[16]} runs/s, and ${released[16]} in release 0.3.0, a ratio of ${ratioCell(twoSteps)}.
-Each write costs PostgreSQL more than in that release, because a subquery keeps it from scanning an index when its statistics are outdated.
+[Two steps without children](#workflows) reach ${fenbu[16]} runs/s, and ${released[16]} in release 0.4.0, a ratio of ${ratioCell(twoSteps)}.
 
 Versions: pg ${versions.pg}, @dbos-inc/dbos-sdk ${versions['@dbos-inc/dbos-sdk']}.`
 }

@@ -75,7 +75,7 @@ async function fenbu() {
 }
 
 async function releasedWorkflowSteps() {
-  return workflowSteps(await importFrom(await buildRelease('d5e4cd65'), 'fenbu/workflow'))
+  return workflowSteps(await importFrom(await buildRelease('89c729c9'), 'fenbu/workflow'))
 }
 
 function workflowSteps(module) {
