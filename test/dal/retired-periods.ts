@@ -72,19 +72,27 @@ export function retiredPeriods(engine) {
       expect(differences).toEqual([])
       await rename(5, 'events', 'archive')
       await expect(verify(optionsOf())).rejects.toThrow('ds0.events_202605 does not exist')
+      await expect(rebalance(optionsOf({ to: '2026-08-01' }))).rejects.toThrow(
+        'ds0.events_202605 does not exist',
+      )
+      expect((await failure(all.where('at', '=', at(5)))).code).toMatch(/^(?:42P01|ER_NO_SUCH_TABLE)$/)
     })
 
     it('changes the schema of the remaining periods', async () => {
-      const { db } = await retired(3)
+      const { db, rename } = await retired(3)
       const add = db.schema.alterTable('events').addColumn('kind', 'integer')
       expect((await preview(add)).statements).toHaveLength(3)
       await failure(db.schema.alterTable('events').dropColumn('absent'))
+
+      // A table that is missing after an existing one is not retired, and gets the change when it is back.
+      await rename(5, 'events', 'archive')
+      expect(await failure(add)).toMatchObject({ code: 'DAL_DDL_INCOMPLETE' })
+      await rename(5, 'archive', 'events')
       await add.execute()
+      expect((await preview(create(db))).statements).toHaveLength(6)
       await sql`alter table ${sql.table('events')} add size integer`.execute(
         db.withPlugin(route({ everyShard: true })),
       )
-      // It must not bring January back without the new columns.
-      await create(db).execute()
       expect(
         await db.selectFrom('events').selectAll().where('at', '>=', at(4)).orderBy('at').execute(),
       ).toEqual([4, 5, 6].map((month) => ({ at: at(month), kind: null, size: null })))
@@ -95,7 +103,7 @@ export function retiredPeriods(engine) {
         .addForeignKeyConstraint('of_event', ['at'], 'events', ['at'])
         .execute()
       for (const table of ['notes', 'events']) await db.schema.dropTable(table).execute()
-      expect((await preview(create(db))).statements).toHaveLength(6)
+      expect((await db.introspection.getTables()).map(({ name }) => name)).not.toContain('events')
     })
 
     it('rebalances without them, and drops no table that has returned meanwhile', async () => {

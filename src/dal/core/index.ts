@@ -55,6 +55,7 @@ export {
   actualName,
   hasPeriods,
   Layout,
+  retiredPeriods,
   type ShardedTable,
   specOf,
   type Table,

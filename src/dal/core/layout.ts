@@ -68,9 +68,17 @@ export function actualName(table: string, { suffix }: Shard): string {
   return suffix === '' ? table : `${table}_${suffix}`
 }
 
-/** True for a table with an actual table for each period. An operator retires a period by dropping its table. */
+/** True for a table with an actual table for each period. An operator retires the oldest by dropping their tables. */
 export function hasPeriods(table: Table | undefined): boolean {
   return table?.type === 'sharded' && table.algorithm.spec.type === 'interval'
+}
+
+/**
+ * The periods before the oldest one that exists. Any other missing table may be lost or under repair, so nothing
+ * may skip it. A table that exists nowhere has no retired periods.
+ */
+export function retiredPeriods(table: Table, shards: readonly Shard[], oldest: Shard | undefined): Shard[] {
+  return hasPeriods(table) && oldest ? shards.slice(0, shards.indexOf(oldest)) : []
 }
 
 export function specOf(table: Table): TableSpec {

@@ -33,7 +33,7 @@ import { holesForName } from './constraint-names.ts'
 import { dropInvalidIndex } from './invalid-index.ts'
 import { mismatch } from './layout-record.ts'
 import { type MigrationRun, readSnapshot } from './migration-run.ts'
-import { checkChangedTable, shardsWithout } from './missing-tables.ts'
+import { checkChangedTable, findRetired } from './missing-tables.ts'
 import { createOwnTable, run, runUnindexed, tableExists } from './own-tables.ts'
 import { ownerOf } from './part-owner.ts'
 import { SCHEMA_CHECK_MS } from './schema-watch.ts'
@@ -106,30 +106,18 @@ export class DdlJournal {
     const all = this.#shardsOf(change)
     if (!hasPeriods(this.#layout.tables.get(table))) return all
 
-    let retired = await shardsWithout(this.#cluster, table, all)
-    const [creates, ifNotExists] = /^\s*create\s+(?:\w+\s+)?table\b(\s+if\s+not\b)?/i.exec(sql) ?? []
-    if (creates) {
-      // `if not exists` restores a period, unless its definition may be outdated. An interrupted run lacks the newest ones.
-      const isAltered = entries.some(
-        (each) => each.change.table === table && /^\s*alter\b/i.test(each.change.sql),
-      )
-      const createsAll = retired.length === all.length || (ifNotExists && !isAltered)
-      retired = createsAll ? [] : retired.filter((shard, at) => shard === all[at])
-    }
-    for (const parent of references.filter(
-      (name) => name !== table && hasPeriods(this.#layout.tables.get(name)),
-    ))
-      retired.push(...(await shardsWithout(this.#cluster, parent, all)))
-
-    // An interrupted `drop table` has removed some of the tables itself.
+    // An interrupted change continues from the period with which it began. A `drop table` may have removed all of them.
     const started = entries.find((each) => each.state === 'started' && each.change.sql === sql)
-    const shards = []
-    for (const shard of all)
-      if (!retired.includes(shard) || (started && (await this.#hasReached(started, shard))))
-        shards.push(shard)
+    for (const [at, shard] of all.entries())
+      if (started && (await this.#hasReached(started, shard))) return all.slice(at)
 
-    // The engine reports a table that exists nowhere.
-    return shards.length > 0 ? shards : all
+    // `create table if not exists` creates every period, also a retired one.
+    const restores = /^\s*create\s+(?:\w+\s+)?table\s+if\s+not\b/i.test(sql)
+    const parents = references.filter((name) => name !== table)
+    let first = 0
+    for (const name of restores ? parents : [table, ...parents])
+      first = Math.max(first, (await findRetired(this.#cluster, this.#layout.tables.get(name))).length)
+    return all.slice(first)
   }
 
   #hasReached({ seq, change }: Entry, shard: Shard): Promise<boolean> {

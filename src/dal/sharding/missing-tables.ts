@@ -7,45 +7,48 @@ import {
   actualName,
   changedTableIn,
   dalError,
-  type EngineName,
   hasPeriods,
+  retiredPeriods,
   type Shard,
+  type Table,
 } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import { tableExists } from './own-tables.ts'
 
-/** Gives its code and its remedy to a driver's error about the table of a period. Other errors stay as they are. */
-export function missingPeriodError(error: unknown, engine: EngineName, { occurrences }: Analysis): unknown {
-  if (isFenbuError(error) || classifySqlError(engine, error) !== 'missing-table') return error
+/** Gives its code and its remedy to a driver's error about a retired period. Other errors stay as they are. */
+export async function retiredPeriodError(
+  error: unknown,
+  cluster: Cluster,
+  { occurrences }: Analysis,
+): Promise<unknown> {
+  if (isFenbuError(error) || classifySqlError(cluster.engine.name, error) !== 'missing-table') return error
 
   const words = errorMessage(error).split(/[^\p{L}\p{N}_]+/u)
-  for (const { table } of occurrences.filter((each) => hasPeriods(each.table))) {
-    const actual = table.algorithm.shards
-      .map((shard) => actualName(table.name, shard))
-      .find((name) => words.includes(name))
+  for (const { table } of occurrences) {
+    // If a source cannot be asked, the driver's error still names the table.
+    const retired = await findRetired(cluster, table).catch(() => [])
+    const actual = retired.map((shard) => actualName(table.name, shard)).find((name) => words.includes(name))
     if (!actual) continue
 
-    const message = `the statement on ${table.name} needs ${actual}, which does not exist; if that period is retired, exclude it with a condition on ${table.key}, or create it as an empty table`
+    const message = `the statement on ${table.name} needs ${actual}, which does not exist; if that period is retired, give ${table.key} a lower bound that is a value and not an SQL expression such as now(); otherwise restore the table`
     return dalError('DAL_TABLE_MISSING', message, { cause: error })
   }
   return error
 }
 
-/** Those of the shards that lack their actual table. */
-export async function shardsWithout(
-  { sources }: Cluster,
-  table: string,
-  shards: readonly Shard[],
-): Promise<Shard[]> {
-  const missing = []
+/** Asks the sources for the retired periods of a table. */
+export async function findRetired({ sources }: Cluster, table: Table | undefined): Promise<Shard[]> {
+  if (table?.type !== 'sharded' || !hasPeriods(table)) return []
+
+  const { shards } = table.algorithm
   for (const shard of shards) {
-    const exists = await sources[shard.source]?.control.use((session) =>
-      tableExists(session, actualName(table, shard)),
+    const exists = await sources[shard.source]?.check((session) =>
+      tableExists(session, actualName(table.name, shard)),
     )
-    if (!exists) missing.push(shard)
+    if (exists) return retiredPeriods(table, shards, shard)
   }
-  return missing
+  return []
 }
 
 /** Refuses raw DDL whose table the source lacks. It could never finish, and would block all later changes. */

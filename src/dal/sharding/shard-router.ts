@@ -15,7 +15,7 @@ import { checkKeyDefinition } from './key-definition.ts'
 import { LayoutGuard } from './layout-record.ts'
 import { LookupCache } from './lookup-cache.ts'
 import { type MergePlanned, MergeRunner } from './merge-runner.ts'
-import { missingPeriodError } from './missing-tables.ts'
+import { retiredPeriodError } from './missing-tables.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 import { checkOwnTables } from './own-tables.ts'
 import { type Planned, QueryPlanner, withTables } from './query-planner.ts'
@@ -113,8 +113,8 @@ export class ShardRouter implements Router {
       )
       .then(
         (result) => result ?? this.#planAndExecute(connection, query),
-        (error) =>
-          Promise.reject(missingPeriodError(withTables(error, analysis), this.cluster.engine.name, analysis)),
+        async (error) =>
+          Promise.reject(await retiredPeriodError(withTables(error, analysis), this.cluster, analysis)),
       )
   }
 
@@ -130,7 +130,7 @@ export class ShardRouter implements Router {
         return
       } catch (error) {
         if (hasYielded || !(await this.#mayPlanAgain(query, planned, error, attempt)))
-          throw this.#final(error, planned)
+          throw await this.#final(error, planned)
       }
     }
   }
@@ -186,7 +186,8 @@ export class ShardRouter implements Router {
         planned = this.planner.planNow(query) ?? (await this.planner.plan(query))
         return await this.#executePlan(connection, planned)
       } catch (error) {
-        if (!(await this.#mayPlanAgain(query, planned, error, attempt))) throw this.#final(error, planned)
+        if (!(await this.#mayPlanAgain(query, planned, error, attempt)))
+          throw await this.#final(error, planned)
       }
     }
   }
@@ -243,9 +244,9 @@ export class ShardRouter implements Router {
     return withTables(plan.type === 'merge' ? unionError(error, namesOf(analysis)) : error, analysis)
   }
 
-  /** A missing period gets its code only now. The statement has been sent, so it must not count as a refusal. */
-  #final(error: unknown, planned: Planned | undefined): unknown {
-    return planned ? missingPeriodError(error, this.cluster.engine.name, planned.analysis) : error
+  /** A retired period gets its code only now. The statement has been sent, so it must not count as a refusal. */
+  async #final(error: unknown, planned: Planned | undefined): Promise<unknown> {
+    return planned ? retiredPeriodError(error, this.cluster, planned.analysis) : error
   }
 
   async #executeDdl(connection: Connection, query: Query): Promise<RawResult> {

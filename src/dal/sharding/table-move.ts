@@ -4,11 +4,11 @@ import { statementOf } from '../compile/template.ts'
 import {
   actualName,
   type ColumnInfo,
-  hasPeriods,
   keyColumnIn,
   type Layout,
   type RawRow,
   type RawValue,
+  retiredPeriods,
   type Shard,
   shardOfStored,
   type Table,
@@ -313,15 +313,15 @@ export class TableMove {
     if (found.size === 0 || isCleaning || this.added.length === 0) return
 
     // A retired period stays retired, also if the new layout gives it another source.
-    const retired = hasPeriods(this.table) ? without(this.old, this.#present) : []
+    const retired = retiredPeriods(this.table, this.old, this.#present[0])
     this.added = this.added.filter((shard) => !retired.some(({ suffix }) => suffix === shard.suffix))
 
-    // New shards get their rows from the old ones. Only a period, or a shard that the new layout omits, may be missing.
+    // New shards get their rows from the old ones. Only a retired period, or a shard that the new layout omits, may be missing.
     const suffixes = new Set(this.#layout.shardsOf(this.table).map(({ suffix }) => suffix))
     for (const shard of this.table.type === 'sharded' ? this.old : this.old.slice(0, 1)) {
       const columns = found.get(shard)
       if (columns) this.#checkColumns(shard, columns)
-      else if (suffixes.has(shard.suffix) && !hasPeriods(this.table)) {
+      else if (suffixes.has(shard.suffix) && !retired.includes(shard)) {
         throw failed(
           `${this.#labelOf(shard)} does not exist, but other shards of ${this.table.name} do; restore it, or create it with the same columns`,
         )

@@ -3,8 +3,8 @@ import { statementOf } from '../compile/template.ts'
 import {
   type ColumnInfo,
   dalError,
-  hasPeriods,
   keyColumnIn,
+  retiredPeriods,
   type Shard,
   type ShardedTable,
   shardOfStored,
@@ -102,11 +102,11 @@ async function scansOf(sources: MoveSources, table: ShardedTable): Promise<Scan[
   const found = []
   for (const shard of table.algorithm.shards)
     found.push({ shard, columns: await sources.columnsOf(table.name, shard) })
-  const oldest = found.findIndex(({ columns }) => columns.length > 0)
-  if (oldest < 0) return []
+  const oldest = found.find(({ columns }) => columns.length > 0)
+  if (!oldest) return []
 
-  // The oldest periods may have been retired. Any other missing table may be a loss.
-  return found.slice(hasPeriods(table) ? oldest : 0).map(({ shard, columns }) => {
+  const retired = retiredPeriods(table, table.algorithm.shards, oldest.shard)
+  return found.slice(retired.length).map(({ shard, columns }) => {
     if (columns.length > 0) return { shard, key: keyColumnIn(table, columns) }
     throw dalError(
       'DAL_TABLE_MISSING',
