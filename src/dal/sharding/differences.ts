@@ -11,13 +11,13 @@ import {
   type Table,
 } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
+import { Checksum } from './checksum.ts'
 import { isDriverError } from './command.ts'
 import { PLAIN_ENGINES } from './move/plain-engines.ts'
 import { differenceOf } from './move/plain-sources.ts'
 import { type Program, readPrograms } from './move/programs.ts'
 import type { MoveSources } from './move/sources.ts'
 import { tableExists } from './own-tables.ts'
-import { Checksum } from './table-move.ts'
 
 /** Rows that are held in memory at a time. */
 const BATCH_ROWS = 200

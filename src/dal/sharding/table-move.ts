@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { isFenbuError, shown } from '../../platform/base/index.ts'
 import { statementOf } from '../compile/template.ts'
 import {
@@ -14,6 +13,7 @@ import {
   type Table,
 } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
+import { Checksum } from './checksum.ts'
 import { stateOfStep } from './ddl-journal.ts'
 import type { Findings } from './findings.ts'
 import { filledShards } from './move/corrections.ts'
@@ -521,28 +521,5 @@ export class TableMove {
 
   #labelOf(shard: Shard): string {
     return this.#sources.labelOf(this.table.name, shard)
-  }
-}
-
-/** A count and a sum of row hashes, which does not depend on the order of the rows. */
-export class Checksum {
-  #rows = 0
-  #sum = 0n
-
-  add(row: RawRow): void {
-    const texts = row.map((each) =>
-      each === null || Object.is(each, -0)
-        ? each
-        : `${typeof each} ${each instanceof Uint8Array ? Buffer.from(each).toString('hex') : each}`,
-    )
-    this.#rows++
-    this.#sum = BigInt.asUintN(
-      64,
-      this.#sum + createHash('sha256').update(JSON.stringify(texts)).digest().readBigUInt64BE(),
-    )
-  }
-
-  toString(): string {
-    return `${this.#rows} rows with the checksum ${this.#sum.toString(16)}`
   }
 }
