@@ -1,5 +1,5 @@
 // Runs the cells of the tables in child processes. README.md describes the layout.
-import { fork } from 'node:child_process'
+import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -25,19 +25,21 @@ const TIMEOUT_MS = 120_000
 /** A process that answers the requests of `cell-process.js`, one at a time. */
 export class CellProcess {
   readonly #directory = mkdtempSync(join(tmpdir(), 'fenbu-cell-'))
-  readonly #child = fork(join(import.meta.dirname, 'cell-process.js'), {
-    cwd: this.#directory,
-    // A conversion of dates that depends on the time zone would go unnoticed in UTC.
-    env: { ...process.env, TMPDIR: this.#directory, TZ: 'Asia/Shanghai' },
-    execArgv: [],
-    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-    timeout: TIMEOUT_MS,
-    killSignal: 'SIGKILL',
-  })
-  readonly #closed = once(this.#child, 'close')
+  readonly #child: ChildProcess
+  readonly #closed: Promise<unknown[]>
   #stderr = ''
 
-  constructor() {
+  constructor(nodeFlags: string[] = []) {
+    this.#child = fork(join(import.meta.dirname, 'cell-process.js'), {
+      cwd: this.#directory,
+      // A conversion of dates that depends on the time zone would go unnoticed in UTC.
+      env: { ...process.env, TMPDIR: this.#directory, TZ: 'Asia/Shanghai' },
+      execArgv: nodeFlags,
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+      timeout: TIMEOUT_MS,
+      killSignal: 'SIGKILL',
+    })
+    this.#closed = once(this.#child, 'close')
     this.#child.stderr.on('data', (data) => {
       this.#stderr += data
     })
@@ -66,8 +68,11 @@ export class CellProcess {
   }
 }
 
-export function inNewProcess<Result>(use: (child: CellProcess) => Promise<Result>): Promise<Result> {
-  const child = new CellProcess()
+export function inNewProcess<Result>(
+  use: (child: CellProcess) => Promise<Result>,
+  nodeFlags?: string[],
+): Promise<Result> {
+  const child = new CellProcess(nodeFlags)
   return use(child).finally(() => child.stop())
 }
 
