@@ -184,7 +184,7 @@ export class LocalDatabase implements TableDatabase {
     const { orm } = this
     const query = Object(transaction) === transaction ? await orm.queryIn(transaction as object) : undefined
     const refusal = (): Error => {
-      const text = `${where}: the argument tx is not an open transaction of ${orm.name}, so its statement would commit by itself: pass the transaction, not the client, and let it fail after an error that makes the server roll back, such as a deadlock`
+      const text = `${where}: the argument tx is not an open transaction of ${orm.name}, so its statement would commit by itself: pass a transaction of that library, not the client, and let it fail after an error that makes the server roll back, such as a deadlock`
       return txError('TX_NOT_IN_TRANSACTION', text)
     }
     if (!query) throw refusal()
