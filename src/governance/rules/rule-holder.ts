@@ -2,6 +2,7 @@ import { boundedWait, describeProblem, FenbuError, shownError } from '../../plat
 import { nodeTimers } from '../../platform/host/internal.ts'
 import { UserHook, warn } from '../../platform/telemetry/index.ts'
 import { governanceError, type RuleBook } from '../core/index.ts'
+import { warnOfPaddedNames } from './padded-names.ts'
 import type { RuleReadyOptions, RuleSource, RulesInForce } from './rule-source.ts'
 
 const LISTENER = new UserHook('a listener of rules.subscribe')
@@ -71,6 +72,7 @@ export abstract class RuleHolder implements RuleSource {
   protected offer(version: number, book: () => RuleBook): void {
     try {
       this.#current = { version, book: book() }
+      warnOfPaddedNames(this.#current.book, this.name)
       this.#problem = undefined
       this.#notify()
     } catch (error) {

@@ -3,6 +3,7 @@ import { checkKnownOptions, type FenbuError, wholeNumberOption } from '../../pla
 import { governanceError, RuleBook, type RuleDocument } from '../core/index.ts'
 import type { RuleBackend } from './backends/rule-backend.ts'
 import { treeBackend } from './backends/tree.ts'
+import { warnOfPaddedNames } from './padded-names.ts'
 import { checkClient, rulePaths } from './rule-paths.ts'
 import { decodeRecord, encodeRecord, type RuleRecord } from './rule-record.ts'
 
@@ -79,7 +80,7 @@ export class BackendRuleStore implements RuleStore {
   }
 
   async set(document: RuleDocument, { expectedVersion }: SetRulesOptions = {}): Promise<number> {
-    RuleBook.parse(JSON.stringify(document) ?? '')
+    warnOfPaddedNames(RuleBook.parse(JSON.stringify(document) ?? ''), 'new rules')
     const found = await this.#backend.current()
     const kept = await this.versions()
     const before = Math.max(0, kept.at(-1) ?? 0, found ? versionIn(found.data) : 0)

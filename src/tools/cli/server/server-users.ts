@@ -8,7 +8,8 @@ import { readUsersFile } from './users-file.ts'
 
 /** Adds the users of `--amqp-users`, and the virtual hosts that they name, to a server's options. */
 export async function withBrokerUsers(options: ServerOptions, file: string): Promise<ServerOptions> {
-  const users = await readUsers(file)
+  // The server validates the definitions.
+  const users = (await readJsonFile('--amqp-users', file)) as UserDefinition[]
   const named = Array.isArray(users) ? users.flatMap((user) => Object.keys(user?.permissions ?? {})) : []
   return { ...options, mq: { ...options.mq, users, virtualHosts: [...new Set(['/', ...named])] } }
 }
@@ -59,25 +60,4 @@ export async function withUsers(options: ServerOptions, file: string): Promise<S
       ? { adminSecret: options.adminSecret ?? secret }
       : cluster.certificateName === undefined && { cluster: { secret, ...cluster } }),
   }
-}
-
-const USER_KEYS: readonly (keyof UserDefinition)[] = [
-  'name',
-  'password',
-  'passwordHash',
-  'permissions',
-  'tags',
-  'isLocal',
-]
-
-/** Parses the file, and warns of unknown keys, which release 0733f47 accepted. The server validates the definitions. */
-async function readUsers(file: string): Promise<UserDefinition[]> {
-  const users = (await readJsonFile('--amqp-users', file)) as UserDefinition[]
-  for (const user of Array.isArray(users) ? users : [])
-    for (const key of typeof user?.name === 'string' ? Object.keys(user) : [])
-      if (!USER_KEYS.some((known) => known === key))
-        log('warning', {
-          problem: `--amqp-users ${file}: the key ${JSON.stringify(key)} of user ${JSON.stringify(user.name)} is ignored; known keys are ${USER_KEYS.join(', ')}`,
-        })
-  return users
 }
