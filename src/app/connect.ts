@@ -2,9 +2,9 @@ import { openCoordinationEngine } from '../coordination/shared.ts'
 import type { FencedLease, Lease, Locks, LocksTarget } from '../lock/index.ts'
 import type { BrokerEngine } from '../mq/engine/index.ts'
 import type { MqClientOptions } from '../mq/index.ts'
-import { isFenbuError, withoutCredentials } from '../platform/base/index.ts'
+import { abortable, awaitUndo, isFenbuError, withoutCredentials } from '../platform/base/index.ts'
 import type { TlsOptions } from '../platform/engines/index.ts'
-import { causesOf } from '../platform/host/index.ts'
+import { causesOf, nodeTimers } from '../platform/host/index.ts'
 import { useLogger } from '../platform/telemetry/index.ts'
 import { REGISTRY_DEFAULTS, type Registry } from '../registry/index.ts'
 import { cacheTimeoutName } from '../registry/internal.ts'
@@ -23,7 +23,7 @@ import { openAppLimitStore, openAppRegistry, openAppRules } from './registry-eng
 import { isOutsideTree } from './registry-targets.ts'
 import { AppSessions } from './sessions.ts'
 import { type ConnectTargets, type LockLeaseOf, type ResolvedTargets, resolveTargets } from './targets.ts'
-import { openTransactions } from './transactions.ts'
+import { type AppTransactions, openTransactions } from './transactions.ts'
 import { whyUnreachable } from './why-unreachable.ts'
 
 /**
@@ -54,12 +54,16 @@ export async function connect<const To extends string | URL | ConnectTargets | u
   const targets = resolveTargets(to === undefined ? targetsOfEnvironment(process.env) : to)
   const resolved = resolveConnectOptions(options)
   const opened: (() => Promise<void>)[] = []
+  const embedded = new EmbeddedServers()
   try {
     // The result type omits the fencing token if the lock engine has none.
-    return (await open(targets, resolved, opened)) as App<Lease> as App<LockLeaseOf<To>>
+    return (await open(targets, resolved, embedded, opened)) as App<Lease> as App<LockLeaseOf<To>>
   } catch (error) {
     // Report the original error, not those of the cleanup.
-    await closeAll(opened.toReversed())
+    const cleanup = closeAll(opened.toReversed())
+    const hasGivenUp = resolved.signal?.aborted || isFenbuError(error, 'APP_ENGINE_UNREACHABLE')
+    // An embedded server locks its directory, which the next attempt needs.
+    await (hasGivenUp && !embedded.any ? awaitUndo(nodeTimers, cleanup) : cleanup)
     throw error
   }
 }
@@ -67,12 +71,12 @@ export async function connect<const To extends string | URL | ConnectTargets | u
 async function open(
   targets: ResolvedTargets,
   options: ResolvedConnectOptions,
+  embedded: EmbeddedServers,
   opened: (() => Promise<void>)[],
 ): Promise<App> {
   const releaseLogger = options.logger && useLogger(options.logger)
   opened.push(async () => releaseLogger?.())
   warnOfUnencrypted(targets, options)
-  const embedded = new EmbeddedServers()
   opened.push(() => embedded.close())
 
   const coordinationUrl = targets.coordination && (await embedded.resolve(targets.coordination))
@@ -131,13 +135,16 @@ async function open(
     : registry.status().state === 'down'
   await waitForRules(rules, ownsRules && isEngineDown, options)
 
-  const transactions =
-    options.transactions &&
-    (await openTransactions(
+  let transactions: AppTransactions | undefined
+  if (options.transactions) {
+    options.signal?.throwIfAborted()
+    const opening = openTransactions(
       { createTables: options.createTables, ...options.transactions },
       engines.mq?.client,
-    ))
-  if (transactions) opened.push(() => transactions.client.close())
+    )
+    opened.push(() => opening.then(({ client }) => client.close()))
+    transactions = await abortable(opening, options.signal)
+  }
   return new ConnectedApp({ options, releaseLogger, embedded, transactions, rules, ...engines })
 }
 

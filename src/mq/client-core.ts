@@ -1,4 +1,5 @@
 import {
+  awaitUndo,
   checkKnownOptions,
   checkOptions,
   describeError,
@@ -239,7 +240,7 @@ export class ClientCore {
       this.consuming.open()
       await withTimeout(this.world.timers, timeoutMs, consumer.started, timedOut, signal)
     } catch (error) {
-      await this.#end(consumer)
+      await awaitUndo(this.world.timers, this.#end(consumer))
       throw error
     }
     return this.#handle(where, consumer, kind, { concurrency: size.concurrency, prefetch: options.prefetch })

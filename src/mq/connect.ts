@@ -1,10 +1,17 @@
 import { runDetached } from '../platform/async-context/index.ts'
-import { checkKnownOptions, checkWaitOptions, optionError, urlOption } from '../platform/base/index.ts'
+import {
+  checkKnownOptions,
+  checkWaitOptions,
+  optionError,
+  runWithTimeout,
+  urlOption,
+} from '../platform/base/index.ts'
 import { UserHook } from '../platform/telemetry/index.ts'
 import type { MqClient, MqClientStatus, WaitOptions } from './client.ts'
 import { ClientCore } from './client-core.ts'
 import type { Channel, ChannelHandlers } from './connection/channel.ts'
 import { type MqUrl, parseMqUrl } from './connection/url.ts'
+import { mqClientError } from './errors.ts'
 import { type MqClientOptions, resolveMqClientOptions } from './options.ts'
 import { Requests } from './publishing/requests.ts'
 import { type Queue, QueueHandle, type QueueOptions } from './queue.ts'
@@ -45,7 +52,8 @@ export function connectIn(world: MqClientWorld, url: string, options: MqClientOp
 
 const CHANNEL_HANDLERS = ['message', 'returned', 'confirmed', 'cancelled', 'closed']
 
-function detached(handlers: ChannelHandlers): ChannelHandlers {
+/** The handlers are not told of the end of a channel that their caller has never got. */
+function detached(handlers: ChannelHandlers, isAbandoned: () => boolean): ChannelHandlers {
   const call = (name: string, action: () => void): void =>
     runDetached(() => CHANNEL_HANDLER.call(action, () => `in ${name}`))
   return {
@@ -53,7 +61,9 @@ function detached(handlers: ChannelHandlers): ChannelHandlers {
     returned: (message) => call('returned', () => handlers.returned?.(message)),
     confirmed: (...confirm) => call('confirmed', () => handlers.confirmed?.(...confirm)),
     cancelled: (consumerTag) => call('cancelled', () => handlers.cancelled?.(consumerTag)),
-    closed: (reason) => call('closed', () => handlers.closed?.(reason)),
+    closed: (reason) => {
+      if (!isAbandoned()) call('closed', () => handlers.closed?.(reason))
+    },
   }
 }
 
@@ -111,8 +121,24 @@ class Client implements MqClient {
 
   async channel(handlers: ChannelHandlers = {}, options: WaitOptions = {}): Promise<Channel> {
     checkKnownOptions('channel', handlers, CHANNEL_HANDLERS)
-    const link = await this.#core.raw.whenOpen(this.#limits(options))
-    return await link.channel(detached(handlers))
+    const { raw, world } = this.#core
+    const startMs = world.clock.monotonicMs()
+    const link = await raw.whenOpen(this.#limits(options))
+
+    // The default timeout covers only the connection, so that a caller can wait for a broker that blocks it.
+    const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options
+    const leftMs = Math.max(1, startMs + timeoutMs - world.clock.monotonicMs())
+    const timedOut = (): Error =>
+      mqClientError('MQ_UNREACHABLE', `${this.#url.shown} did not open a channel within ${timeoutMs} ms`)
+    let isAbandoned = false
+    const opening = link.channel(detached(handlers, () => isAbandoned))
+    try {
+      return await runWithTimeout(world.timers, { timeoutMs: leftMs, signal, timedOut }, () => opening)
+    } catch (error) {
+      isAbandoned = true
+      void Promise.allSettled([opening.then((late) => late.close())])
+      throw error
+    }
   }
 
   async ready(options: WaitOptions = {}): Promise<void> {

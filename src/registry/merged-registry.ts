@@ -1,3 +1,4 @@
+import { awaitUndo } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
 import { allDone } from './all-done.ts'
 import {
@@ -48,7 +49,8 @@ export class MergedRegistry implements OpenedRegistry {
     const made = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
     const failed = results.find((result) => result.status === 'rejected')
     if (failed) {
-      await Promise.allSettled(made.map((one) => one.deregister()))
+      const withdrawal = Promise.allSettled(made.map((one) => one.deregister()))
+      await (options.signal?.aborted ? awaitUndo(nodeTimers, withdrawal) : withdrawal)
       throw failed.reason
     }
     const deregister = (): Promise<void> => allDone(made.map((one) => one.deregister()))

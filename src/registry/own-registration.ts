@@ -85,6 +85,7 @@ export class OwnRegistration implements RegistrationHandle {
 
   async update(change: InstanceChange, options: WaitOptions = {}): Promise<void> {
     if (this.#leaving) throw this.#deregistered()
+    options.signal?.throwIfAborted()
     this.#wanted = changedInstance(this.#wanted, change)
     this.#generation++
     this.#task.wake()

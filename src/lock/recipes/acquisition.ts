@@ -1,4 +1,4 @@
-import { abortable, isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
+import { abortable, awaitUndo, isFenbuError, sleep } from '../../platform/base/index.ts'
 import { type EntryStatus, lockError, type QueueEntry, refusesTryLock, statusOf } from '../core/index.ts'
 import type { Expiry } from '../session/expiry.ts'
 import type { KeepAliveSession } from '../session/keep-alive-session.ts'
@@ -8,8 +8,6 @@ import { Recheck } from './recheck.ts'
 import type { WaitLimit } from './wait-limit.ts'
 
 const RETRY_MS = 50
-/** Time for which a refused caller waits for the removal of its entry, in ms. The removal then continues in the background. */
-const REMOVAL_TIMEOUT_MS = 500
 
 /** One attempt to acquire a lock: the entry to add, and the queue to add it to. */
 export interface AcquireRequest {
@@ -79,7 +77,7 @@ export async function acquire(
 
     // The caller may try again at once, or exit. Its entry would then refuse that attempt, or block others until it expires.
     if (isFenbuError(error, 'LOCK_TIMEOUT') || isFenbuError(error, 'LOCK_PERMITS_DIFFER'))
-      await withTimeout(world.timers, REMOVAL_TIMEOUT_MS, removal, () => {}).finally(world.keepAlive())
+      await awaitUndo(world.timers, removal).finally(world.keepAlive())
     throw error
   }
 }

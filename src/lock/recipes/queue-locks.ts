@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import {
+  awaitUndo,
   CloseDeadline,
   checkFunction,
   checkOptions,
@@ -117,7 +118,7 @@ export class QueueLocks implements Locks<FencedLease> {
       }
       return jointLease(names.map((name) => taken.get(name)!))
     } catch (error) {
-      await releaseAll()
+      await awaitUndo(this.#world.timers, releaseAll()).finally(this.#world.keepAlive())
       throw error
     } finally {
       waitLimit.end()

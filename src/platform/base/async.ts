@@ -3,6 +3,8 @@ import type { Timers } from './world/timers.ts'
 
 /** Longest delay of a timer, in ms (24.8 days). Node and browsers fire a longer one at once. */
 export const TIMER_MS_MAX: number = 2 ** 31 - 1
+/** Time for which a failed call waits for its cleanup, in ms. */
+const UNDO_WAIT_MS = 500
 
 /** Starts a wait, and returns the function that undoes it. That function is called once, however the wait ends. */
 export type BeginWait<Value> = (
@@ -121,6 +123,14 @@ export async function runWithTimeout<Value>(
     timer?.cancel()
     removeListener()
   }
+}
+
+/**
+ * Waits briefly while a call that was aborted or has timed out gives back what it took, because its caller may
+ * try again at once, or exit. On a slow or silent engine, the cleanup continues in the background.
+ */
+export function awaitUndo(timers: Timers, cleanup: Promise<unknown>): Promise<unknown> {
+  return withTimeout(timers, UNDO_WAIT_MS, cleanup, () => {})
 }
 
 /** Calls `listener` when the signal aborts, or at once if it has. Returns a function that removes the listener. */

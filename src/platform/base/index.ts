@@ -5,6 +5,7 @@ export {
   abortable,
   abortableWait,
   abortingOnReturn,
+  awaitUndo,
   boundedWait,
   isThenable,
   onAbort,

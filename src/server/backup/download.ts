@@ -71,7 +71,7 @@ export async function download(path: string, options: BackupOptions): Promise<Ba
     const summary = await readBackupFile(temporary, 'verifying', options)
     await rename(temporary, file)
     await syncNames(dirname(file))
-    await reportStored(source, summary.createdAt)
+    await reportStored(source, summary.createdAt, options.signal)
     return { ...summary, file }
   } catch (cause) {
     await rm(temporary, { force: true }).catch(() => undefined)
@@ -82,13 +82,20 @@ export async function download(path: string, options: BackupOptions): Promise<Ba
   }
 }
 
-/** Sets the server's metric of the last good backup. */
-async function reportStored({ address, session }: Source, createdAt: string): Promise<void> {
+/** Sets the server's metric of the last good backup. The file is complete, so an abort only ends the wait. */
+async function reportStored(
+  { address, session }: Source,
+  createdAt: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const removeListener = onAbort(signal, session.close)
   try {
     await ask(session, address, REQUEST.STORED, createdAt)
   } catch (error) {
     // The backup is good. A server of release cb9c403 has no such metric; on any other it stays old, and alerts.
     if (!isFenbuError(error)) throw error
+  } finally {
+    removeListener()
   }
 }
 

@@ -30,3 +30,16 @@ it('keeps the client and does not resend a Redis command that fails after its si
   expect(evalsha).toHaveBeenCalledTimes(2)
   await engine.close()
 })
+
+it('does not send the text of a script that Redis lacks after its signal has aborted', async () => {
+  const client = { evalsha: () => Promise.reject(new Error('NOSCRIPT')), eval: vi.fn(async () => 1) }
+  const engine = await openRedis(client as never)
+  const caller = new AbortController()
+  const call = engine.run(SCRIPT, [], ['aborted'], { signal: caller.signal })
+  caller.abort(REASON)
+  await expect(call).rejects.toBe(REASON)
+
+  await engine.run(SCRIPT, [], ['awaited'])
+  expect(client.eval.mock.calls).toEqual([['', 0, 'awaited']])
+  await engine.close()
+})

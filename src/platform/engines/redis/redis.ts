@@ -198,9 +198,10 @@ class Redis implements RedisEngine {
     let used: RedisClient | undefined
     const evaluate = (client: RedisClient): Promise<unknown> => {
       used = client
-      if (!client.isCluster || !script.onCluster) return evaluateOn(client, script, keys, args)
+      const signal = options?.signal
+      if (!client.isCluster || !script.onCluster) return evaluateOn(client, script, keys, args, signal)
       const undeclared = keys.slice(1).map((key) => this.#keyPrefix + key)
-      return evaluateOn(client, script.onCluster, keys.slice(0, 1), [...args, ...undeclared])
+      return evaluateOn(client, script.onCluster, keys.slice(0, 1), [...args, ...undeclared], signal)
     }
     const describe = (): RedisRequest => ({
       script: (this.isCluster && script.onCluster) || script,
@@ -459,9 +460,12 @@ function evaluateOn(
   { text, sha1 }: RedisScript,
   keys: readonly string[],
   args: readonly string[],
+  signal: AbortSignal | undefined,
 ): Promise<unknown> {
   return client.evalsha(sha1, keys.length, ...keys, ...args).catch((error: unknown) => {
     if (!String(error).includes('NOSCRIPT')) throw error
+    // The script would run after the commands with which its caller has undone it.
+    signal?.throwIfAborted()
     return client.eval(text, keys.length, ...keys, ...args)
   })
 }
