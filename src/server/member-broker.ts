@@ -60,7 +60,7 @@ export class MemberBroker {
       options: mq,
       maxRelays: Math.max(1, maxConnectionsPerPeer - PEER_CONNECTIONS),
       manage: async (broker, request) =>
-        JSON.stringify(await answerManagementRequest(broker, JSON.parse(request))),
+        JSON.stringify(await answerManagementRequest(broker, request as ManagementRequest)),
       ...(isLocked && {
         lockedBecause:
           'a cluster with --require-auth has no user guest; define users with --users or --amqp-users',
@@ -109,7 +109,7 @@ export class MemberBroker {
       )
     try {
       const isRepeatable = request.method === 'GET' || request.method === 'HEAD'
-      return JSON.parse(await this.broker.manage(JSON.stringify(request), isRepeatable))
+      return JSON.parse(await this.broker.manage(request, isRepeatable))
     } finally {
       this.#managementPermits.release()
     }

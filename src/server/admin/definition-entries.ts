@@ -52,6 +52,7 @@ export function importedQueue(entry: Fields): QueueDeclaration {
   if (nameIn(entry, 'name').startsWith('amq.')) throw unsupported("the prefix 'amq.' is reserved")
   const type = typeof entry['type'] === 'string' ? QUEUE_TYPE.exec(entry['type'])?.[1] : undefined
   const queue = readQueue({ ...entry, type })
+  if (queue.args.size === 0) return queue
 
   const args = new Map(queue.args)
   // RabbitMQ exports this text for a queue of a virtual host without a default type.

@@ -3,6 +3,7 @@ import { isFenbuError } from '../../platform/base/index.ts'
 import { type FieldTable, isSameValue } from '../../protocols/amqp/index.ts'
 import {
   type AccountChange,
+  type Broker,
   type Changed,
   type ExchangeDeclaration,
   exchangeTypeOf,
@@ -27,6 +28,16 @@ import {
   withHashingAlgorithm,
 } from './definition-entries.ts'
 import { readUser } from './entries.ts'
+import { HeapBudget } from './heap-budget.ts'
+import {
+  ACCOUNT_BYTES,
+  bindingBytes,
+  exchangeBytes,
+  HOST_BYTES,
+  queueBytes,
+  TRIE_NODE_BYTES,
+  warningBytes,
+} from './heap-estimates.ts'
 import {
   choice,
   type Fields,
@@ -111,16 +122,38 @@ function exportedQueue({ broker }: Call, queue: Queue): Fields {
   return { ...definition, arguments: new Map([...queue.args, ['x-queue-type', queue.settings.type]]) }
 }
 
+/** The end of each broker's latest import. */
+const latestImports = new WeakMap<Broker, Promise<unknown>>()
+
 /** Checks all entries before it changes anything. Importing the same definitions again completes an interrupted import. */
-export async function importDefinitions(call: Call): Promise<ManagementResponse> {
-  const document = call.fields()
+export function importDefinitions(call: Call): Promise<ManagementResponse> {
+  // Imports run one at a time, because the heap budget of each must include the objects of the one before it.
+  const previous = latestImports.get(call.broker) ?? Promise.resolve()
+  // A leader that steps down fails both the running import and the waiting ones.
+  const { server } = call
+  const response = server.whileServing(() => previous).then(() => server.whileServing(() => runImport(call)))
+  latestImports.set(
+    call.broker,
+    Promise.allSettled([response]).then(() => undefined),
+  )
+  return response
+}
+
+/** Checks the entries, and changes the accounts. The parsed body is garbage once this has returned. */
+async function beginImport(call: Call): Promise<ImportPlan> {
+  const budget = new HeapBudget(call.server)
+  const document = call.fields(budget)
   const topicProblem = await whyTopicPermissionsAreIgnored(call, document['topic_permissions'])
   const queueTypeProblem = await whyQuorumDefaultIsIgnored(call, document['vhosts'])
-  const plan = await call.change((track) => {
-    const checked = new ImportPlan(call, document, topicProblem, queueTypeProblem)
-    for (const change of checked.accounts) call.broker.changes.changeAccount(change, track())
+  return await call.change((track) => {
+    const checked = new ImportPlan(call, budget, document, topicProblem, queueTypeProblem)
+    for (const change of checked.accounts.splice(0)) call.broker.changes.changeAccount(change, track())
     return checked
   })
+}
+
+async function runImport(call: Call): Promise<ManagementResponse> {
+  const plan = await beginImport(call)
   await call.change((track) => plan.declare(track))
   await call.change((track) => plan.bind(track))
   const { warnings } = plan
@@ -151,6 +184,7 @@ interface PlannedBinding {
 
 /** The new objects of one virtual host. */
 interface HostPlan {
+  readonly name: string
   /** The present state, or that of a new virtual host. */
   readonly host: VirtualHost
   defaultQueueType: QueueType
@@ -167,6 +201,11 @@ class ImportPlan {
   readonly accounts: AccountChange[] = []
   readonly warnings: string[] = []
   readonly #call: Call
+  readonly #budget: HeapBudget
+  /** Stands for each new virtual host. */
+  readonly #emptyHost = new VirtualHost('')
+  /** The prefixes of the new topic bindings, each with its virtual host and exchange. */
+  readonly #trieNodes = new Set<string>()
   readonly #hosts = new Map<string, HostPlan>()
   readonly #users = new Set<string>()
   /** The `keyOf` each skipped entry. */
@@ -174,14 +213,16 @@ class ImportPlan {
 
   constructor(
     call: Call,
+    budget: HeapBudget,
     document: Fields,
     topicProblem: string | undefined,
     queueTypeProblem: string | undefined,
   ) {
     this.#call = call
+    this.#budget = budget
     const each = (section: string, read: (entry: Fields, label: string) => unknown): void =>
       this.#each(section, document[section] ?? [], read)
-    for (const host of call.hosts()) this.#addHost(host)
+    for (const host of call.hosts()) this.#addHost(host.name, host)
     if (call.path.vhost === undefined) {
       each('vhosts', (entry, label) => this.#host(entry, label, queueTypeProblem))
       each('users', (entry, label) => this.#user(withHashingAlgorithm(entry, document), label))
@@ -193,10 +234,15 @@ class ImportPlan {
     each('exchanges', (entry, label) => this.#exchange(entry, label))
     each('queues', (entry, label) => this.#queue(entry, label))
     each('bindings', (entry) => this.#binding(entry))
+    this.#trieNodes.clear()
 
     const ignore = (section: string, effect = '', reason = ''): void => {
       const labels: string[] = []
-      each(section, (entry, label) => onlyLiftsDeliveryLimit(entry) || labels.push(label))
+      each(section, (entry, label) => {
+        if (onlyLiftsDeliveryLimit(entry)) return
+        budget.addTemporary(warningBytes(label))
+        labels.push(label)
+      })
       if (labels.length > 0)
         this.warnings.push(
           `${section} are not supported, and were ignored${effect}: ${labels.join(', ')}${reason}`,
@@ -217,13 +263,16 @@ class ImportPlan {
         if (!host.exchanges.has(one.name)) changes.declareExchange(host, one, track())
       for (const one of queues.values())
         if (!host.queues.has(one.name)) changes.declareQueue(host, one, undefined, track())
+      // The budget has no room for the plan beside the objects.
+      exchanges.clear()
+      queues.clear()
     }
   }
 
   bind(track: () => Changed): void {
     const { changes, state } = this.#call.broker
     for (const [name, { bindings }] of this.#hosts)
-      for (const { source, destination, isToQueue, routingKey, args } of bindings) {
+      for (const { source, destination, isToQueue, routingKey, args } of bindings.splice(0)) {
         const host = stillThere(state.hosts, name)
         const from = stillThere(host.exchanges, source)
         const to = isToQueue ? stillThere(host.queues, destination) : stillThere(host.exchanges, destination)
@@ -245,7 +294,7 @@ class ImportPlan {
       } catch (error) {
         if (!isFenbuError(error)) throw error
         if (!isUnsupported(error)) throw invalid(`${label}: ${error.message}. Nothing was imported`)
-        this.warnings.push(`${label} was ignored: ${error.message}`)
+        this.#warn(`${label} was ignored: ${error.message}`)
         this.#skipped.add(keyOf(section, this.#call.path.vhost ?? entry?.vhost, name))
       }
     }
@@ -261,9 +310,10 @@ class ImportPlan {
     return invalid(`${kind} '${name}' does not exist and is not in '${kind}s'`)
   }
 
-  #addHost(host: VirtualHost): void {
-    const defaultQueueType = this.#call.broker.state.accounts.defaultQueueType(host.name)
-    this.#hosts.set(host.name, {
+  #addHost(name: string, host: VirtualHost): void {
+    const defaultQueueType = this.#call.broker.state.accounts.defaultQueueType(name)
+    this.#hosts.set(name, {
+      name,
       host,
       defaultQueueType,
       exchanges: new Map(),
@@ -279,31 +329,32 @@ class ImportPlan {
     return plan
   }
 
-  #checkObjectLimit({ host, exchanges, queues, bindings }: HostPlan): void {
+  #checkObjectLimit({ name, host, exchanges, queues, bindings }: HostPlan): void {
     const { maxObjects } = this.#call.broker.options
     if (host.size + exchanges.size + queues.size + bindings.length > maxObjects)
       throw invalid(
-        `vhost '${host.name}' would exceed ${maxObjects} queues, exchanges and bindings (${settingOf('maxObjects')})`,
+        `vhost '${name}' would exceed ${maxObjects} queues, exchanges and bindings (${settingOf('maxObjects')})`,
       )
   }
 
   #host(entry: Fields, label: string, quorumProblem: string | undefined): void {
     const host = nameIn(entry, 'name')
-    if (this.#hosts.has(host)) this.accounts.push({ type: 'put-host', host })
+    if (this.#hosts.has(host)) this.#changeAccounts({ type: 'put-host', host })
     else {
-      this.accounts.push(...hostChanges(this.#call, host))
-      this.#addHost(new VirtualHost(host))
+      this.#changeAccounts(...hostChanges(this.#call, host))
+      this.#addHost(host, this.#emptyHost)
+      this.#budget.addStored(HOST_BYTES)
     }
 
     const plan = this.#hosts.get(host)!
     const queueType = importedDefaultQueueType(entry) ?? plan.defaultQueueType
     if (queueType === plan.defaultQueueType) return
     const ignored = `${label}: the default queue type ${queueType} was ignored`
-    if (queueType === 'stream') this.warnings.push(`${ignored}; streams are not supported`)
-    else if (queueType === 'quorum' && quorumProblem) this.warnings.push(`${ignored}; ${quorumProblem}`)
+    if (queueType === 'stream') this.#warn(`${ignored}; streams are not supported`)
+    else if (queueType === 'quorum' && quorumProblem) this.#warn(`${ignored}; ${quorumProblem}`)
     else {
       plan.defaultQueueType = queueType
-      this.accounts.push({ type: 'put-default-queue-type', host, queueType })
+      this.#changeAccounts({ type: 'put-default-queue-type', host, queueType })
     }
   }
 
@@ -314,13 +365,15 @@ class ImportPlan {
     const user = this.#readUser(hasPassword ? entry : { name: entry['name'], tags: entry['tags'] }, label)
     this.#users.add(user.name)
     if (broker.users.isConfigured(user.name)) {
-      this.warnings.push(`${label} was ignored: the server's configuration sets this user`)
+      this.#warn(`${label} was ignored: the server's configuration sets this user`)
       return
     }
-    this.accounts.push(...userChanges(this.#call, user))
+    this.#changeAccounts(...userChanges(this.#call, user))
+    // The same import at the next start must find room beside this user and its permissions.
+    if (!broker.users.has(user.name)) this.#budget.addTemporary(ACCOUNT_BYTES)
     if (hasPassword) return
     const result = broker.users.has(user.name) ? 'keeps its present one' : 'cannot log in until it gets one'
-    this.warnings.push(`${label} has no password or password_hash, and ${result}`)
+    this.#warn(`${label} has no password or password_hash, and ${result}`)
   }
 
   /** A hash that cannot be used still replaces the present password, which the definitions no longer allow. */
@@ -331,9 +384,7 @@ class ImportPlan {
     } catch (error) {
       if (!isUnsupported(error)) throw error
       const user = readUser(server, { name: entry['name'], tags: entry['tags'], password_hash: '' })
-      this.warnings.push(
-        `${label} cannot log in until it gets a new password, because ${(error as Error).message}`,
-      )
+      this.#warn(`${label} cannot log in until it gets a new password, because ${(error as Error).message}`)
       return user
     }
   }
@@ -341,24 +392,22 @@ class ImportPlan {
   #permissions(entry: Fields, label: string): void {
     const { users } = this.#call.broker
     const user = nameIn(entry, 'user')
-    const host = this.#hostOf(entry).host.name
-    const permissions = importedPermissions(entry, (problem) => this.warnings.push(`${label} ${problem}`))
+    const host = this.#hostOf(entry).name
+    const permissions = importedPermissions(entry, (problem) => this.#warn(`${label} ${problem}`))
     if (!users.has(user) && !this.#users.has(user)) throw this.#missing('user', undefined, user)
     if (users.hasConfiguredPermissions(user, host) || (users.isConfigured(user) && !users.has(user)))
-      this.warnings.push(`${label} was ignored: the server's configuration sets these permissions`)
-    else this.accounts.push({ type: 'put-permissions', user, host, permissions })
+      this.#warn(`${label} was ignored: the server's configuration sets these permissions`)
+    else this.#changeAccounts({ type: 'put-permissions', user, host, permissions })
   }
 
   #topicPermissions(entry: Fields, label: string): void {
     try {
-      const permissions = importedTopicPermissions(entry, (problem) =>
-        this.warnings.push(`${label} ${problem}`),
-      )
+      const permissions = importedTopicPermissions(entry, (problem) => this.#warn(`${label} ${problem}`))
       const { user, host } = permissions
       if (!this.#hosts.has(host)) throw this.#missing('vhost', undefined, host)
       if (!this.#call.broker.users.has(user) && !this.#users.has(user))
         throw this.#missing('user', undefined, user)
-      this.accounts.push({ type: 'put-topic-permissions', ...permissions })
+      this.#changeAccounts({ type: 'put-topic-permissions', ...permissions })
     } catch (error) {
       // Earlier releases accepted any entry here, and a server must still start with the same definitions.
       throw isFenbuError(error) ? unsupported(error.message) : error
@@ -372,8 +421,10 @@ class ImportPlan {
     if (name.startsWith('amq.')) throw unsupported("the prefix 'amq.' is reserved")
     const exchange = importedExchange(entry)
     const present = plan.host.exchanges.get(exchange.name) ?? plan.exchanges.get(exchange.name)
-    if (present === undefined) plan.exchanges.set(exchange.name, exchange)
-    else if (present.type !== exchange.type || differs(present, exchange)) this.#kept(label)
+    if (present === undefined) {
+      plan.exchanges.set(exchange.name, exchange)
+      this.#budget.addStored(exchangeBytes(exchange))
+    } else if (present.type !== exchange.type || differs(present, exchange)) this.#kept(label)
     this.#checkObjectLimit(plan)
   }
 
@@ -385,6 +436,7 @@ class ImportPlan {
     if (present === undefined) {
       checkNewQueue(queue)
       plan.queues.set(queue.name, queue)
+      this.#budget.addStored(queueBytes(queue))
     } else if (differs(present, queue) && differs(present, given)) this.#kept(label)
     this.#checkObjectLimit(plan)
   }
@@ -398,12 +450,13 @@ class ImportPlan {
     const isToQueue = choice(entry, 'destination_type', ['queue', 'exchange']) === 'queue'
     const [routingKey, args] = [shortText(entry, 'routing_key', ''), table(entry, 'arguments')]
     const from = host.exchanges.get(source) ?? plan.exchanges.get(source)
-    if (from === undefined) throw this.#missing('exchange', host.name, source)
+    if (from === undefined) throw this.#missing('exchange', plan.name, source)
     const [kind, places] = isToQueue
       ? ['queue', [host.queues, plan.queues]]
       : ['exchange', [host.exchanges, plan.exchanges]]
-    if (!places.some((objects) => objects.has(destination))) throw this.#missing(kind, host.name, destination)
-    exchangeTypeOf(from.type, from.args).checkBinding?.(args, routingKey)
+    if (!places.some((objects) => objects.has(destination))) throw this.#missing(kind, plan.name, destination)
+    const type = exchangeTypeOf(from.type, from.args)
+    type.checkBinding?.(args, routingKey)
 
     // An existing binding must not count twice towards the limit, or the same definitions would fail at the next start.
     const presentFrom = host.exchanges.get(source)
@@ -411,10 +464,31 @@ class ImportPlan {
     if (presentFrom && presentTo && host.findBinding(presentFrom, presentTo, routingKey, args)) return
     plan.bindings.push({ source, destination, isToQueue, routingKey, args })
     this.#checkObjectLimit(plan)
+    this.#budget.addStored(bindingBytes(type.name, routingKey, args))
+    if (type.name === 'topic') this.#countTrieNodes(`${plan.name} ${source}`, routingKey)
+  }
+
+  #countTrieNodes(exchange: string, pattern: string): void {
+    const path = `${exchange}.${pattern}`
+    const before = this.#trieNodes.size
+    for (let end = path.length; end > exchange.length; end = path.lastIndexOf('.', end - 1))
+      this.#trieNodes.add(path.slice(0, end))
+    this.#budget.addStored((this.#trieNodes.size - before) * TRIE_NODE_BYTES)
+  }
+
+  /** A change may only repeat what is stored, so it counts as temporary. */
+  #changeAccounts(...changes: AccountChange[]): void {
+    this.#budget.addTemporary(changes.length * ACCOUNT_BYTES)
+    this.accounts.push(...changes)
+  }
+
+  #warn(warning: string): void {
+    this.#budget.addTemporary(warningBytes(warning))
+    this.warnings.push(warning)
   }
 
   #kept(label: string): void {
-    this.warnings.push(`${label} exists with other properties, which were kept`)
+    this.#warn(`${label} exists with other properties, which were kept`)
   }
 }
 

@@ -39,9 +39,9 @@ export function readExchange(fields: Fields): ExchangeDeclaration {
 }
 
 export function readQueue(fields: Fields): QueueDeclaration {
-  const args = new Map(table(fields, 'arguments'))
+  let args = table(fields, 'arguments')
   if (fields['type'] !== undefined && fields['type'] !== 'classic' && !args.has('x-queue-type'))
-    args.set('x-queue-type', shortText(fields, 'type'))
+    args = new Map(args).set('x-queue-type', shortText(fields, 'type'))
   return {
     name: nameIn(fields, 'name'),
     isDurable: flag(fields, 'durable', true),
@@ -56,7 +56,8 @@ export function readUser(server: ManagedBroker, fields: Fields): StoredUser {
   const name = nameIn(fields, 'name')
   const present = server.broker.state.accounts.users.get(name)
   const given = fields['tags'] ?? present?.tags ?? []
-  const tags: unknown = typeof given === 'string' ? given.split(',').map((tag) => tag.trim()) : given
+  const tags: unknown =
+    typeof given === 'string' ? given.split(',', TAGS_MAX + 1).map((tag) => tag.trim()) : given
   if (!Array.isArray(tags)) throw invalid("'tags' must be a list or a comma-separated string")
   if (tags.length > TAGS_MAX || tags.some((tag) => typeof tag !== 'string'))
     throw unsupported(`'tags' must have at most ${TAGS_MAX} strings`)

@@ -1,7 +1,13 @@
 // JSON of the management API: AMQP tables as objects, and the checks of request bodies.
 import { isFenbuError, parseExactJson, stringifyExactJson } from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
-import { type FieldTable, type FieldValue, mqError, writeTable } from '../../protocols/amqp/index.ts'
+import {
+  EMPTY_TABLE,
+  type FieldTable,
+  type FieldValue,
+  mqError,
+  writeTable,
+} from '../../protocols/amqp/index.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
@@ -108,15 +114,17 @@ export function choice<Value extends string>(
 export function table(fields: Fields, key: string): FieldTable {
   const given = fields[key] ?? {}
   // Some versions of RabbitMQ export an empty table as an empty list.
-  if (Array.isArray(given) && given.length === 0) return new Map()
-  const value = fieldValue(fieldsOf(given, `'${key}'`), key, 0) as FieldTable
+  if (Array.isArray(given) && given.length === 0) return EMPTY_TABLE
+  const value = fieldValue(fieldsOf(given, `'${key}'`), key, 0, { values: 0 }) as FieldTable
   const writer = new ByteWriter()
   writeTable(writer, value)
   if (writer.length > TABLE_BYTES_MAX) throw unsupported(`'${key}' exceeds ${TABLE_BYTES_MAX} bytes`)
   return value
 }
 
-function fieldValue(value: unknown, key: string, depth: number): FieldValue {
+function fieldValue(value: unknown, key: string, depth: number, seen: { values: number }): FieldValue {
+  // Each value takes at least a byte, so the rest of a table that is too large need not be converted.
+  if (++seen.values > TABLE_BYTES_MAX) throw unsupported(`'${key}' exceeds ${TABLE_BYTES_MAX} bytes`)
   if (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value) {
     // JavaScript prints a double such as 2 ** 63 as digits.
     if (`${Number(value)}` === `${value}`) return Number(value)
@@ -124,9 +132,10 @@ function fieldValue(value: unknown, key: string, depth: number): FieldValue {
   }
   if (typeof value !== 'object' || value === null) return value as FieldValue
   if (depth > DEPTH_MAX) throw unsupported(`'${key}' is nested more than ${DEPTH_MAX} deep`)
-  if (Array.isArray(value)) return value.map((inner) => fieldValue(inner, key, depth + 1))
+  if (Array.isArray(value)) return value.map((inner) => fieldValue(inner, key, depth + 1, seen))
   const entries = Object.entries(value)
+  if (entries.length === 0) return EMPTY_TABLE
   if (entries.some(([name]) => Buffer.byteLength(name) > NAME_BYTES_MAX))
     throw unsupported(`'${key}' has a key of more than ${NAME_BYTES_MAX} bytes`)
-  return new Map(entries.map(([name, inner]) => [name, fieldValue(inner, key, depth + 1)]))
+  return new Map(entries.map(([name, inner]) => [name, fieldValue(inner, key, depth + 1, seen)]))
 }

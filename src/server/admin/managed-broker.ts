@@ -9,6 +9,8 @@ import type {
 /** The serving broker, as the management API needs it. */
 export interface ManagedBroker {
   readonly broker: Broker
+  /** The heap that long-lived objects can use. */
+  readonly heapBytes: number
   /** The clients that have completed the handshake. */
   connections(): readonly ManagedConnection[]
   readonly rates: {

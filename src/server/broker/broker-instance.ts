@@ -15,6 +15,7 @@ import {
   type Peer,
   type Queue,
 } from './core/index.ts'
+import { oldSpaceBytes } from './heap-limit.ts'
 import { MessageRates } from './message-rates.ts'
 import { hashPassword, verifyPassword } from './passwords.ts'
 import { ReplicaAdapter } from './replica-adapter.ts'
@@ -42,6 +43,7 @@ export class BrokerInstance {
   membersWithout: (capability: BrokerCapability) => Promise<readonly string[]> = async () => []
   readonly warn: (message: string) => void
   readonly hashPassword: (password: string) => PasswordHash = hashPassword
+  readonly heapBytes: number = oldSpaceBytes()
   readonly #world: World
   /** The management requests in progress, by the function that fails each. */
   readonly #requests = new Set<(error: Error) => void>()

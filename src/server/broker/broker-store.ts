@@ -18,6 +18,7 @@ import {
   resolveBrokerOptions,
 } from './core/index.ts'
 import { DiskMonitor, type DiskShortage } from './disk-monitor.ts'
+import { warnOfSmallHeap } from './heap-limit.ts'
 import { PageFiles } from './page-files.ts'
 
 /** Name of the broker's stream in the log, and of its group in a cluster. */
@@ -95,6 +96,7 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
   static async open(setup: BrokerStoreSetup): Promise<BrokerStore> {
     const { world, folder } = setup
     const options = resolveBrokerOptions(setup.options)
+    warnOfSmallHeap(options)
     const snapshots = await SnapshotStore.open(world, `${folder}/snapshots`)
     const pages = await PageFiles.open(world, `${folder}/pages`, (error) => setup.onFailure?.(error))
     return new BrokerStore(setup, options, pages, snapshots)

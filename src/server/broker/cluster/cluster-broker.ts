@@ -38,7 +38,7 @@ export interface ClusterBrokerSetup extends BrokerStoreSetup {
   /** If set, every login is refused with this explanation. */
   readonly lockedBecause?: string
   /** Answers a management request on the leader. The broker is undefined if every login is refused. */
-  readonly manage: (broker: BrokerInstance | undefined, request: string) => Promise<string>
+  readonly manage: (broker: BrokerInstance | undefined, request: object) => Promise<string>
 }
 
 /**
@@ -94,7 +94,7 @@ export class ClusterBroker {
       this.#tunnels.service((connection, bytes) => {
         const header = decodeTunnelHeader(bytes)
         if ('client' in header) return acceptClient(connection, header.client)
-        return answerThroughTunnel(connection, (request) => this.#manageHere(request))
+        return answerThroughTunnel(connection, async (request) => this.#manageHere(JSON.parse(request)))
       })
     return {
       ...serviceWith((connection, client) => this.#accept(connection, client, true)),
@@ -134,13 +134,13 @@ export class ClusterBroker {
    * Has the leader answer a management request. Rejects with `MQ_CONNECTION_FORCED` if there is none, or if the
    * leader is lost during a request that is not repeatable.
    */
-  async manage(request: string, isRepeatable: boolean): Promise<string> {
+  async manage(request: object, isRepeatable: boolean): Promise<string> {
     const { clock, timers } = this.#setup.world
     const untilMs = clock.monotonicMs() + WAIT_MS_MAX
     for (;;) {
       const leader = this.#otherLeader()
       const response = leader
-        ? await askThroughTunnel(this.#tunnels, leader, request)
+        ? await askThroughTunnel(this.#tunnels, leader, JSON.stringify(request))
         : await this.#manageHere(request)
       if (typeof response === 'string') return response
       if (response === LOST && !isRepeatable)
@@ -238,7 +238,7 @@ export class ClusterBroker {
     else client.relayTo(leader, this.#tunnels)
   }
 
-  #manageHere(request: string): Promise<string> | undefined {
+  #manageHere(request: object): Promise<string> | undefined {
     const { manage, lockedBecause } = this.#setup
     const serving = this.#member?.serving
     return serving && manage(lockedBecause === undefined ? serving : undefined, request)

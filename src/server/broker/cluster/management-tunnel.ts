@@ -42,7 +42,7 @@ export function askThroughTunnel(
 /** Reads a request, sends the response, or an empty one if this node does not serve, and closes the tunnel. */
 export function answerThroughTunnel(
   connection: Connection,
-  answer: (request: string) => Promise<string> | undefined,
+  answer: (request: string) => Promise<string | undefined>,
 ): ConnectionHandler {
   let isClosed = false
   connection.established(ANSWER_MS_MAX)
@@ -52,9 +52,7 @@ export function answerThroughTunnel(
     connection.end()
   }
   return {
-    frame: textReader(
-      (request) => void Promise.resolve(answer(request)).then(respond, () => connection.end()),
-    ),
+    frame: textReader((request) => void answer(request).then(respond, () => connection.end())),
     closed: () => {
       isClosed = true
     },

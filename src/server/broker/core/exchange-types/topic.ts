@@ -35,6 +35,10 @@ class TopicMatcher implements Matcher {
     removeBelow(this.#root, wordsOf(binding.routingKey), 0, binding)
   }
 
+  countNodes(): number {
+    return nodesBelow(this.#root)
+  }
+
   match(routingKeys: readonly string[], _headers: unknown, found: (binding: Binding) => void): void {
     if (lastKeys.keys !== routingKeys) lastKeys = new KeyPositions(routingKeys)
     visit(this.#root, lastKeys, lastKeys.starts, found)
@@ -54,6 +58,12 @@ function visit(at: Word, keys: KeyPositions, positions: bigint, found: (binding:
     const after = keys.after(positions, text)
     if (after !== 0n) visit(next, keys, after, found)
   }
+}
+
+function nodesBelow({ next }: Word): number {
+  let count = next.size
+  for (const child of next.values()) count += nodesBelow(child)
+  return count
 }
 
 function word(): Word {

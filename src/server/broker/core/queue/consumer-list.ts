@@ -14,8 +14,8 @@ export class ConsumerList {
   readonly #isSingle: boolean
   /** Highest priority first. */
   readonly #ranks: Rank[] = []
-  /** The index of each consumer within its rank. */
-  readonly #indexes = new Map<Consumer, number>()
+  /** The index of each consumer within its rank. Created on first use, because it is a seventh of an idle queue. */
+  #indexes: Map<Consumer, number> | undefined
   /** The single active consumer. After it is removed, the next one is chosen lazily. */
   #active: Consumer | undefined
 
@@ -24,7 +24,7 @@ export class ConsumerList {
   }
 
   get size(): number {
-    return this.#indexes.size
+    return this.#indexes?.size ?? 0
   }
 
   get isExclusive(): boolean {
@@ -45,6 +45,7 @@ export class ConsumerList {
       this.#ranks.push(rank)
       this.#ranks.sort((a, b) => b.priority - a.priority)
     }
+    this.#indexes ??= new Map()
     this.#indexes.set(consumer, rank.consumers.length)
     rank.consumers.push(consumer)
     rank.size++
@@ -52,9 +53,9 @@ export class ConsumerList {
   }
 
   remove(consumer: Consumer): void {
-    const at = this.#indexes.get(consumer)
+    const at = this.#indexes?.get(consumer)
     if (at === undefined) return
-    this.#indexes.delete(consumer)
+    this.#indexes?.delete(consumer)
     const index = this.#ranks.findIndex(({ priority }) => priority === consumer.priority)
     const rank = this.#ranks[index]!
     rank.consumers[at] = undefined
@@ -84,7 +85,7 @@ export class ConsumerList {
   /** Removes and returns all consumers. */
   clear(): Consumer[] {
     const all = this.#ranks.flatMap(({ consumers }) => consumers.filter((consumer) => consumer !== undefined))
-    this.#indexes.clear()
+    this.#indexes = undefined
     this.#ranks.length = 0
     this.#active = undefined
     return all
@@ -94,7 +95,7 @@ export class ConsumerList {
     const gone = rank.consumers.slice(0, rank.next).filter((consumer) => consumer === undefined).length
     rank.next -= gone
     rank.consumers = rank.consumers.filter((consumer) => consumer !== undefined)
-    for (const [at, consumer] of rank.consumers.entries()) this.#indexes.set(consumer!, at)
+    for (const [at, consumer] of rank.consumers.entries()) this.#indexes?.set(consumer!, at)
   }
 }
 

@@ -38,8 +38,8 @@ export class Exchange implements ExchangeDeclaration {
   readonly matcher: Matcher
   /** The waiting messages of an `x-delayed-message` exchange. */
   delayStore: Queue | undefined
-  /** Cached queues by routing key, valid for the topology version `#routesVersion`. */
-  readonly #routes = new Map<string, readonly Queue[]>()
+  /** Cached queues by routing key, valid for the topology version `#routesVersion`. Created on first use. */
+  #routes: Map<string, readonly Queue[]> | undefined
   #routesVersion = 0
   #routedQueues = 0
 
@@ -60,10 +60,11 @@ export class Exchange implements ExchangeDeclaration {
   }
 
   cachedRoute(key: string, version: number): readonly Queue[] | undefined {
-    return this.#routesVersion === version ? this.#routes.get(key) : undefined
+    return this.#routesVersion === version ? this.#routes?.get(key) : undefined
   }
 
   cacheRoute(key: string, version: number, queues: readonly Queue[]): void {
+    this.#routes ??= new Map()
     this.#routedQueues += queues.length
     const isFull = this.#routes.size >= ROUTES_MAX || this.#routedQueues > ROUTED_QUEUES_MAX
     if (this.#routesVersion !== version || isFull) {

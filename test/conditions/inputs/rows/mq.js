@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createRequire } from 'node:module'
+import { until } from '../../cell.js'
+import { listOf, MIB } from '../small-server.js'
+
+const load = createRequire(new URL('../../../interop/', import.meta.url))
+
+/** A row that uses a channel of amqplib. Its `send` rejects with the reason for which the broker closes it. */
+function overAmqp(fields, use) {
+  async function send(server, size) {
+    const connection = await load('amqplib').connect(`amqp://${server.address}`, { noDelay: true })
+    const channel = await connection.createChannel()
+    const failures = [connection, channel].map((one) =>
+      once(one, 'error').then(([error]) => Promise.reject(error)),
+    )
+    const work = async () => {
+      await channel.assertQueue('a')
+      await use(channel, size, server)
+      await channel.checkQueue('a')
+    }
+    await Promise.race([...failures, work()])
+    await connection.close()
+  }
+  return { needs: ['packages'], ...fields, send }
+}
+
+const MESSAGE = {
+  covers: ['server BrokerOptionsInput.maxMessageBytes'],
+  below: 16 * MIB,
+  above: 16 * MIB + 1,
+  refusal: /--amqp-max-message-bytes/,
+  async stored(server) {
+    const [message] = await server.request('POST queues/%2F/a/get', { ackmode: 'ack_requeue_true' })
+    return message?.payload.length ?? 0
+  },
+}
+
+export const rows = {
+  'a message by AMQP': overAmqp(MESSAGE, (channel, bytes) =>
+    channel.sendToQueue('a', Buffer.alloc(bytes, 'x'), { persistent: true }),
+  ),
+  'a message by HTTP': {
+    ...MESSAGE,
+    async send(server, bytes) {
+      await server.request('PUT queues/%2F/a', {})
+      await server.request('POST exchanges/%2F/amq.default/publish', {
+        routing_key: 'a',
+        properties: { delivery_mode: 2 },
+        payload: Buffer.alloc(bytes, 'x').toString('base64'),
+        payload_encoding: 'base64',
+      })
+    },
+  },
+  'many small messages': overAmqp(
+    { below: 100_000, stored: async (server) => (await server.request('GET queues/%2F/a')).messages },
+    (channel, count) =>
+      listOf(count, () => channel.sendToQueue('a', Buffer.alloc(400), { persistent: true })),
+  ),
+
+  // The default limit exceeds this heap, which is a known defect. The server names a limit that fits.
+  'queues by AMQP, with the default limit': overAmqp(
+    { below: 1, gate: ['below'] },
+    (_channel, _size, server) => until('warning', () => server.log.includes('--amqp-max-objects to 131072')),
+  ),
+  'queues by AMQP, with the advised limit': overAmqp(
+    {
+      covers: ['server BrokerOptionsInput.maxObjects'],
+      flags: ['--amqp-max-objects', '131072'],
+      below: 131_065,
+      above: 131_066,
+      refusal: /--amqp-max-objects/,
+    },
+    async (channel, count, server) => {
+      // Each declaration waits for an fsync, so an import creates most of the queues.
+      const queues = listOf(count - 100, (at) => ({ name: `q${at}`, vhost: '/' }))
+      await server.request('POST definitions', { queues })
+      assert.doesNotMatch(server.log, /clients may declare/)
+      for (let at = queues.length; at < count; at++) await channel.assertQueue(`q${at}`)
+    },
+  ),
+}
