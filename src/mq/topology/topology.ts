@@ -96,6 +96,8 @@ export function waitingQueueArguments(
 /** Shorter than the 2 s for which a delayed message waits before it needs a second queue. */
 const VERIFY_INTERVAL_MS = 1_000
 const FRESH_MS = 1_000
+/** An application may use a new queue for each job or user, and keep its connection for months. */
+const DECLARATIONS_MAX = 50_000
 
 /**
  * Declares queues, exchanges and bindings once per connection. It uses its own channels, so that a refused declaration
@@ -144,6 +146,8 @@ export class Topology {
     if (declaration.expires) this.#forgetIfStale(declaration)
     const known = this.#declared.get(keyOf(declaration))
     if (known) return known
+
+    this.#forgetIfFull()
     const declared = this.#run(declaration)
     declared.catch(() => this.forget(declaration))
     this.#declared.set(keyOf(declaration), declared)
@@ -179,12 +183,22 @@ export class Topology {
     void this.#call({ steps: checksOf(declaration.steps) })
       .catch(() => this.#call(declaration))
       // The next message to each destination declares it, and fails with the broker's refusal.
-      .catch(() => {
-        this.#completed.clear()
-        this.#declared.clear()
-        this.#groups.clear()
-      })
+      .catch(() => this.#forgetAll())
       .then(end)
+  }
+
+  #forgetAll(): void {
+    this.#completed.clear()
+    this.#declared.clear()
+    this.#groups.clear()
+  }
+
+  /** The destinations that are still in use are then declared again, as after a reconnect. */
+  #forgetIfFull(): void {
+    if (this.#completed.size < DECLARATIONS_MAX) return
+    this.#forgetAll()
+    this.#verifyAtMs.clear()
+    this.#quorumQueues.clear()
   }
 
   #forgetIfStale(declaration: Declaration): void {
