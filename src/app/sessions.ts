@@ -42,7 +42,8 @@ export class AppSessions {
   open<Data extends object>(options: SessionsOptions<Data> = {}): Promise<Sessions<Data>> {
     const opening = this.#connect(options)
     this.#clients.add(opening)
-    opening.catch(() => this.#clients.delete(opening))
+    const forget = (): void => void this.#clients.delete(opening)
+    opening.then((sessions) => sessions.whenClosed(forget), forget)
     return opening
   }
 

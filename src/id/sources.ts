@@ -36,8 +36,10 @@ import type { Numbers, Workers } from './worker.ts'
 export class IdSources implements AsyncClosable {
   readonly #numbers: Numbers
   readonly #world: IdWorld
-  /** Generators with their names. Closed ones are removed when `status` is read. */
+  /** Generators with their names. Closed ones are removed when `status` is read, and as others are added. */
   readonly #open = new Map<ReadyIds<unknown>, string>()
+  /** The size of `#open` at which it is next searched for closed generators. */
+  #searchAt = 0
 
   constructor(numbers: Numbers, world: IdWorld = NODE_WORLD) {
     this.#numbers = numbers
@@ -69,7 +71,7 @@ export class IdSources implements AsyncClosable {
       this.#world,
       this.#numbers.closeDeadline,
     )
-    this.#open.set(ids, name)
+    this.#add(ids, name)
     return ids
   }
 
@@ -84,7 +86,7 @@ export class IdSources implements AsyncClosable {
     const resolved = resolveSegmentOptions(whereOf(name), options)
     const counter = this.#numbers.counter(`segment/${name}`)
     const ids = new SegmentIds({ ...resolved, ...this.#common(name, options) }, counter)
-    this.#open.set(ids, name)
+    this.#add(ids, name)
     return ids
   }
 
@@ -116,6 +118,19 @@ export class IdSources implements AsyncClosable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #add(added: ReadyIds<unknown>, name: string): void {
+    this.#open.set(added, name)
+    if (this.#open.size < this.#searchAt) return
+
+    const closed = [...this.#open.keys()].filter((ids) => ids.isClosed)
+    this.#searchAt = 2 * (this.#open.size - closed.length)
+    for (const ids of closed) {
+      // It may still be giving back its worker id, for which `close` must wait.
+      const forget = (): void => void this.#open.delete(ids)
+      ids.close().then(forget, forget)
+    }
   }
 
   #common<Form extends IdForm>(name: string, { form, secrets }: IdOptions<Form>) {

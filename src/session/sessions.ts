@@ -68,6 +68,7 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   #drained: Promise<void> | undefined
   #onDrained: (() => void) | undefined
   #closing: Promise<void> | undefined
+  #onClosed: (() => void) | undefined
 
   /** @internal */
   constructor(
@@ -249,6 +250,11 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     return this.#drained
   }
 
+  /** Calls `listener` when `close` has succeeded, so that the owner can forget this client. @internal */
+  whenClosed(listener: () => void): void {
+    this.#onClosed = listener
+  }
+
   async #close(): Promise<void> {
     if (this.#inFlight > 0) {
       this.#drained = new Promise((resolve) => {
@@ -257,6 +263,7 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     }
     await Promise.all([this.#sweeper.finish(), this.#drained])
     await Promise.all([this.#records.backend.close(), this.#legacy?.close()])
+    this.#onClosed?.()
   }
 }
 
