@@ -41,6 +41,7 @@ const NETWORK_NAMESPACES = 'test/server/cluster/cluster.deep.test.ts'
 /** Their tests mostly wait, so more of them run at once. A process fixes its concurrency when it runs its first file. */
 const CONDITIONS = [
   'test/platform/engines/conditions/conditions.*.test.ts',
+  'test/conditions/cancellation/*.test.ts',
   'test/conditions/closing/*.test.ts',
 ]
 const VANISHED = 'test/conditions/vanished/table.deep.test.ts'

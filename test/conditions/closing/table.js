@@ -121,7 +121,7 @@ export async function check(row, condition) {
 }
 
 /** Counts ticks instead of reading the clock, so that a busy machine stretches the limit. */
-function within(limitMs, what, work) {
+export function within(limitMs, what, work) {
   return new Promise((resolve, reject) => {
     let waitedMs = 0
     const timer = setInterval(() => {
