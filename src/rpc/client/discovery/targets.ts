@@ -1,6 +1,7 @@
 import type { LimitStore, RuleBook } from '../../../governance/index.ts'
 import { runDetached } from '../../../platform/async-context/index.ts'
 import type { FenbuError } from '../../../platform/base/index.ts'
+import { warn } from '../../../platform/telemetry/index.ts'
 import type { Registry } from '../../../registry/index.ts'
 import { rpcError } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
@@ -10,6 +11,8 @@ import { ServiceTarget } from './service-target.ts'
 
 /** Maximum number of cached targets for `invoke`, whose callers may pass arbitrary service names. */
 const INVOKED_TARGETS_MAX = 256
+/** So many targets of proxies suggest that the application creates a different proxy for each request. */
+const BOUND_TARGETS_WARNING = 1_000
 
 /**
  * The service targets of a client. Those of proxies are kept until the client closes, those of `invoke` in an LRU
@@ -47,6 +50,7 @@ export class Targets {
     if (target === undefined) {
       target = this.#make(service, options)
       this.#bound.set(key, target)
+      if (this.#bound.size === BOUND_TARGETS_WARNING) warnOfProxies(service)
     }
     return target
   }
@@ -110,6 +114,13 @@ export class Targets {
       return
     }
   }
+}
+
+function warnOfProxies(service: string): void {
+  warn(
+    `this client has ${BOUND_TARGETS_WARNING} proxies with different names or options, the latest for ${service}, and keeps each in memory until it closes. Create a proxy and its fallback once, or use invoke for names that change.`,
+    { type: 'FenbuProxies' },
+  )
 }
 
 function keyOf(service: string, { group, range, choices }: ResolvedServiceOptions): string {
