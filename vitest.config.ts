@@ -43,6 +43,7 @@ const CONDITIONS = [
   'test/platform/engines/conditions/conditions.*.test.ts',
   'test/conditions/cancellation/*.test.ts',
   'test/conditions/closing/*.test.ts',
+  'test/conditions/reentry/*.test.ts',
 ]
 const VANISHED = 'test/conditions/vanished/table.deep.test.ts'
 

@@ -12,7 +12,7 @@ import type { PoolAdmission } from '../platform/base/internal.ts'
 import { valueFor } from '../platform/frameworks/index.ts'
 import type { WorkLimits } from '../platform/sql/internal.ts'
 import { AbandonedAttempts, isSerializationFailure, locateTables, txError } from '../platform/sql/internal.ts'
-import { type MetricSource, warningOfObservables } from '../platform/telemetry/index.ts'
+import { type MetricSource, warningOfObservables, warnOfDrainTimeout } from '../platform/telemetry/index.ts'
 import { renewed } from '../protocols/atomic-commit/index.ts'
 import type { Client } from '../rpc/index.ts'
 import { OverdueWork, type WatchedLog } from './coordinator/overdue-work.ts'
@@ -36,7 +36,7 @@ import type { ResourceManager } from './resource/resource-manager.ts'
 import { firstMemberOf } from './run/database-group.ts'
 import { IdempotencyKeys } from './run/idempotency-keys.ts'
 import { OpenTransaction } from './run/open-transaction.ts'
-import { transactionToJoin, warnOfBypass } from './run/propagation.ts'
+import { awaitTransactions, transactionToJoin, warnOfBypass } from './run/propagation.ts'
 import { Runner, SETTLE_MS } from './run/runner.ts'
 import type { Transaction } from './run/transaction.ts'
 import { Barrier } from './saga/barrier.ts'
@@ -498,8 +498,10 @@ export class Transactions implements AsyncClosable {
       TIMER_MS_MAX,
     )
     for (const outbox of this.#outboxes.values()) outbox.stopPolling()
-    const running = Promise.allSettled([this.#steps.close(), ...this.#running.values()])
-    await withTimeout<unknown>(this.#world.timers, timeoutMs, running, () => {})
+    const running = awaitTransactions([this.#steps.close(), ...this.#running.values()])
+    await withTimeout<unknown>(this.#world.timers, timeoutMs, running, () => {
+      if (this.#running.size > 0) warnOfDrainTimeout('a transaction', timeoutMs)
+    })
   }
 
   /**
@@ -507,7 +509,7 @@ export class Transactions implements AsyncClosable {
    * client.
    */
   async flush(): Promise<void> {
-    await Promise.allSettled(this.#running.values())
+    await awaitTransactions(this.#running.values())
     const sent = Promise.all([...this.#outboxes.values()].map((outbox) => outbox.flush()))
     await withTimeout<unknown>(this.#world.timers, SETTLE_MS, sent, () => {})
   }
@@ -528,7 +530,7 @@ export class Transactions implements AsyncClosable {
   }
 
   async #finishWork(): Promise<void> {
-    await (this.#outboxes.size > 0 ? this.flush() : Promise.allSettled(this.#running.values()))
+    await (this.#outboxes.size > 0 ? this.flush() : awaitTransactions(this.#running.values()))
     for (const stop of this.#stopWarnings) stop()
     await Promise.all(this.#remoteBranches.map((branches) => branches.close()))
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.close()))

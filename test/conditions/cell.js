@@ -26,7 +26,7 @@ export async function runCell(resources, check) {
   try {
     await check()
   } finally {
-    for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
+    await cleanUp()
     withoutLogger()
   }
   // An unhandled rejection ends the process here at the latest.
@@ -41,6 +41,11 @@ export function withoutLogger() {
 /** Calls `cleanup` at the end of the cell. */
 export function defer(cleanup) {
   cleanups.push(cleanup)
+}
+
+/** Calls the cleanups so far, the latest first. */
+export async function cleanUp() {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
 }
 
 /** Closes the handle at the end of the cell. */

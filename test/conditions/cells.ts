@@ -36,8 +36,6 @@ export class CellProcess {
       env: { ...process.env, TMPDIR: this.#directory, TZ: 'Asia/Shanghai' },
       execArgv: nodeFlags,
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-      timeout: TIMEOUT_MS,
-      killSignal: 'SIGKILL',
     })
     this.#closed = once(this.#child, 'close')
     this.#child.stderr.on('data', (data) => {
@@ -49,7 +47,9 @@ export class CellProcess {
   async ask(request: 'cells' | 'coverage' | 'run', argument?: unknown) {
     this.#child.send({ request, argument })
     const ended = this.#closed.then((how) => [{ failure: `the process ended (${how}):\n${this.#stderr}` }])
+    const limit = setTimeout(() => this.#child.kill('SIGKILL'), TIMEOUT_MS).unref()
     const [{ failure, result }] = await Promise.race([once(this.#child, 'message'), ended])
+    clearTimeout(limit)
     if (failure !== undefined) throw new Error(failure)
     return result
   }

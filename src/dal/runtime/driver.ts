@@ -1,4 +1,6 @@
 import type { DatabaseConnection, Driver, TransactionSettings } from 'kysely'
+import { nodeUnrefTimers } from '../../platform/host/index.ts'
+import { watchDrain } from '../../platform/telemetry/index.ts'
 import { type SavepointCommand, savepointSql } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
 import { Connection, command, type Router } from './connection.ts'
@@ -77,7 +79,9 @@ export class DalDriver implements Driver {
   }
 
   destroy(): Promise<void> {
-    return this.#stop(true)
+    const isInUse = (): boolean => this.#cluster.connectionsInUse > 0
+    const watch = watchDrain(nodeUnrefTimers, 'a transaction or statement of the DAL', isInUse)
+    return this.#stop(true).finally(() => watch.cancel())
   }
 
   /** `isFinal` is false after a failed start, which Kysely repeats with the next query. */

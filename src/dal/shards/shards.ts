@@ -1,5 +1,7 @@
 import { checkFunction, shown, shownError } from '../../platform/base/index.ts'
+import { nodeUnrefTimers } from '../../platform/host/index.ts'
 import { type OwnedClient, ownedClient } from '../../platform/orm/internal.ts'
+import { watchDrain } from '../../platform/telemetry/index.ts'
 import {
   type Algorithm,
   algorithmOf,
@@ -282,7 +284,9 @@ class OpenShards<Client extends object> implements Shards<Client> {
     let stopWaiting!: (value?: unknown) => void
     const waited = new Promise((resolve) => (stopWaiting = resolve))
     void Promise.allSettled(this.#running).then(stopWaiting)
+    const watch = watchDrain(nodeUnrefTimers, 'a function of each()', () => this.#running.size > 0)
     await Promise.all(sources.map(({ health }) => health.drain(waited).then(stopWaiting)))
+    watch.cancel()
 
     const closed = await Promise.allSettled(
       this.#owned.map((owned, source) => owned && sources[source]!.health.drain(owned.close())),

@@ -1,4 +1,10 @@
-import { boundedWait, describeProblem, FenbuError, shownError } from '../../platform/base/index.ts'
+import {
+  boundedWait,
+  describeProblem,
+  FenbuError,
+  SharedClosing,
+  shownError,
+} from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/host/internal.ts'
 import { UserHook, warn } from '../../platform/telemetry/index.ts'
 import { governanceError, type RuleBook } from '../core/index.ts'
@@ -15,6 +21,7 @@ export abstract class RuleHolder implements RuleSource {
   #current: RulesInForce | undefined
   #problem: FenbuError | undefined
   readonly #listeners = new Set<(source: RuleSource) => void>()
+  readonly #closing = new SharedClosing()
   #closed = false
 
   constructor(name: string) {
@@ -53,8 +60,11 @@ export abstract class RuleHolder implements RuleSource {
     })
   }
 
-  async close(): Promise<void> {
-    if (this.#closed) return
+  close(): Promise<void> {
+    return this.#closing.run(() => this.#close())
+  }
+
+  async #close(): Promise<void> {
     this.#closed = true
     await this.stop()
     this.#notify()

@@ -1,5 +1,5 @@
 import { describeError, isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
-import { guardListeners, loggable, warn } from '../../platform/telemetry/index.ts'
+import { guardListeners, loggable, warn, warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { LockWorld } from '../world.ts'
 import type { WaitLimit } from './wait-limit.ts'
@@ -70,7 +70,9 @@ export class Candidate {
   resign(reason: Error, timeoutMs: number = this.#lock.ttlMs): Promise<void> {
     this.#resigned.abort(reason)
     const ended = Promise.allSettled([this.#working]).then(() => {})
-    this.#resigning ??= withTimeout(this.#world.timers, timeoutMs, ended, () => {})
+    this.#resigning ??= withTimeout(this.#world.timers, timeoutMs, ended, () =>
+      warnOfDrainTimeout('the work of a leader', timeoutMs),
+    )
     return this.#resigning
   }
 

@@ -7,6 +7,7 @@ import {
   invalidOption,
   isFenbuError,
   LinkedList,
+  SharedClosing,
   shownError,
   wholeNumberOption,
 } from '../../platform/base/index.ts'
@@ -66,7 +67,7 @@ export class QueueLocks implements Locks<FencedLease> {
   readonly #candidates = new Set<Candidate>()
   #answers = 0
   #willClose = false
-  #closing: Promise<void> | undefined
+  readonly #closing = new SharedClosing()
 
   constructor(engine: LockEngine, options: ResolvedLocksOptions, world: LockWorld = NODE_WORLD) {
     this.#engine = engine
@@ -202,8 +203,7 @@ export class QueueLocks implements Locks<FencedLease> {
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#close()
-    return this.#closing
+    return this.#closing.run(() => this.#close())
   }
 
   [Symbol.asyncDispose](): Promise<void> {

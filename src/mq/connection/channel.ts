@@ -1,4 +1,5 @@
 import type { CloseDeadline, FenbuError } from '../../platform/base/index.ts'
+import { SharedClosing } from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
 import {
   errorCodeOf,
@@ -80,6 +81,7 @@ export class Channel {
   #published: (Required<PublishTo> & { readonly frame: Uint8Array }) | undefined
   /** The reason why the channel is closed or closing. */
   #end: FenbuError | undefined
+  readonly #closing = new SharedClosing()
   #hasEnded = false
 
   /** @internal Use `MqClient.channel()`. */
@@ -138,7 +140,11 @@ export class Channel {
   }
 
   /** Closes the channel after the replies to pending methods. Idempotent. */
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    return this.#closing.run(() => this.#close())
+  }
+
+  async #close(): Promise<void> {
     if (!this.isOpen) return
     // Only `close-ok` shows that the broker has read the messages, and it sends nothing while it reads them.
     const hasWork = this.#published !== undefined || this.#waiting.length > 0

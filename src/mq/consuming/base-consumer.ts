@@ -8,6 +8,7 @@ import {
   shownError,
   withTimeout,
 } from '../../platform/base/index.ts'
+import { warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
 import type { FieldTable } from '../../protocols/amqp/index.ts'
 import type { BrokerLink } from '../connection/broker-link.ts'
 import { type ConnectionListener, closedError } from '../connection/recovering-connection.ts'
@@ -273,6 +274,7 @@ export abstract class BaseConsumer implements ConnectionListener {
     await this.#awaitBroker(this.stop())
     // A blocked copy can still arrive, and would be a duplicate if its original were returned.
     await this.#drain(timeoutMs, () => this.processor.whenPublished())
+    if (this.running > 0) warnOfDrainTimeout(`the handling of a message of "${this.queue}"`, timeoutMs)
     this.processor.abandonAll()
     if (this.running > 0) runDetached(() => this.abortHandlers(closedError()))
     await this.#drain(SETTLE_TIMEOUT_MS)

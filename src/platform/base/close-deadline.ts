@@ -72,3 +72,20 @@ export class CloseDeadline {
     this.#seenAnswers = this.#answers()
   }
 }
+
+/**
+ * The one closing of a handle, for which all callers of `close` wait. `closing ??= close()` is not enough if the
+ * closing calls a listener before its first `await`: that listener could start a second closing.
+ */
+export class SharedClosing {
+  #hasBegun = false
+  #promise: Promise<void> | undefined
+
+  /** The first call runs `close` synchronously. Every call settles like that one. */
+  run(close: () => Promise<void>): Promise<void> {
+    if (this.#hasBegun) return this.#promise ?? Promise.resolve().then(() => this.#promise)
+    this.#hasBegun = true
+    this.#promise = close()
+    return this.#promise
+  }
+}

@@ -17,7 +17,7 @@ export {
 export { BackgroundTask, type TaskOptions, type TaskReporter, type TaskWorld } from './background-task.ts'
 export { backoffMs } from './backoff.ts'
 export type { Brand } from './brand.ts'
-export { CLOSE_SILENCE_MS, CloseDeadline, disconnectTimeMs } from './close-deadline.ts'
+export { CLOSE_SILENCE_MS, CloseDeadline, disconnectTimeMs, SharedClosing } from './close-deadline.ts'
 export { copyOf, copyUnlessFrozen, foreignClassNames } from './copy.ts'
 export {
   type ErrorDetails,

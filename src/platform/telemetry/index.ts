@@ -1,6 +1,17 @@
 export { guardListeners } from './guarded-signal.ts'
 export { inspected } from './inspected.ts'
-export { isLogging, type LogRecord, log, logOrWarn, warn, warnAtStart, warnOfHook } from './log.ts'
+export {
+  isLogging,
+  type LogRecord,
+  log,
+  logOrWarn,
+  warn,
+  warnAtStart,
+  warnOfDrainTimeout,
+  warnOfHook,
+  warnOfUnfinishedWork,
+  watchDrain,
+} from './log.ts'
 export { loggable } from './loggable.ts'
 export { type Logger, useDefaultLogger, useLogger } from './logger.ts'
 export {

@@ -1,6 +1,13 @@
 import { channel } from 'node:diagnostics_channel'
 import { isNativeError } from 'node:util/types'
-import { describeError, membersOf, printableLines, withoutLoggedSecrets } from '../base/index.ts'
+import {
+  describeError,
+  membersOf,
+  printableLines,
+  type Timer,
+  type Timers,
+  withoutLoggedSecrets,
+} from '../base/index.ts'
 import { inspected } from './inspected.ts'
 import { LOG_EVENTS, type LogEvent, type LogLevel } from './log-events.ts'
 import { admitRecord } from './log-rate.ts'
@@ -129,4 +136,34 @@ function withoutSecrets(text: string): string {
 function errorField(text: string): string {
   // The second pass replaces a surrogate that the cut has left unpaired.
   return printableLines(printableLines(withoutSecrets(text)).slice(0, TEXT_LENGTH_MAX))
+}
+
+/** Time after which a closing that waits without a limit causes a warning, in ms. */
+const UNLIMITED_WAIT_MS = 10_000
+
+/**
+ * Reports work that has not ended while a closing waited for it. `close` also waits for the callback that has
+ * called it, because programs rely on that with `void app.close().then(exit)`. fenbu cannot tell such a callback
+ * from one that awaits `close`, so it names this cause only when the time is over.
+ */
+export function warnOfUnfinishedWork(problem: string, type = 'FenbuDrain'): void {
+  const advice = 'If that code awaits the closing, it waits for itself: call close() there without await'
+  warn(`${problem}. ${advice}`, { type })
+}
+
+/** Reports `work` that has outlasted the wait. It is silent for a limit of 0, with which the caller wants no wait. */
+export function warnOfDrainTimeout(work: string, limitMs: number): void {
+  if (limitMs > 0) warnOfUnfinishedWork(`${work} has not ended while a closing waited for it`)
+}
+
+/** Reports `work` if it is running after `limitMs`. Cancel the timer at the end of the wait. */
+export function watchDrain(
+  timers: Timers,
+  work: string,
+  isRunning: () => boolean,
+  limitMs: number = UNLIMITED_WAIT_MS,
+): Timer {
+  return timers.after(limitMs, () => {
+    if (isRunning()) warnOfDrainTimeout(work, limitMs)
+  })
 }

@@ -9,6 +9,7 @@ import {
   copyOf,
   type FenbuError,
   invalidOption,
+  SharedClosing,
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../platform/base/index.ts'
@@ -168,7 +169,7 @@ class CallingClient implements RpcClient {
   #book: RuleBook | undefined
   #unsubscribe: () => void = () => {}
   #closed: FenbuError | undefined
-  #closing: Promise<void> | undefined
+  readonly #closing = new SharedClosing()
 
   constructor(
     world: RpcWorld,
@@ -432,8 +433,7 @@ class CallingClient implements RpcClient {
       0,
       TIMER_MS_MAX,
     )
-    this.#closing ??= this.#close(timeoutMs)
-    return this.#closing
+    return this.#closing.run(() => this.#close(timeoutMs))
   }
 
   [Symbol.asyncDispose](): Promise<void> {

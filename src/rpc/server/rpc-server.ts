@@ -8,7 +8,7 @@ import {
   withTimeout,
 } from '../../platform/base/index.ts'
 import { type Address, IN_PROCESS, Listener, nodeTimers } from '../../platform/host/index.ts'
-import { log, type MetricSource } from '../../platform/telemetry/index.ts'
+import { log, type MetricSource, watchDrain } from '../../platform/telemetry/index.ts'
 import type { Instance, WaitOptions } from '../../registry/index.ts'
 import {
   type AnyServiceDefinition,
@@ -325,8 +325,10 @@ class ListeningServer implements RpcServer {
       this.#awaitsOwnWork = false
     }
 
+    const watch = watchDrain(nodeTimers, 'a call to the RPC server', () => this.inFlight > 0, leftMs)
     this.#provider.drain(leftMs)
     await Promise.all([this.#listener.close({ drainTimeoutMs: leftMs }), this.#http?.close(leftMs)])
+    watch.cancel()
     await settledWithin(ANNOUNCE_MS_MAX, [
       ...services.map((handle) => handle.withdraw()),
       ...(this.#announcer?.announcing ?? []),

@@ -17,7 +17,7 @@ import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import { checkCanPrepare, preparedIn } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import type { OpenTransaction } from '../run/open-transaction.ts'
-import { enclose } from '../run/propagation.ts'
+import { awaitTransactions, enclose } from '../run/propagation.ts'
 import type { TransactionWorld } from '../world.ts'
 import { type BranchOutcome, callerOf } from './protocol.ts'
 
@@ -120,7 +120,7 @@ export class RemoteBranches {
 
   /** Prepared branches stay prepared, for other instances to complete. */
   async close(): Promise<void> {
-    await Promise.allSettled(this.#working.values())
+    await awaitTransactions(this.#working.values())
     await Promise.all([...this.#held.keys()].map((name) => this.#detach(name)))
   }
 

@@ -4,7 +4,7 @@ import { AsyncContext } from '../../platform/async-context/index.ts'
 import type { Method } from '../../platform/orm/internal.ts'
 import type { ApplicationPool, TableDatabase } from '../../platform/sql/internal.ts'
 import { currentContext, inContext, observeCheckouts, txError } from '../../platform/sql/internal.ts'
-import { warn } from '../../platform/telemetry/index.ts'
+import { warn, warnOfUnfinishedWork } from '../../platform/telemetry/index.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import type { TransactionContext } from './context.ts'
 import type { AmbientTransaction } from './transaction.ts'
@@ -45,6 +45,18 @@ export function enclose<Result>(owner: object, transaction: AmbientTransaction, 
     holder: transaction.holder,
   }
   return inContext(context, work)
+}
+
+/** Waits for running transactions, and warns if the one that has called this code is rolled back unfinished meanwhile. */
+export async function awaitTransactions(running: Iterable<Promise<unknown>>): Promise<void> {
+  const { enclosing }: TransactionContext = currentContext()
+  const own = enclosing?.findLast(({ isWorking }) => isWorking)
+  await Promise.allSettled(running)
+
+  if (own && !own.isWorking && !own.hasReturned)
+    warnOfUnfinishedWork(
+      `${own.gid} called close() or flush(), and was rolled back before its function returned`,
+    )
 }
 
 /**

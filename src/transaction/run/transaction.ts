@@ -34,6 +34,7 @@ export interface Transaction {
 export interface AmbientTransaction {
   readonly gid: string
   readonly holder: ConnectionHolder
+  readonly hasReturned: boolean
   readonly hasSucceeded: boolean
   readonly isWorking: boolean
   holds(path: string): boolean

@@ -9,7 +9,7 @@ import {
 } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { closeTask, PollDelay } from '../../platform/sql/internal.ts'
-import { warn } from '../../platform/telemetry/index.ts'
+import { warn, warnOfUnfinishedWork } from '../../platform/telemetry/index.ts'
 import {
   parentToWake,
   pendingChildren,
@@ -235,7 +235,7 @@ export class Worker {
 
     for (const driver of this.#drivers) {
       const text = `${runLabel(driver.claimed)} was still running ${drainTimeoutMs} ms after close(), so another process repeats its current work: raise drainTimeoutMs to let it finish`
-      warn(text, { type: 'FenbuWorkflow' })
+      warnOfUnfinishedWork(text, 'FenbuWorkflow')
       driver.interrupt()
     }
     await withTimeout(nodeTimers, RELEASE_MS, this.idle(), () => {})

@@ -40,7 +40,7 @@ export async function applicationPool(url) {
 
 /** Afterwards only fenbu can keep the process alive. */
 export function destroyApplicationPools({ ownsPools = false }) {
-  for (const pool of pools) {
+  for (const pool of pools.splice(0)) {
     assert.equal(pool.ending ?? pool.pool._closed, ownsPools, 'whether fenbu has ended the pool')
     pool.end().catch(ignore)
   }

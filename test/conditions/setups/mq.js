@@ -1,12 +1,13 @@
+import assert from 'node:assert/strict'
 import { connect } from 'fenbu/mq'
 import { startServer } from 'fenbu/testing'
-import { closing, uniqueName } from '../cell.js'
+import { closing, given, uniqueName } from '../cell.js'
 
 let broker
 
 /** The cells of a process share the broker, so they need unique names. */
 export async function brokerUrl() {
-  broker ??= startServer({ only: ['mq'] })
+  broker ??= given.sharedServer ?? startServer({ only: ['mq'] })
   return (await broker).amqpUrl
 }
 
@@ -42,4 +43,11 @@ export function nextMessage(queue) {
   return new Promise((resolve, reject) => {
     queue.consume((body, context) => resolve({ body, context }), { onDead: reject }).catch(reject)
   })
+}
+
+/** Closes the client of a queue's consumer, and fails if a message is then left. */
+export async function assertAcknowledged(queue, client) {
+  await client.close()
+  const channel = await (await openMq()).channel()
+  assert.equal((await channel.call('queue.declare', { queue, passive: true })).messageCount, 0)
 }

@@ -5,7 +5,7 @@ import { connect } from 'fenbu'
 import { Consume, FenbuModule, Provide } from 'fenbu/nestjs'
 import { FenbuTransport } from 'fenbu/nestjs/microservices'
 import { startServer } from 'fenbu/testing'
-import { closing, uniqueName } from '../cell.js'
+import { closing, given, uniqueName } from '../cell.js'
 import { brokerUrl, nextMessage, openMq } from './mq.js'
 
 export async function startNest(imports, providers = [], logger = false) {
@@ -29,7 +29,7 @@ export function providerOf(handler, ...decorators) {
 
 /** Serves `handler` through `@Consume` and through `@Provide`, and returns the handles of another application. */
 export async function serveInNest(handler, { root, consume, decorators = [], logger } = {}) {
-  const { url } = closing(await startServer())
+  const { url } = given.sharedServer ?? closing(await startServer())
   const app = closing(await connect(url))
   const name = uniqueName()
   const consumer = providerOf(handler, Consume(name, { retryDelaysMs: [], ...consume }), ...decorators)

@@ -1,5 +1,6 @@
 import { Health } from '../../../governance/internal.ts'
 import { type FenbuError, isFenbuError } from '../../../platform/base/index.ts'
+import { warnOfDrainTimeout } from '../../../platform/telemetry/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import { helloWithout, type LostCalls, rpcError } from '../../core/index.ts'
 import { type MemoryUsage, totalUsage } from '../../transport/memory-usage.ts'
@@ -145,7 +146,10 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     for (const call of this.#takeWaiting()) call.answeredError(reason, undefined)
     for (const connection of this.#connections) connection.retire()
     if (this.#connections.size === 0) return
-    const cut = this.#world.timers.after(timeoutMs, () => this.#destroyAll(reason))
+    const cut = this.#world.timers.after(timeoutMs, () => {
+      if (this.inFlight > 0) warnOfDrainTimeout('a call of the RPC client', timeoutMs)
+      this.#destroyAll(reason)
+    })
     await new Promise<void>((resolve) => {
       this.#onEmpty = resolve
     })

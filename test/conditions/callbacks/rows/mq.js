@@ -8,11 +8,15 @@ const withCodec = (members) => ({ codec: { ...jsonCodec, ...members } })
 
 /** A use resolves once its message is handled, and rejects if that is dead-lettered. */
 async function delivering({ handler, onDead, ...options }) {
-  let waiter
-  const handle = async () => waiter.resolve(await handler?.())
+  const waiters = []
+  const handle = async () => {
+    const result = await handler?.()
+    waiters.shift().resolve(result)
+  }
   const { send } = await openConsumer(handle, {
     ...options,
     onDead(error) {
+      const waiter = waiters.shift()
       if (onDead) waiter.resolve()
       else waiter.reject(error)
       return onDead?.()
@@ -20,8 +24,8 @@ async function delivering({ handler, onDead, ...options }) {
   })
   return () =>
     new Promise((resolve, reject) => {
-      waiter = { resolve, reject }
-      send(1).catch(reject)
+      waiters.push({ resolve, reject })
+      send(1).catch((error) => waiters.pop()?.reject(error))
     })
 }
 

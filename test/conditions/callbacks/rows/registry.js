@@ -72,9 +72,9 @@ export const rows = {
     throwFails: true,
   }),
   'own register': awaited(['registry Registry.register'], providingThrough, {
-    good: () => ({ deregister() {} }),
+    good: () => ({ deregister() {}, update() {} }),
   }),
   'own deregister': awaited(['registry Registration.deregister'], (deregister) =>
-    providingThrough(() => ({ deregister })),
+    providingThrough(() => ({ deregister, update() {} })),
   ),
 }

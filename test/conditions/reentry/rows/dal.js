@@ -1,0 +1,43 @@
+import { createRequire } from 'node:module'
+import { dialect } from 'fenbu/dal'
+import { shards } from 'fenbu/dal/shards'
+import { Kysely, sql } from 'kysely'
+import { rows as callbacks } from '../../callbacks/rows/dal.js'
+import { closing, defer, forEach, given } from '../../cell.js'
+import { rows as handles } from '../../closing/rows/dal.js'
+import { openPool } from '../../setups/sql.js'
+import { fromCallbacks, fromClosing } from '../borrowed.js'
+import { owned } from '../owners.js'
+
+export const rows = {
+  ...fromCallbacks(callbacks),
+  ...fromClosing(handles),
+  ...forEach(['postgres', 'mysql'], (engine) => ({
+    [`a transaction on ${engine}`]: owned({
+      needs: [engine],
+      calls: ['trigger'],
+      drains: ['db.destroy'],
+      isUnlimited: true,
+      open(work) {
+        const db = new Kysely({ dialect: dialect(given[engine]) })
+        defer(() => db.destroy())
+        return { db, trigger: () => db.transaction().execute((tx) => sql`select 1`.execute(tx).then(work)) }
+      },
+    }),
+  })),
+  'the function of each': owned({
+    needs: ['postgres', 'packages'],
+    calls: ['trigger'],
+    drains: ['db.close'],
+    isUnlimited: true,
+    async open(work) {
+      const { drizzle } = createRequire(new URL('../../../interop/', import.meta.url))(
+        'drizzle-orm/node-postgres',
+      )
+      await (await openPool('postgres')).query('create table users (id integer primary key)')
+      const layout = { sources: { ds0: given.postgres }, tables: { users: { key: 'id' } } }
+      const db = closing(await shards({ ...layout, client: (url) => drizzle(url), createTables: true }))
+      return { db, trigger: () => db.each(work) }
+    },
+  }),
+}
