@@ -54,14 +54,12 @@ export const rows = {
   'a Dubbo call': calling(run, { createServer: createDubboServer, createClient: createDubboClient }),
   'a Spring Cloud call': calling(
     (client, options) =>
-      client
-        .service(SERVICE)
-        .fetch(`/${SERVICE}/run`, {
-          method: 'POST',
-          headers: { 'content-type': 'application/json' },
-          body: '[]',
-          ...options,
-        }),
+      client.service(SERVICE).fetch(`/${SERVICE}/run`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: '[]',
+        ...options,
+      }),
     { createClient: createSpringClient, http: { port: 0 } },
   ),
   'a call over HTTP': {
