@@ -16,3 +16,10 @@ it.each([
   const named = warnings.filter(({ problem }) => /--max-data-bytes.*--max-old-space-size/.test(problem))
   expect(named).toHaveLength(count)
 })
+
+it('a server warns of a limit of objects that its heap cannot hold', async () => {
+  const warnings = logged('warning')
+  const server = await startServer({ temporary: true, port: 0, mq: { maxObjects: Math.floor(HALF / 500) } })
+  await server.close()
+  expect(warnings.filter(({ problem }) => /--amqp-max-objects to \d+/.test(problem))).toHaveLength(1)
+})

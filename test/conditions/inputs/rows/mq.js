@@ -59,9 +59,8 @@ export const rows = {
   ),
 
   // The default limit exceeds this heap, which is a known defect. The server names a limit that fits.
-  'queues by AMQP, with the default limit': overAmqp(
-    { below: 1, gate: ['below'] },
-    (_channel, _size, server) => until('warning', () => server.log.includes('--amqp-max-objects to 131072')),
+  'queues by AMQP, with the default limit': overAmqp({ below: 1 }, (_channel, _size, server) =>
+    until('warning', () => server.log.includes('--amqp-max-objects to 131072')),
   ),
   'queues by AMQP, with the advised limit': overAmqp(
     {
