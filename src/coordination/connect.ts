@@ -1,4 +1,10 @@
-import { checkFunction, checkWaitOptions, invalidOption, withoutCredentials } from '../platform/base/index.ts'
+import {
+  checkFunction,
+  checkWaitOptions,
+  invalidOption,
+  LinkedSignal,
+  withoutCredentials,
+} from '../platform/base/index.ts'
 import { ByteReader } from '../platform/bytes/index.ts'
 import { ConnectionLog } from '../platform/engines/shared.ts'
 import { type Address, nodeClock } from '../platform/host/index.ts'
@@ -119,27 +125,37 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
 
   async ready(options: CallOptions = {}): Promise<void> {
     checkWaitOptions('ready', options)
-    await this.#session.ready(this.#limited(options))
+    await this.#limited(options, (limited) => this.#session.ready(limited))
   }
 
   async addAuth(credential: Credential, options: CallOptions = {}): Promise<void> {
     checkWaitOptions('addAuth', options)
-    await this.#session.addAuth(checkedCredential('addAuth', credential), this.#limited(options))
+    const checked = checkedCredential('addAuth', credential)
+    await this.#limited(options, (limited) => this.#session.addAuth(checked, limited))
   }
 
   within(context: () => CallContext | undefined): CoordinationClient {
     return Client.open(this.#parts, context)
   }
 
-  /** Limits a call's options to the deadline and signal of the context. */
-  #limited(options: CallOptions = {}): CallOptions {
+  /** Runs a call with its options limited to the deadline and signal of the context. */
+  #limited<Result>(options: CallOptions, call: (limited: CallOptions) => Promise<Result>): Promise<Result> {
     const context = this.#context()
-    if (context === undefined) return options
+    if (context === undefined) return call(options)
     const ownMs = resolveCallTimeout(options.timeoutMs, this.#options.callTimeoutMs)
-    return {
-      ...options,
-      timeoutMs: Math.max(1, Math.min(ownMs, Math.ceil(context.remainingMs()))),
-      signal: options.signal ? AbortSignal.any([options.signal, context.signal]) : context.signal,
+    const timeoutMs = Math.max(1, Math.min(ownMs, Math.ceil(context.remainingMs())))
+    if (!options.signal) return call({ ...options, timeoutMs, signal: context.signal })
+
+    const linked = new LinkedSignal([options.signal, context.signal])
+    const unlink = (): void => linked.unlink()
+    try {
+      const result = call({ ...options, timeoutMs, signal: linked.signal })
+      // `finally` would delay this result behind that of a later call.
+      result.then(unlink, unlink)
+      return result
+    } catch (error) {
+      unlink()
+      throw error
     }
   }
 
@@ -164,14 +180,15 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
       return answer
     }
     const made = { what, operation: as, fields, result }
-    return options?.linearizable
-      ? readLinearizably(session, made, this.#timeLeft(options))
-      : session.call(made, this.#limited(options))
+    return this.#limited(options ?? {}, (limited) =>
+      options?.linearizable
+        ? readLinearizably(session, made, this.#timeLeft(limited))
+        : session.call(made, limited),
+    )
   }
 
   /** Returns a source of options for several calls that share one deadline. */
-  #timeLeft(options: CallOptions): () => CallOptions {
-    const { signal, timeoutMs } = this.#limited(options)
+  #timeLeft({ signal, timeoutMs }: CallOptions): () => CallOptions {
     const endsMs = nodeClock.monotonicMs() + resolveCallTimeout(timeoutMs, this.#options.callTimeoutMs)
     return () => ({
       timeoutMs: Math.max(1, Math.ceil(endsMs - nodeClock.monotonicMs())),
@@ -181,7 +198,9 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
 
   async ensure(path: string, data?: Uint8Array, options: CallOptions = {}): Promise<boolean> {
     checkWaitOptions(`ensure ${path}`, options)
-    return await ensureNode(this.#methods, path, data, this.#timeLeft(options))
+    return await this.#limited(options, (limited) =>
+      ensureNode(this.#methods, path, data, this.#timeLeft(limited)),
+    )
   }
 
   async call<Request, Reply>(
@@ -194,24 +213,23 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
     const { name: what, kind, reply } = operation
     checkWaitOptions(what, options)
     if (!CALLABLE.includes(kind)) throw invalidOption(what, 'kind', kind, CALLABLE.join(', '))
-    return await this.#session.call(
-      {
-        what,
-        operation,
-        fields: request,
-        // The body is copied because the connection reuses its read buffer.
-        result: (error, reader) =>
-          replyBody(what, error, new ByteReader(new Uint8Array(reader.bytes(reader.remaining))), reply),
-      },
-      this.#limited(options),
-    )
+    const made = {
+      what,
+      operation,
+      fields: request,
+      // The body is copied because the connection reuses its read buffer.
+      result: (error: number, reader: ByteReader) =>
+        replyBody(what, error, new ByteReader(new Uint8Array(reader.bytes(reader.remaining))), reply),
+    }
+    return await this.#limited(options, (limited) => this.#session.call(made, limited))
   }
 
   async serverVersion(options: CallOptions = {}): Promise<string> {
     checkWaitOptions('serverVersion', options)
-    const limited = this.#limited(options)
-    const timeoutMs = resolveCallTimeout(limited.timeoutMs, this.#options.callTimeoutMs)
-    return await askServerVersion(this.#parts.hosts, this.#options, timeoutMs, limited.signal)
+    return await this.#limited(options, (limited) => {
+      const timeoutMs = resolveCallTimeout(limited.timeoutMs, this.#options.callTimeoutMs)
+      return askServerVersion(this.#parts.hosts, this.#options, timeoutMs, limited.signal)
+    })
   }
 
   close(): Promise<void> {

@@ -1,4 +1,4 @@
-import { isFenbuError, sleep } from '../../platform/base/index.ts'
+import { isFenbuError, LinkedSignal, sleep } from '../../platform/base/index.ts'
 import { type EtcdEngine, openEtcd } from '../../platform/engines/etcd/index.ts'
 import type { EngineCallOptions } from '../../platform/engines/index.ts'
 import { nodeClock, nodeTimers, type TlsOptions } from '../../platform/host/index.ts'
@@ -143,17 +143,21 @@ export class EtcdBackend implements DataBackend {
     return { failed: operations.indexOf(conditions[at]!), version: versions[at]!, changed: 0 }
   }
 
-  watch(
+  async *watch(
     name: string,
     prefix: string,
     afterVersion: number,
     call: Call,
   ): AsyncIterable<readonly DataRecord[]> {
-    const signal = AbortSignal.any([this.#closing.signal, ...(call.signal ? [call.signal] : [])])
+    const ended = new LinkedSignal([this.#closing.signal, call.signal])
     const onVersion = (version: number): void => {
       this.#seen = Math.max(this.#seen, version)
     }
-    return watchDataSet(this.#etcd, { name, prefix, afterVersion, signal, onVersion })
+    try {
+      yield* watchDataSet(this.#etcd, { name, prefix, afterVersion, signal: ended.signal, onVersion })
+    } finally {
+      ended.unlink()
+    }
   }
 
   async close(): Promise<void> {

@@ -1,4 +1,4 @@
-import { abortable, awaitUndo, isFenbuError, sleep } from '../../platform/base/index.ts'
+import { abortable, awaitUndo, isFenbuError, LinkedSignal, sleep } from '../../platform/base/index.ts'
 import { type EntryStatus, lockError, type QueueEntry, refusesTryLock, statusOf } from '../core/index.ts'
 import type { Expiry } from '../session/expiry.ts'
 import type { KeepAliveSession } from '../session/keep-alive-session.ts'
@@ -124,9 +124,9 @@ async function wait(
   world: LockWorld,
 ): Promise<void> {
   const { queue, entry } = request
-  const ended = new AbortController()
+  const ended = new LinkedSignal([waitLimit.cancellation.signal])
   const unsubscribe = expiry.onEnd((reason) => ended.abort(reason))
-  const signal = AbortSignal.any([waitLimit.cancellation.signal, ended.signal])
+  const { signal } = ended
   // While the engine reconnects, no socket keeps the process alive.
   const stopKeepAlive = world.keepAlive()
   try {
@@ -144,6 +144,7 @@ async function wait(
   } finally {
     stopKeepAlive()
     unsubscribe()
+    ended.unlink()
   }
 }
 

@@ -1,4 +1,4 @@
-import { describeError, isFenbuError, sleep, withTimeout } from '../../platform/base/index.ts'
+import { describeError, isFenbuError, LinkedSignal, sleep, withTimeout } from '../../platform/base/index.ts'
 import { guardListeners, loggable, warn, warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { LockWorld } from '../world.ts'
@@ -116,7 +116,8 @@ function isConnectionFailure(cause: unknown): boolean {
  * A view of the lease that ends as soon as a stop signal aborts. The lock itself stays held until the work has stopped.
  */
 function termUntil(stops: readonly AbortSignal[], lease: FencedLease): FencedLease {
-  const signal = guardListeners(AbortSignal.any([lease.signal, ...stops]))
+  // The end of the lease unlinks it.
+  const signal = guardListeners(new LinkedSignal([lease.signal, ...stops]).signal)
   const term: FencedLease = {
     name: lease.name,
     token: lease.token,

@@ -175,3 +175,69 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
     typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
   )
 }
+
+interface Abortable {
+  abort(reason: unknown): void
+}
+
+interface Watched {
+  readonly calls: Set<Abortable>
+  readonly listener: () => void
+}
+
+const watched = new WeakMap<AbortSignal, Watched>()
+
+/** Aborts the call when the signal aborts. All calls of a signal share one listener, because Node warns above ten. */
+export function watchSignal(signal: AbortSignal, call: Abortable): void {
+  const known = watched.get(signal)
+  if (known !== undefined) {
+    known.calls.add(call)
+    return
+  }
+  const calls = new Set([call])
+  const listener = (): void => {
+    watched.delete(signal)
+    signal.removeEventListener('abort', listener)
+    for (const each of calls) each.abort(signal.reason)
+  }
+  watched.set(signal, { calls, listener })
+  signal.addEventListener('abort', listener)
+}
+
+/** Stops watching for a finished call. Removes the listener with the last call. */
+export function unwatchSignal(signal: AbortSignal, call: Abortable): void {
+  const known = watched.get(signal)
+  if (known === undefined) return
+  known.calls.delete(call)
+  if (known.calls.size > 0) return
+  watched.delete(signal)
+  signal.removeEventListener('abort', known.listener)
+}
+
+/**
+ * A signal that aborts with the first of its sources. They refer to it only until then, or until `unlink`.
+ *
+ * It replaces `AbortSignal.any`. On Node 20, each call of that leaves an entry in its sources for as long as
+ * they live, and its result is never collected while it has a listener, even after it has aborted.
+ */
+export class LinkedSignal {
+  readonly #controller = new AbortController()
+  readonly #sources: readonly AbortSignal[]
+  readonly signal: AbortSignal = this.#controller.signal
+
+  constructor(sources: readonly (AbortSignal | undefined)[]) {
+    this.#sources = sources.filter((source): source is AbortSignal => Boolean(source))
+    const aborted = this.#sources.find((source) => source.aborted)
+    if (aborted) this.abort(aborted.reason)
+    else for (const source of this.#sources) watchSignal(source, this)
+  }
+
+  abort(reason?: unknown): void {
+    this.unlink()
+    this.#controller.abort(reason)
+  }
+
+  unlink(): void {
+    for (const source of this.#sources) unwatchSignal(source, this)
+  }
+}

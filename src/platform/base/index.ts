@@ -8,10 +8,13 @@ export {
   awaitUndo,
   boundedWait,
   isThenable,
+  LinkedSignal,
   onAbort,
   runWithTimeout,
   sleep,
   TIMER_MS_MAX,
+  unwatchSignal,
+  watchSignal,
   withTimeout,
 } from './async.ts'
 export { BackgroundTask, type TaskOptions, type TaskReporter, type TaskWorld } from './background-task.ts'

@@ -1,4 +1,4 @@
-import { FenbuError, withoutCredentials } from '../base/index.ts'
+import { FenbuError, LinkedSignal, withoutCredentials } from '../base/index.ts'
 import { nodeTimers } from '../host/index.ts'
 import { type AccessTarget, ProbedTlsFault, serversOf } from './access-problem.ts'
 import { probeTls } from './tls-probe.ts'
@@ -42,7 +42,8 @@ export async function checkTls(
   const decided = new AbortController()
   const probes = servers.flatMap(({ hosts, tls }) =>
     hosts.map(async (host) => {
-      const fault = await probeTls(host, tls, AbortSignal.any([decided.signal, ...(signal ? [signal] : [])]))
+      const probe = new LinkedSignal([decided.signal, signal])
+      const fault = await probeTls(host, tls, probe.signal).finally(() => probe.unlink())
       if (fault === undefined) decided.abort()
       return fault
     }),

@@ -2,6 +2,7 @@ import {
   checkKnownOptions,
   checkOptions,
   type FenbuError,
+  LinkedSignal,
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
@@ -238,10 +239,13 @@ class ListeningServer implements RpcServer {
     given: AnyProvideOptions = {},
   ): Promise<ServiceRegistration> {
     if (this.#stop.signal.aborted) throw closed()
-    const wait = this.#waitOptions(`provide(${shownService(service)})`, given)
+    const timeoutMs = provideTimeoutMs(`provide(${shownService(service)})`, given)
     const options = this.#foreign?.provideOptions(given) ?? given
     const provided = this.#provider.provide(service, implementation, options)
+    let stop: LinkedSignal | undefined
     try {
+      stop = new LinkedSignal([this.#stop.signal, given.signal])
+      const wait = { timeoutMs, signal: stop.signal }
       const registration = await this.#announcer?.announce(provided, this.#knownAs, options, wait)
       const handle: ProvidedServiceRegistration = new ProvidedServiceRegistration(
         provided,
@@ -257,6 +261,8 @@ class ListeningServer implements RpcServer {
     } catch (error) {
       this.#provider.withdraw(provided)
       throw error
+    } finally {
+      stop?.unlink()
     }
   }
 
@@ -373,28 +379,15 @@ class ListeningServer implements RpcServer {
     return host === known.host && port === known.port && this.#provider.provides(service, group, version)
   }
 
-  #waitOptions(where: string, options: WaitOptions): Required<WaitOptions> {
-    checkOptions(where, options)
-    const { timeoutMs, signal } = options
-    const stop = this.#stop.signal
-    return {
-      timeoutMs: wholeNumberOption(
-        where,
-        'timeoutMs',
-        timeoutMs,
-        PROVIDE_TIMEOUT_MS_DEFAULT,
-        1,
-        TIMER_MS_MAX,
-      ),
-      // A separate signal for each call avoids Node's warning about many listeners.
-      signal: AbortSignal.any(signal === undefined ? [stop] : [stop, signal]),
-    }
-  }
-
   get #knownAs(): Address {
     const { advertiseHost, advertisePort } = this.#options
     return { host: advertiseHost ?? this.address.host, port: advertisePort ?? this.address.port }
   }
+}
+
+function provideTimeoutMs(where: string, options: WaitOptions): number {
+  checkOptions(where, options)
+  return wholeNumberOption(where, 'timeoutMs', options.timeoutMs, PROVIDE_TIMEOUT_MS_DEFAULT, 1, TIMER_MS_MAX)
 }
 
 /** Waits until all promises settle, at most `maxMs`. Errors are ignored: a registration also ends with its lease. */

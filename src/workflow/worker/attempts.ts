@@ -1,4 +1,4 @@
-import { abortable, isFenbuError } from '../../platform/base/index.ts'
+import { abortable, isFenbuError, LinkedSignal } from '../../platform/base/index.ts'
 import { AttemptTimer } from '../../platform/base/internal.ts'
 import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
 import { guardListeners, isObservable, log, loggable } from '../../platform/telemetry/index.ts'
@@ -169,7 +169,7 @@ export class Attempts {
     const call = {
       metadata,
       signal: operation.isInterruptible
-        ? guardListeners(AbortSignal.any([signal, this.#function.readSignal()]))
+        ? guardListeners(new LinkedSignal([signal, this.#function.readSignal()]).signal)
         : signal,
       progress: report,
       lastProgress: decode(progress.last),

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import { isFenbuError, shownError, type Timers, withoutCredentials } from '../../base/index.ts'
+import { isFenbuError, LinkedSignal, shownError, type Timers, withoutCredentials } from '../../base/index.ts'
 import { peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { ConnectionLog } from '../connection-log.ts'
@@ -76,7 +76,7 @@ class Etcd implements EtcdEngine {
   readonly #renewals: HttpClient
   readonly #watches = new Set<EtcdWatch>()
   /** The open watch streams, all of which lead to the current server. */
-  readonly #streams = new Set<AbortController>()
+  readonly #streams = new Set<LinkedSignal>()
   /** Counts the moves to the next server. */
   #at = 0
   /** The cached auth token. */
@@ -183,11 +183,14 @@ class Etcd implements EtcdEngine {
   }
 
   async *#stream(request: object, ended: AbortSignal): AsyncIterable<WatchReply | undefined> {
-    const [stream, at] = [new AbortController(), this.#at]
+    const [stream, at] = [new LinkedSignal([ended]), this.#at]
     this.#streams.add(stream)
     try {
-      const signal = AbortSignal.any([ended, stream.signal])
-      const answer = await this.#withinTime({ signal }, (limited) => this.#send('watch', request, limited))
+      const { signal } = stream
+      // `limited` follows the signal only until the response begins.
+      const answer = await this.#withinTime({ signal }, (limited) =>
+        this.#send('watch', request, new LinkedSignal([signal, limited]).signal),
+      )
       let text = ''
       for await (const chunk of answer.setEncoding('utf8')) {
         // Only the new chunk is searched, since a line can have megabytes.
@@ -204,6 +207,7 @@ class Etcd implements EtcdEngine {
       }
     } finally {
       this.#streams.delete(stream)
+      stream.unlink()
     }
   }
 
@@ -213,10 +217,10 @@ class Etcd implements EtcdEngine {
     exchange: (signal: AbortSignal) => Promise<Result>,
     timers: Timers = peerTimers,
   ): Promise<Result> {
-    const [limit, at] = [new AbortController(), this.#at]
+    const [limit, at] = [new LinkedSignal([signal]), this.#at]
     const timer = timers.after(timeoutMs, () => limit.abort(new Error(`no answer within ${timeoutMs} ms`)))
     try {
-      const result = await exchange(signal ? AbortSignal.any([signal, limit.signal]) : limit.signal)
+      const result = await exchange(limit.signal)
       this.#log.connected()
       return result
     } catch (error) {
@@ -226,6 +230,7 @@ class Etcd implements EtcdEngine {
       throw error
     } finally {
       timer.cancel()
+      limit.unlink()
     }
   }
 

@@ -1,6 +1,6 @@
+import { unwatchSignal, watchSignal } from '../../../platform/base/index.ts'
 import { guardListeners } from '../../../platform/telemetry/index.ts'
 import { ambientCall, backInCall, type DependentCall } from '../../call-context.ts'
-import { unwatchSignal, watchSignal } from './abort-watch.ts'
 
 /**
  * The cancellation of a call that passes through interceptors. It comes from the caller's signal or from the parent call,

@@ -5,6 +5,8 @@ import {
   type FenbuError,
   isFenbuError,
   type Outcome,
+  unwatchSignal,
+  watchSignal,
   withOverallOutcome,
 } from '../../../platform/base/index.ts'
 import type { DependentCall } from '../../call-context.ts'
@@ -22,7 +24,6 @@ import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
 import type { MethodPolicy } from '../policies.ts'
 import { pushBackOf, refusalOf } from '../retry/refusal.ts'
 import { RetryState } from '../retry/retry-state.ts'
-import { unwatchSignal, watchSignal } from './abort-watch.ts'
 import type { Attempt, AttemptedCall } from './attempt.ts'
 import { Attempts } from './attempts.ts'
 import { type StreamSource, suppressUnhandledRejection } from './call.ts'
