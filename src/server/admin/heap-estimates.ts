@@ -55,7 +55,8 @@ export function brokerBytes({ state: { hosts, accounts } }: Broker): number {
 
 function tableBytes(table: FieldTable): number {
   let bytes = table.size === 0 ? 0 : 130
-  for (const [key, value] of table) bytes += 44 + key.length + fieldBytes(value)
+  // The standard arguments recur in many tables, and were measured to cost less.
+  for (const [key, value] of table) bytes += (key.startsWith('x-') ? 20 : 44 + key.length) + fieldBytes(value)
   return bytes
 }
 

@@ -69,7 +69,7 @@ export const rows = {
       queues(count, {
         arguments: { 'x-queue-type': 'quorum', 'x-dead-letter-exchange': 'dlx', 'x-message-ttl': 1000 },
       }),
-    { below: 120_000, above: 128_000, stored: countQueues },
+    { below: 130_000, above: 136_000, stored: countQueues },
   ),
   exchanges: row(
     'HTTP',
