@@ -103,6 +103,7 @@ const OTHER_NUMBERS = {
 
 /** Local variants of the rules for errors and callbacks, each with an example. */
 const LOCAL_VARIANTS = [
+  ['composite signal of Node, which leaks', /AbortSignal\.any\(/, 'AbortSignal.any([one, other])'],
   [
     'own warning of a hook that failed',
     /[wW]arn\w*\(\s*['`](?:[\w.]+|\$\{hook\}) failed/,

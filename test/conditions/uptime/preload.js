@@ -1,0 +1,3 @@
+import { register } from 'node:module'
+
+register('./small-bounds.js', import.meta.url)

@@ -1,0 +1,82 @@
+import { members } from './setups.js'
+
+/** Each row opens, observes and closes its handles, so those methods are no places of their own. */
+const OF_EVERY_HANDLE = /^(close|\[Symbol.*|ready|metrics|status|health)$/
+
+/** The methods of fenbu's handles. */
+export const isPlace = ({ id, name, isInput, isFunction }) =>
+  !isInput && isFunction && /^\S+ \w+\.\w+$/.test(id) && !OF_EVERY_HANDLE.test(name)
+
+const allOf = (module, types) => types.split(' ').map((type) => `${module} ${type}.*`)
+
+export const reasons = {
+  'an application calls it at its start, at a deploy or at its end': [
+    ...members('app App', 'addMetrics closeOnSignal drain reloadTls'),
+    ...members('coordination CoordinationClient', 'addAuth serverVersion'),
+    'id IdSources.on',
+    'lock Locks.workerNumber',
+    'mq Consumer.resize',
+    ...members('mq MqClient', 'definitions stopConsuming'),
+    ...allOf('nestjs', 'FenbuModule FenbuTransport'),
+    'rpc RpcClient.reloadTls',
+    ...members('rpc RpcServer', 'drain reloadTls'),
+    ...members('transaction Transactions', 'open participant service step stopRecovery'),
+    ...members('workflow Workflows', 'define handle schedule'),
+  ],
+  'it only calls a method that has a row': [
+    ...members('app App', 'broadcast ids invoke lock provide queue topic transaction'),
+    'session Sessions.open',
+  ],
+  'it only reads or computes': [
+    'coordination acl.*',
+    'dal DalDialect.position',
+    ...members('id Ids', 'open seal'),
+    ...members('id SnowflakeIds', 'inspect next open seal'),
+    'id ReadyIds.next',
+    'kv ApCounter.get',
+    ...members('kv ApMap', 'get list'),
+    'kv ApRegister.get',
+    ...members('kv ApSet', 'has values'),
+    'lock Lease.*',
+    'mq MessageCodec.*',
+    'nestjs FenbuHealthIndicator.*',
+    'registry Registry.services',
+    'session Sessions.handleOf',
+  ],
+  'it is a building block or a wire operation, and rows measure the handles that are built on these': [
+    'coordination CoordinationClient.call',
+    'governance *',
+    'lock WorkerNumber.*',
+    'mq Channel.*',
+    'platform *',
+    'protocols *',
+    'registry Registry.onInstanceFailure',
+    ...allOf('rpc', 'AmbientCall AnswerStream AnyErrorDefinition Backend Codec Credential CurrentCall'),
+    ...allOf('rpc', 'DedupeStore DefinedError ErrorDefinition HttpEndpoint LocalServer MethodDefinition'),
+    ...allOf('rpc', 'MethodStatistics OpenedCall ProvidedMethod Provider ProviderSpan RecentCalls'),
+    'rpc ServiceDefinition.*',
+    'server *',
+    ...allOf('session', 'ResolvedSessionsOptions TakeOverOptions'),
+    ...allOf('transaction', 'EventTopic KafkaProducer KyselyInstance MysqlPool Participant PostgresPool'),
+    'transaction StepFunctions.*',
+  ],
+  'it is for tests, or frozen': ['testing *', 'kv KvClient.*'],
+  'it is not measured': [
+    'dal Shards.*',
+    'kv ApRegister.delete',
+    'kv CpDataSet.write',
+    'lock SqlFence.check',
+    'session Session.destroy',
+    'session SessionStore.*',
+    ...members('session Sessions', 'destroy destroyByHandle hono store sweep'),
+    'transaction File*',
+    'transaction Sqlite*',
+    ...allOf('transaction', 'PreparedStore Wal'),
+    ...members('transaction Inbox', 'guard guarded once'),
+    'transaction Transaction.publish',
+    ...members('transaction Transactions', 'guarded idempotent'),
+    'workflow ActionCall.progress',
+    'workflow ScheduledJob.trigger',
+    'workflow WorkflowRuns.restart',
+  ],
+}

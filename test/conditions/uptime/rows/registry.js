@@ -1,0 +1,46 @@
+import { openRegistry } from 'fenbu/registry'
+import { closing, uniqueName } from '../../cell.js'
+import { onEach } from '../engines.js'
+import { ignore } from '../setups.js'
+
+const ENGINES = ['fenbu', 'redis', 'postgres', 'etcd', 'consul']
+
+const registering = (open, hasNewServices) => async (url) => {
+  const registry = closing(await open(url, { cacheFolder: false }))
+  const lasting = uniqueName()
+  await registry.watch(lasting).ready()
+  let port = 1
+
+  async function run(name, signal) {
+    const service = hasNewServices ? name : lasting
+    const watch = registry.watch(service)
+    try {
+      watch.subscribe(ignore)
+      await watch.ready({ signal })
+      // The registry only stores the address, and nothing connects to it.
+      const registration = await registry.register({ service, host: '127.0.0.1', port: port++ }, { signal })
+      await registration.update({ weight: 2 }, { signal }).finally(() => registration.deregister())
+    } finally {
+      watch.close()
+    }
+  }
+  return { run }
+}
+
+export const rows = {
+  ...onEach(ENGINES, 'new instances', {
+    covers: [
+      'registry OpenedRegistry.register',
+      'registry Registration.update',
+      'registry Registration.deregister',
+    ],
+    reconnects: true,
+    open: registering(openRegistry, false),
+  }),
+  ...onEach(ENGINES, 'new services', {
+    covers: ['registry OpenedRegistry.watch', 'registry ServiceWatch.subscribe'],
+    // The two container znodes of a service stay until the server's next scans.
+    on: { fenbu: { keeps: { engineObjects: [2, 2] } } },
+    open: registering(openRegistry, true),
+  }),
+}

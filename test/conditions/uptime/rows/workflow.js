@@ -1,0 +1,64 @@
+import assert from 'node:assert/strict'
+import { forEach } from '../../cell.js'
+import { openWorkflows, SQL_SERVERS } from '../../setups/sql.js'
+import { onEach } from '../engines.js'
+import { ignore, members } from '../setups.js'
+
+export const rows = {
+  ...forEach(SQL_SERVERS, (engine) =>
+    onEach([engine], 'runs', {
+      covers: [
+        'workflow Workflow.start',
+        ...members('workflow WorkflowRuns', 'signal result'),
+        ...members('workflow Flow', 'waitFor transaction'),
+      ],
+      // A run stays for `retentionMs`.
+      keeps: { engineObjects: [1, 1] },
+      async open() {
+        const { workflows } = await openWorkflows(engine)
+        const runs = workflows.define('order', async (flow) => {
+          await flow.transaction(`store-${flow.id}`, ignore)
+          return flow.waitFor('paid')
+        })
+        async function run(id, signal) {
+          await runs.start(id)
+          await runs.signal(id, 'paid', id)
+          assert.equal(await runs.result(id, { signal }), id)
+        }
+        return { run, metrics: () => workflows.metrics() }
+      },
+    }),
+  ),
+  'children, continuations and cancellations': {
+    covers: [...members('workflow Flow', 'all call continueWith sleep'), 'workflow WorkflowRuns.cancel'],
+    needs: ['postgres'],
+    async open() {
+      const { workflows } = await openWorkflows('postgres')
+      const child = workflows.define('child', async () => {})
+      const runs = workflows.define('parent', async (flow, input) => {
+        if (input === 'sleep') return flow.sleep('long', 3_600_000)
+        if (input === 'last') return flow.all('all', child, [1])
+        await flow.call('one', child, 1)
+        return flow.continueWith('last')
+      })
+      async function run(id) {
+        await runs.start(`${id}b`, 'sleep')
+        await runs.start(id, 'first')
+        await runs.result(id)
+        await runs.cancel(`${id}b`)
+        await assert.rejects(runs.result(`${id}b`), { code: 'WORKFLOW_CANCELLED' })
+      }
+      return { run }
+    },
+  },
+  'interruptible steps with a listener': {
+    covers: ['workflow Flow.step'],
+    needs: ['postgres'],
+    async open() {
+      const { workflows } = await openWorkflows('postgres')
+      const action = (call) => call.signal.addEventListener('abort', () => call, { once: true })
+      const runs = workflows.define('order', (flow) => flow.step('pay', action, { interruptible: true }))
+      return { run: (id) => runs.start(id).then(() => runs.result(id)) }
+    },
+  },
+}
