@@ -1,4 +1,4 @@
-import { openRegistry } from 'fenbu/registry'
+import { openRegistry, REGISTRY_DEFAULTS } from 'fenbu/registry'
 import { given } from '../../cell.js'
 import { ABORTS, onEach, optionsOf, REGISTRIES } from '../setups.js'
 
@@ -34,6 +34,15 @@ async function registering({ url, direct, name, own }) {
   }
 }
 
+const IN_TWO = {
+  needs: ['etcd'],
+  codes,
+  async open(attempt) {
+    const url = [attempt.url, await attempt.network.to(given.etcd)]
+    return registering({ ...attempt, url, direct: [attempt.direct, given.etcd] })
+  },
+}
+
 const reading =
   (read) =>
   async ({ url = 'static:', name, own }) => {
@@ -44,17 +53,11 @@ const ready = reading((registry, options) => registry.ready(options))
 
 export const rows = {
   ...onEach(REGISTRIES, 'register', { covers: optionsOf('registry WaitOptions'), codes, open: registering }),
-  ...onEach(['fenbu'], 'register in etcd and', {
-    needs: ['etcd'],
-    // After a timeout, it waits for the withdrawal from the other registry.
-    conditions: ABORTS,
-    codes,
-    open: async (attempt) =>
-      registering({
-        ...attempt,
-        url: [attempt.url, await attempt.network.to(given.etcd)],
-        direct: [attempt.direct, given.etcd],
-      }),
+  ...onEach(['fenbu'], 'register on etcd and', { ...IN_TWO, conditions: ABORTS }),
+  ...onEach(['fenbu'], 'register, which awaits its withdrawal, on etcd and', {
+    ...IN_TWO,
+    conditions: ['timeout'],
+    waitsMs: REGISTRY_DEFAULTS.changeTimeoutMs,
   }),
   ...onEach(REGISTRIES, 'update', {
     gate: { fenbu: ['before'] },
