@@ -45,7 +45,8 @@ export const reasons = {
     'testing FaultProxy.resume',
     'testing Faults.*',
   ],
-  'only fenbu closes it': ['rpc HttpEndpoint.close', 'server OpenSnapshot.*', 'transaction Wal.close'],
+  'only fenbu closes it': ['rpc HttpEndpoint.close', 'transaction Wal.close'],
+  "it only calls `close` of a file of the application's own `Files`": ['server OpenSnapshot.*'],
 }
 
 export const conditionsOf = (row) => Object.keys(row.cells)

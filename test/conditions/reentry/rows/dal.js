@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import { dialect } from 'fenbu/dal'
 import { shards } from 'fenbu/dal/shards'
@@ -16,7 +17,7 @@ export const rows = {
     [`a transaction on ${engine}`]: owned({
       needs: [engine],
       calls: ['trigger'],
-      drains: ['db.destroy'],
+      drains: engine === 'postgres' ? ['db.destroy'] : [],
       isUnlimited: true,
       open(work) {
         const db = new Kysely({ dialect: dialect(given[engine]) })
@@ -25,6 +26,16 @@ export const rows = {
       },
     }),
   })),
+  'a transaction for which mysql2 does not wait': {
+    needs: ['mysql'],
+    cells: {
+      async 'awaits db.destroy'() {
+        const db = new Kysely({ dialect: dialect(given.mysql) })
+        const work = (tx) => sql`select 1`.execute(tx).then(() => db.destroy())
+        await assert.rejects(db.transaction().execute(work), { code: /^DAL_/, message: /closed/ })
+      },
+    },
+  },
   'the function of each': owned({
     needs: ['postgres', 'packages'],
     calls: ['trigger'],

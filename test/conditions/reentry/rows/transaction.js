@@ -14,6 +14,8 @@ export const rows = {
     ...forEach(ENGINES, (engine) => ({
       [`run on ${engine}`]: { refusal: /a nested run was not awaited|was used after the end/ },
     })),
+    // The cell also ends the application's pool, and mysql2 does not wait for the handler.
+    'inbox.idempotent on mysql': { isCutOff: true },
     idempotent: { refusal: /an SQLite file that the enclosing transaction/ },
     participant: { refusal: /cannot use steps or further services/ },
     guarded: { refusal: /was used after the end/ },
