@@ -51,7 +51,7 @@ async function openSql(engine, schema) {
   const query = (text) => pool.query(text).then((result) => result.rows ?? result[0])
   async function countObjects() {
     // Commit markers are deleted in large batches, after a few seconds.
-const tables = await query(
+    const tables = await query(
       `select table_name as name from information_schema.tables where table_schema = ${schema} and table_name <> 'fenbu_receipt'`,
     )
     const counts = tables.map(({ name }) => `(select count(*) from ${name})`)

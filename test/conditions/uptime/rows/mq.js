@@ -4,7 +4,7 @@ import { closing } from '../../cell.js'
 import { onEach } from '../engines.js'
 import { Arrivals, decline, ignore, members } from '../setups.js'
 
-/** The heap of a client with its broker rises and falls by a few KB within some hundred operations. */
+/** The heap of a client rises and falls by a few KB within some hundred operations. */
 const keeps = { heapBytes: [-Infinity, 80] }
 
 /** `open` gets a client, and returns the operation. */
