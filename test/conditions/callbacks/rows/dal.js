@@ -1,14 +1,9 @@
-import { createRequire } from 'node:module'
 import { sharded } from 'fenbu/dal'
-import { shards } from 'fenbu/dal/shards'
 import { Kysely } from 'kysely'
-import { closing, defer, given, uniqueName } from '../../cell.js'
-import { openPool, sqliteUrl } from '../../setups/sql.js'
+import { defer, uniqueName } from '../../cell.js'
+import { drizzle, ON_DRIZZLE, openShards } from '../../setups/shards.js'
+import { sqliteUrl } from '../../setups/sql.js'
 import { awaited, plain } from '../kinds.js'
-
-const ON_DRIZZLE = { needs: ['postgres', 'packages'] }
-const drizzle = (url) =>
-  createRequire(new URL('../../../interop/', import.meta.url))('drizzle-orm/node-postgres').drizzle(url)
 
 async function inserting(rule) {
   const dialect = sharded({
@@ -19,18 +14,6 @@ async function inserting(rule) {
   defer(() => db.destroy())
   await db.schema.createTable('orders').addColumn('user', 'integer').addColumn('id', 'text').execute()
   return async () => void (await db.insertInto('orders').values({ user: 1 }).execute())
-}
-
-async function openShards(client) {
-  await (await openPool('postgres')).query('create table if not exists users (id integer primary key)')
-  return closing(
-    await shards({
-      sources: { ds0: given.postgres },
-      tables: { users: { key: 'id' } },
-      client,
-      createTables: true,
-    }),
-  )
 }
 
 export const rows = {

@@ -11,7 +11,7 @@ const using = (run) => (url) => {
 
 export const rows = {
   ...onEach(['fenbu', 'etcd'], 'keys and watches', {
-    covers: members('kv CpDataSet', 'put get list delete watch'),
+    covers: members('kv CpDataSet', 'put get list write delete watch'),
     reconnects: true,
     open: using(async (sets, key, options) => {
       const prices = sets.open('prices')
@@ -20,6 +20,7 @@ export const rows = {
       await prices.put(key, 1, options)
       for await (const _change of changes) break
       assert.equal((await prices.get(key, options)).value, 1)
+      await prices.write([{ type: 'put', key, value: 2 }], options)
       await prices.delete(key, options)
     }),
   }),
@@ -35,7 +36,7 @@ export const rows = {
       ...members('kv ApMap', 'put delete'),
       ...members('kv ApSet', 'add delete'),
       'kv ApCounter.increment',
-      'kv ApRegister.set',
+      ...members('kv ApRegister', 'set delete'),
     ],
     open: using(async (sets, key, options) => {
       const open = (type) => sets.open(type, { consistency: 'ap', type })
@@ -45,7 +46,11 @@ export const rows = {
         open('counter').increment(1, options),
         open('register').set(key, options),
       ])
-      await Promise.all([open('map').delete(key, options), open('set').delete(key, options)])
+      await Promise.all([
+        open('map').delete(key, options),
+        open('set').delete(key, options),
+        open('register').delete(options),
+      ])
     }),
   }),
 }

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
 import { openRegistry } from 'fenbu/registry'
-import { createRpcClient, currentCall } from 'fenbu/rpc'
-import { closing, forEach } from '../../cell.js'
+import { createRpcClient, createRpcServer, currentCall } from 'fenbu/rpc'
+import { closing, forEach, until } from '../../cell.js'
 import { PROTOCOLS, SERVICE, serve } from '../../setups/rpc.js'
+import { onEach } from '../engines.js'
 import { decline, ignore } from '../setups.js'
 
+const LOCAL = { host: '127.0.0.1', port: 0 }
 const ANY = { version: '*', timeoutMs: 30_000 }
 /** Node's idle timer keeps a closed HTTP/2 session for `keepAliveMs`. */
 const HTTP2_SESSION_BYTES = 5_000
@@ -97,6 +99,28 @@ export const rows = {
     async ({ server }, name, signal) => (await server.provide(name, METHODS, { signal })).withdraw(),
     { covers: ['rpc RpcServer.provide', 'rpc ServiceRegistration.withdraw'] },
   ),
+  ...onEach(['redis'], 'providers at new addresses', {
+    async open(url) {
+      // Most providers vanish at once, so the client keeps them for this grace period.
+      const registry = closing(await openRegistry(url, { cacheFolder: false, confirmGraceMs: 100 }))
+      const client = closing(createRpcClient({ registry }))
+      const proxy = client.service(SERVICE, ANY)
+      await closing(await createRpcServer({ ...LOCAL, registry })).provide(SERVICE, METHODS)
+      async function run(name) {
+        const server = await createRpcServer({ ...LOCAL, registry })
+        let isCalled = false
+        await server.provide(SERVICE, {
+          run: () => {
+            isCalled = true
+          },
+        })
+        await until('call', () => proxy.run(name).then(() => isCalled, ignore))
+        await server.close()
+      }
+      const settle = () => until('removal of the channels', () => client.status.length <= 1)
+      return { run, settle, metrics: () => client.metrics() }
+    },
+  }),
   'Spring Cloud requests to the HTTP endpoint': {
     covers: ['spring-cloud SpringClient.service', 'spring-cloud SpringService.fetch'],
     async open(_url, network) {

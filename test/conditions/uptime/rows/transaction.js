@@ -6,10 +6,11 @@ import {
   openOutbox,
   openParticipant,
   openPool,
+  openTransactions,
   SQL_SERVERS,
 } from '../../setups/sql.js'
 import { onEach } from '../engines.js'
-import { Arrivals, decline, declined, ignore } from '../setups.js'
+import { Arrivals, decline, declined, ignore, members } from '../setups.js'
 
 const engineOf = (url) => (url.startsWith('postgres') ? 'postgres' : 'mysql')
 
@@ -79,4 +80,31 @@ export const rows = {
       return { run }
     },
   }),
+  'guarded steps, idempotent handlers and events of a transaction': {
+    covers: [
+      ...members('transaction Inbox', 'guard guarded once'),
+      ...members('transaction Transactions', 'guarded idempotent'),
+      'transaction Transaction.publish',
+    ],
+    needs: ['postgres'],
+    async open() {
+      const topic = { name: 'paid', publish: async () => {} }
+      const { db: client, inbox } = await openInbox('postgres')
+      const { db, transactions } = await openTransactions('postgres', { topics: [topic] })
+      const guards = [
+        transactions.guarded(db, ignore),
+        inbox.guarded(ignore),
+        () => client.transaction().execute((tx) => inbox.guard(tx, ignore)),
+      ]
+      const steps = guards.map((guard) => transactions.step(uniqueName(), { action: guard, cancel: guard }))
+      const handle = transactions.idempotent('audit', db, (event, tx) => tx.publish(topic, event))
+
+      async function run(messageId, signal) {
+        for (const step of steps) await callAndRollBack(transactions, step)
+        await handle(1, { messageId, signal })
+        await client.transaction().execute((tx) => inbox.once(tx, { consumer: 'mail', messageId }, ignore))
+      }
+      return { run, metrics: () => transactions.metrics(), settle: () => transactions.flush() }
+    },
+  },
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { forEach } from '../../cell.js'
 import { openWorkflows, SQL_SERVERS } from '../../setups/sql.js'
 import { onEach } from '../engines.js'
-import { ignore, members } from '../setups.js'
+import { decline, declined, ignore, members } from '../setups.js'
 
 export const rows = {
   ...forEach(SQL_SERVERS, (engine) =>
@@ -59,6 +59,32 @@ export const rows = {
       const action = (call) => call.signal.addEventListener('abort', () => call, { once: true })
       const runs = workflows.define('order', (flow) => flow.step('pay', action, { interruptible: true }))
       return { run: (id) => runs.start(id).then(() => runs.result(id)) }
+    },
+  },
+  'ticks that fail and are restarted': {
+    covers: [
+      'workflow ScheduledJob.trigger',
+      'workflow WorkflowRuns.restart',
+      'workflow ActionCall.progress',
+    ],
+    needs: ['postgres'],
+    async open() {
+      const { workflows } = await openWorkflows('postgres')
+      const restarted = new Set()
+      async function report(flow) {
+        await flow.step('count', (call) => call.progress(1))
+        if (!restarted.delete(flow.id)) await decline()
+      }
+      const job = workflows.schedule('report', '0 0 29 2 *', report, { overlap: 'allow' })
+
+      async function run() {
+        const id = await job.trigger()
+        await declined(job.result(id))
+        restarted.add(id)
+        await job.restart(id)
+        await job.result(id)
+      }
+      return { run, metrics: () => workflows.metrics() }
     },
   },
 }
