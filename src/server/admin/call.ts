@@ -48,7 +48,7 @@ export class Call {
   /** The parameters of the path. */
   readonly path: Texts<'vhost' | 'name' | 'user' | 'source' | 'kind' | 'key'>
   readonly query: Texts<'page' | 'name' | 'sort' | 'columns'>
-  /** How often the parsed body is in memory. */
+  /** The number of copies of the parsed body in memory. */
   protected readonly parsedCopies: number = 1
   readonly #body: string
 

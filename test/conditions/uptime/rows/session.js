@@ -53,7 +53,7 @@ export const rows = {
         }
 
         async function settle() {
-          assert.ok(users.length > 0, 'control: nobody has logged in')
+          assert.ok(users.length > 0, 'control: no user has logged in')
           for (const user of users.splice(0)) {
             const [{ handle }] = await sessions.listOf(user)
             await sessions.destroyByHandle(user, handle)
