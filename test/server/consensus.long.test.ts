@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { restoreData, startServer } from '../../src/server/index.ts'
 import { run } from '../../src/tools/cli/run.ts'
+import { repeatsInDeepRun } from '../effort.ts'
 import { type BrokerCluster, newBrokerCluster } from './broker/cluster-broker.ts'
 import { loopbackHosts } from './cluster/processes/hosts.ts'
 
@@ -84,7 +85,7 @@ it.each(['raft', 'zab', 'paxos'])(
   },
 )
 
-describe.each(['zab', 'paxos'])('a cluster on %s', (consensus) => {
+describe.each(['zab', ...repeatsInDeepRun('paxos')])('a cluster on %s', (consensus) => {
   it('refuses membership changes and other protocols, and replaces a lost member by a restore of all', async () => {
     const lost = await started(consensus)
     const before = await write(lost, 'kept')
