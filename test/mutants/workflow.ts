@@ -209,7 +209,7 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
     file: 'src/workflow/worker/transactions.ts',
     find: 'query, write, this.#leaseMs)',
     replace: 'query, write)',
-    why: 'After the loss of its machine, a run would stay locked until TCP keepalive ends the connection.',
+    why: 'After the loss of its machine, a run would stay locked for twice the timeout of its transaction.',
     tests: [`${FAULTS}/lost-commit.interop.test.ts`],
     title: 'goes silent just before the commit',
     hangs: true,
