@@ -1,5 +1,5 @@
-// A module hook that lowers the bounds of fenbu's caches as dist is loaded. A cell then fills them with its
-// first operations instead of thousands, and tests that they stop growing.
+// A module hook that lowers the bounds of fenbu's caches and batches as dist is loaded. A cell then fills
+// them with its first operations instead of thousands, and tests that they stop growing.
 const BOUNDS = {
   'dal/engines/prepared-statements.js': { PREPARED_MAX: 5, SEEN_MAX: 3 },
   'dal/sharding/lookup-cache.js': { ENTRIES_MAX: 10 },
@@ -14,6 +14,8 @@ const BOUNDS = {
   'rpc/core/services/definitions.js': { DEFINITIONS_MAX: 10 },
   'rpc/telemetry/called-methods.js': { METHODS_MAX: 10 },
   'server/data-sets/core/cp/history.js': { HISTORY_BYTES_MAX: 4_096 },
+  'transaction/log/postgres/decision-log.js': { ENDED_MAX: 1 },
+  'transaction/log/sql-saga-log.js': { FORGET_MS: 0 },
   'transaction/resource/postgres/prepared-statements.js': { STATEMENTS_MAX: 4 },
 }
 const DIST = new URL('../../../dist/', import.meta.url).href

@@ -7,7 +7,8 @@ import { decline, declined } from '../setups.js'
 
 export const rows = {
   ...onEach(['postgres', 'mysql'], 'sharded statements with new texts', {
-    on: { postgres: { reconnects: true }, mysql: { reconnects: true } },
+    // On MySQL, most reconnects add 3 KB and every few free 13 KB. The sum is flat, but the median is not.
+    on: { postgres: { reconnects: true }, mysql: { reconnects: { heapBytes: 3_500 } } },
     async open(url) {
       const db = new Kysely({
         dialect: sharded({ sources: { ds0: url }, tables: { orders: { key: 'id' } } }),
