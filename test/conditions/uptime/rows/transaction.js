@@ -40,7 +40,14 @@ export const rows = {
         })
         await callAndRollBack(transactions, step, name)
       }
-      return { run, metrics: () => transactions.metrics(), settle: () => transactions.flush() }
+
+      // A decision that ends during a deletion waits for the next one, which a single transaction starts.
+      async function settle() {
+        await transactions.flush()
+        await run(uniqueName())
+        await transactions.flush()
+      }
+      return { run, settle, metrics: () => transactions.metrics() }
     },
   }),
   ...onEach(['postgres'], 'a remote participant', {
