@@ -176,7 +176,7 @@ describe('the limits of a connection', () => {
 describe('advice to raise a limit', () => {
   const RAISE = /\b(raise|increase) /i
   const known = command().options.map(({ long }) => long)
-  const flagsIn = (text) => text.match(/--[a-z][a-z-]+/g) ?? []
+  const flagsIn = (text) => text.match(/(?<!NODE_OPTIONS=)--[a-z][a-z-]+/g) ?? []
 
   it('names a flag of fenbu server in each error of its components, unless it is for users of the library', () => {
     const tables = { ...HOST_ERRORS, ...STORAGE_ERRORS, ...CLUSTER_ERRORS, ...SERVER_ERRORS, ...MQ_ERRORS }
