@@ -26,6 +26,7 @@ export const reasons = {
   'it only calls a method that has a row': [
     ...members('app App', 'broadcast ids invoke lock provide queue topic transaction'),
     'session Sessions.open',
+    ...members('session SessionStore', 'createSession load'),
   ],
   'it only reads or computes': [
     'coordination acl.*',
@@ -58,16 +59,9 @@ export const reasons = {
     'server *',
     ...allOf('session', 'ResolvedSessionsOptions TakeOverOptions'),
     ...allOf('transaction', 'EventTopic KafkaProducer KyselyInstance MysqlPool Participant PostgresPool'),
-    'transaction StepFunctions.*',
-  ],
-  'it is for tests, or frozen': ['testing *', 'kv KvClient.*'],
-  'it is not measured': [
-    'lock SqlFence.check',
-    'session Session.destroy',
-    'session SessionStore.*',
-    ...members('session Sessions', 'destroy sweep'),
+    ...allOf('transaction', 'PreparedStore StepFunctions Wal'),
     'transaction File*',
     'transaction Sqlite*',
-    ...allOf('transaction', 'PreparedStore Wal'),
   ],
+  'it is for tests, or frozen': ['testing *', 'kv KvClient.*'],
 }

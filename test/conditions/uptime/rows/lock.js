@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
-import { connect } from 'fenbu/lock'
+import { connect, SqlFence } from 'fenbu/lock'
 import { closing } from '../../cell.js'
+import { openPool } from '../../setups/sql.js'
 import { onEach } from '../engines.js'
 import { ignore, members } from '../setups.js'
 
@@ -39,6 +40,19 @@ export const rows = {
       await (await locks.permit(name, 2, options)).close()
       await locks.counter('visits').add(1)
     }),
+  }),
+  ...onEach(['postgres'], 'checks of a fence', {
+    covers: ['lock SqlFence.check'],
+    // The latest token of a resource is permanent.
+    keeps: { engineObjects: [1, 1] },
+    async open(url) {
+      const { token } = await closing(connect(url, { ttlMs: 40_000 })).lock('stock')
+      const pool = await openPool('postgres')
+      const fence = new SqlFence({ dialect: 'postgres' })
+      await pool.query(fence.ensureTable)
+      const execute = async (text, values) => (await pool.query(text, values)).rowCount
+      return { run: (name) => fence.check(execute, name, token) }
+    },
   }),
   // These recipes are the same on every engine.
   ...onEach(['redis'], 'joint leases with a listener', {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { promisify } from 'node:util'
 import { connect } from 'fenbu/session'
 import { closing, forEach, given, uniqueName } from '../../cell.js'
 import { FRAMEWORKS } from '../../setups/frameworks.js'
@@ -26,6 +27,33 @@ export const rows = {
         await sessions.destroyAllOf(userId)
       }
       return { run }
+    },
+  }),
+  ...onEach(['redis', 'postgres'], 'sessions that end one by one', {
+    covers: [
+      'session Session.destroy',
+      ...members('session Sessions', 'destroy sweep'),
+      ...members('session SessionStore', 'touch compareAndSet regenerate destroy'),
+    ],
+    on: { postgres: ENDED },
+    async open(url) {
+      const sessions = closing(await connect(url, { timeoutMs: 30_000 }))
+      const store = sessions.store()
+      // express-session adds this method to its store.
+      store.generate = (request) => Object.assign(request, { sessionID: uniqueName(), session: {} })
+
+      async function run(id) {
+        await (await sessions.create({ id })).destroy()
+        assert.ok(await sessions.destroy((await sessions.create({ id })).id))
+
+        await store.set(id, { cookie: {} })
+        await store.touch(id, await store.get(id))
+        await store.compareAndSet(id, id, Object.assign(await store.get(id), { visits: 1 }))
+        const request = { sessionID: id }
+        await promisify(store.regenerate).call(store, request)
+        await store.destroy(request.sessionID)
+      }
+      return { run, settle: () => sessions.sweep() }
     },
   }),
   ...forEach(Object.entries(FRAMEWORKS), ([framework, start]) => ({

@@ -1,4 +1,4 @@
-import { connect, kafkaTopic } from 'fenbu/transaction'
+import { connect, kafkaTopic, openSqlite } from 'fenbu/transaction'
 import { closing, uniqueName } from '../../cell.js'
 import {
   callAndRollBack,
@@ -8,6 +8,7 @@ import {
   openPool,
   openTransactions,
   SQL_SERVERS,
+  sqliteUrl,
 } from '../../setups/sql.js'
 import { onEach } from '../engines.js'
 import { Arrivals, decline, declined, ignore, members } from '../setups.js'
@@ -50,6 +51,23 @@ export const rows = {
       return { run, settle, metrics: () => transactions.metrics() }
     },
   }),
+  'XA on two SQLite files': {
+    covers: ['transaction SqliteClient.query', 'transaction SqliteFile.query'],
+    async open() {
+      const files = [closing(await openSqlite(sqliteUrl())), closing(await openSqlite(sqliteUrl()))]
+      for (const file of files) await file.query('create table notes (name text primary key)')
+      const databases = { left: files[0], right: files[1] }
+      const transactions = closing(await connect({ log: sqliteUrl(), databases }))
+
+      async function run(name) {
+        await transactions.run(async (tx) => {
+          for (const file of files) await (await tx.use(file)).query('insert into notes values ($1)', [name])
+        })
+        for (const file of files) await file.query('delete from notes where name = $1', [name])
+      }
+      return { run, settle: () => transactions.flush(), metrics: () => transactions.metrics() }
+    },
+  },
   ...onEach(['postgres'], 'a remote participant', {
     covers: ['transaction ParticipatingService.in'],
     // The record of a branch stays for 30 days.
