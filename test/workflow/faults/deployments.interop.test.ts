@@ -79,7 +79,7 @@ it('a failover to a synchronous standby loses nothing, and the lagging standby r
 
 describe('when the connection goes silent under a running step', () => {
   /** Starts a run behind a relay, and holds its first step before the barrier until `proceed` resolves. */
-  async function holdStep() {
+  async function holdStep(pollMs = 60_000) {
     const url = await postgresUrl()
     const checker = await openChecker(url)
     const relay = await closing(startRelay(url))
@@ -92,7 +92,7 @@ describe('when the connection goes silent under a running step', () => {
 
     // Only renewals use the connection once the first poll, check and sweep are done, a second after the start.
     const database = await closing(openDatabase(relay.url, 1))
-    const worker = await closing(openWorker(database, { pollMs: 60_000, leaseMs: 1_500, beforeReserve }))
+    const worker = await closing(openWorker(database, { pollMs, leaseMs: 1_500, beforeReserve }))
     onTestFinished(relay.dropConnections)
     const fulfil = worker.define()
     await fulfil.start('order', { id: 'order', ending: 'prepaid' })
@@ -118,7 +118,8 @@ describe('when the connection goes silent under a running step', () => {
   })
 
   it('another worker takes over, the first reports the outage, and its late action has no effect', async () => {
-    const { url, checker, relay, database, worker, calls, proceed } = await holdStep()
+    // The worker reports the outage once a poll has failed.
+    const { url, checker, relay, database, worker, calls, proceed } = await holdStep(5_000)
 
     relay.silence()
     const successor = await define(url, 1)
