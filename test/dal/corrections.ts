@@ -165,7 +165,7 @@ export function corrections(engine) {
       expect(await count(db, 'orders')).toBe(1)
     })
 
-    it('a new broadcast table survives kill -9 in its copy and in the cleanup', async () => {
+    it.each(variants)('a new broadcast table survives kill -9 in its copy and in the cleanup', async () => {
       const { db, direct, optionsOf, records, correct, raw } = await recorded(ORDERS)
       await create(db, 'orders').execute()
       await db.insertInto('orders').values(ROWS).execute()
@@ -231,52 +231,61 @@ export function corrections(engine) {
       },
     )
 
-    it('corrects the layout of shards(), and fills the empty copies of its broadcast tables', async () => {
-      const simple = ['started', 'wrong', 'audit', 'gone'].map((name) => `create table ${name} (id int)`)
-      const tree =
-        'create table tree (id int primary key, parent int, foreign key (parent) references tree (id))'
-      const id = { key: 'id' }
-      const old = { ...TABLES, tree: 'local', started: 'broadcast', wrong: id, audit: id, gone: id }
-      const { open, two, query, column, command } = await threeSources(
-        made,
-        'drizzle',
-        [ITEM, tree, ...simple],
-        old,
-      )
-      const db = await open()
-      const keys = await keysBySource(db, range(10))
-      await db.close()
-      for (const source of [0, 1]) {
-        for (const name of ['item', 'wrong', 'audit'])
-          await query(source, `insert into ${name} values (${keys[source][0]})`)
-        await query(source, 'alter table item rename column item_id to id')
-        await query(source, 'drop table gone')
-      }
-      await query(0, 'insert into started values (5)')
-      await query(0, 'insert into tree values (1, null), (2, 1)')
+    it.each(variants)(
+      'corrects the layout of shards(), and fills the empty copies of its broadcast tables',
+      async () => {
+        const simple = ['started', 'wrong', 'audit', 'gone'].map((name) => `create table ${name} (id int)`)
+        const tree =
+          'create table tree (id int primary key, parent int, foreign key (parent) references tree (id))'
+        const id = { key: 'id' }
+        const old = { ...TABLES, tree: 'local', started: 'broadcast', wrong: id, audit: id, gone: id }
+        const { open, two, query, column, command } = await threeSources(
+          made,
+          'drizzle',
+          [ITEM, tree, ...simple],
+          old,
+        )
+        const db = await open()
+        const keys = await keysBySource(db, range(10))
+        await db.close()
+        for (const source of [0, 1]) {
+          for (const name of ['item', 'wrong', 'audit'])
+            await query(source, `insert into ${name} values (${keys[source][0]})`)
+          await query(source, 'alter table item rename column item_id to id')
+          await query(source, 'drop table gone')
+        }
+        await query(0, 'insert into started values (5)')
+        await query(0, 'insert into tree values (1, null), (2, 1)')
 
-      const tables = { item: id, tree: 'broadcast', started: 'broadcast', wrong: 'broadcast', audit: 'local' }
-      const run = (killAt?, ...flags) => command(['rebalance', ...flags], { sources: two, tables, killAt })
-      expect((await run()).stderr).toContain('ds1.wrong has other rows than ds0.wrong')
-      await query(0, 'delete from wrong')
+        const tables = {
+          item: id,
+          tree: 'broadcast',
+          started: 'broadcast',
+          wrong: 'broadcast',
+          audit: 'local',
+        }
+        const run = (killAt?, ...flags) => command(['rebalance', ...flags], { sources: two, tables, killAt })
+        expect((await run()).stderr).toContain('ds1.wrong has other rows than ds0.wrong')
+        await query(0, 'delete from wrong')
 
-      const contents = async (source) => {
-        const found = []
-        for (const name of Object.keys(tables))
-          found.push(await column(source, `select id from ${name} order by 1`))
-        return found
-      }
-      const before = [await contents(0), await contents(1)]
-      expect(await run(/verify +\[/)).toMatchObject({ signal: 'SIGKILL' })
-      expect(await run(undefined, '--abort')).toMatchObject({ code: 0 })
-      expect([await contents(0), await contents(1)]).toEqual(before)
+        const contents = async (source) => {
+          const found = []
+          for (const name of Object.keys(tables))
+            found.push(await column(source, `select id from ${name} order by 1`))
+          return found
+        }
+        const before = [await contents(0), await contents(1)]
+        expect(await run(/verify +\[/)).toMatchObject({ signal: 'SIGKILL' })
+        expect(await run(undefined, '--abort')).toMatchObject({ code: 0 })
+        expect([await contents(0), await contents(1)]).toEqual(before)
 
-      expect(await run(/verify +\[/)).toMatchObject({ signal: 'SIGKILL' })
-      expect(await run()).toMatchObject({ code: 0 })
-      for (const [source, [key]] of keys.entries())
-        expect(await contents(source)).toEqual([[key], [1, 2], [5], [keys[1][0]], [key]])
-      expect(await keysBySource(await open(two, { tables }), range(10))).toEqual(keys)
-    })
+        expect(await run(/verify +\[/)).toMatchObject({ signal: 'SIGKILL' })
+        expect(await run()).toMatchObject({ code: 0 })
+        for (const [source, [key]] of keys.entries())
+          expect(await contents(source)).toEqual([[key], [1, 2], [5], [keys[1][0]], [key]])
+        expect(await keysBySource(await open(two, { tables }), range(10))).toEqual(keys)
+      },
+    )
 
     // SQLite cannot change the type of a column.
     if (engine === 'sqlite') return

@@ -1,6 +1,7 @@
 // Schema changes of shards while other processes run, which further Kysely instances simulate.
 import { Migrator, sql } from 'kysely'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { repeatsInDeepRun } from '../effort.ts'
 import { databases, failure } from './databases.ts'
 import { KEYS } from './sharding.ts'
 
@@ -48,34 +49,39 @@ export function schemaChanges(engine) {
       await Promise.all([1, 2].map(() => create(direct[0], 'single').ifNotExists().execute()))
     })
 
-    it('a rerun of a migration applies the changes that were undone, and only those', async () => {
-      const { db, direct } = await fresh()
-      const steps = [
-        create,
-        (on) => alter(on).addColumn('draft', 'integer'),
-        (on) => alter(on).renameColumn('draft', 'qty'),
-        (on) => on.schema.createIndex('lines_user').on('lines').column('user_id'),
-        (on) => create(on, 'local'),
-      ]
-      const undoings = [
-        () => alter(db).dropColumn('qty'),
-        () => db.schema.dropTable('lines'),
-        () => direct[1].schema.dropTable('lines_0'),
-        () => db.schema.dropTable('local'),
-      ]
-      expect(await migrate(db, steps, true)).toMatchObject({ message: 'the last step' })
-      for (const undo of undoings) {
-        await undo().execute()
+    // The gate runs this case on SQLite only.
+    const variants = engine === 'sqlite' ? [engine] : repeatsInDeepRun(engine)
+    it.each(variants)(
+      'a rerun of a migration applies the changes that were undone, and only those',
+      async () => {
+        const { db, direct } = await fresh()
+        const steps = [
+          create,
+          (on) => alter(on).addColumn('draft', 'integer'),
+          (on) => alter(on).renameColumn('draft', 'qty'),
+          (on) => on.schema.createIndex('lines_user').on('lines').column('user_id'),
+          (on) => create(on, 'local'),
+        ]
+        const undoings = [
+          () => alter(db).dropColumn('qty'),
+          () => db.schema.dropTable('lines'),
+          () => direct[1].schema.dropTable('lines_0'),
+          () => db.schema.dropTable('local'),
+        ]
         expect(await migrate(db, steps, true)).toMatchObject({ message: 'the last step' })
-        await db
-          .insertInto('lines')
-          .values(KEYS.map((user_id) => ({ user_id, qty: 1 })))
-          .execute()
-        await db.insertInto('local').values({ user_id: 1 }).execute()
-      }
-      expect(await migrate(db, steps)).toBeUndefined()
-      expect(await db.selectFrom('lines').selectAll().execute()).toHaveLength(4 + 4 + 3)
-    })
+        for (const undo of undoings) {
+          await undo().execute()
+          expect(await migrate(db, steps, true)).toMatchObject({ message: 'the last step' })
+          await db
+            .insertInto('lines')
+            .values(KEYS.map((user_id) => ({ user_id, qty: 1 })))
+            .execute()
+          await db.insertInto('local').values({ user_id: 1 }).execute()
+        }
+        expect(await migrate(db, steps)).toBeUndefined()
+        expect(await db.selectFrom('lines').selectAll().execute()).toHaveLength(4 + 4 + 3)
+      },
+    )
 
     it('a rerun applies a change to the shard that was repaired by hand after refusing it', async () => {
       const { db, direct } = await fresh()

@@ -17,25 +17,22 @@ const register: RegisterClient = {
   },
 }
 
-const EACH_SIGNAL = [
+const CASES = [
   ['SIGKILL', 'survivor'],
   ['SIGSTOP', 'victim'],
-] as const
-/** How a client finds another server does not depend on the consensus protocol. */
-const OTHER_SIDES = [
   ['SIGKILL', 'victim'],
   ['SIGSTOP', 'survivor'],
 ] as const
 
-describe.each(['raft', 'zab', 'paxos'])('on %s', (consensus) => {
+// In the gate, `server/consensus.long` and `protocols/consensus/fail-over.sim` replace the leaders of the other two.
+describe.each(['raft', ...repeatsInDeepRun('zab', 'paxos')])('on %s', (consensus) => {
   let cluster: ClusterProcesses
   beforeAll(async () => {
     cluster = await ClusterProcesses.start(await loopbackHosts(3), ['--consensus', consensus])
   })
   afterAll(() => cluster.close())
 
-  const cases = [...EACH_SIGNAL, ...(consensus === 'raft' ? OTHER_SIDES : repeatsInDeepRun(...OTHER_SIDES))]
-  test.each(cases)('writes resume after the leader gets %s, for a client of the %s', async (signal, side) => {
+  test.each(CASES)('writes resume after the leader gets %s, for a client of the %s', async (signal, side) => {
     for (let round = 0; round < 4 * effort; round++) await expectFailover(cluster, register, signal, side)
   })
 })
