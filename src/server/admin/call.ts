@@ -48,8 +48,8 @@ export class Call {
   /** The parameters of the path. */
   readonly path: Texts<'vhost' | 'name' | 'user' | 'source' | 'kind' | 'key'>
   readonly query: Texts<'page' | 'name' | 'sort' | 'columns'>
-  /** True if the body comes from the server's options. */
-  protected readonly isFromOptions: boolean = false
+  /** The number of copies of the parsed body in memory. */
+  protected readonly parsedCopies: number = 1
   readonly #body: string
 
   constructor(server: ManagedBroker, user: User, path: Call['path'], query: Call['query'], body: string) {
@@ -63,7 +63,7 @@ export class Call {
 
   /** Returns the fields of the body, overridden by the parameters of the path. Throws if they exceed the budget. */
   fields(budget: HeapBudget = new HeapBudget(this.server)): Fields {
-    budget.addBody(this.#body, this.isFromOptions)
+    budget.addBody(this.#body, this.parsedCopies)
     return { ...parseBody(this.#body), ...this.path }
   }
 
@@ -124,7 +124,8 @@ export class Call {
 
 /** A request of the server itself, which has every role and is no user. */
 export class ServerCall extends Call {
-  protected override readonly isFromOptions: boolean = true
+  /** The server's options keep the definitions too. */
+  protected override readonly parsedCopies: number = 2
 
   constructor(server: ManagedBroker, body: string) {
     super(server, new User('', server.broker.users), {}, {}, body)

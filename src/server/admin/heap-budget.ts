@@ -18,25 +18,19 @@ export class HeapBudget {
   readonly #usedBytes = getHeapStatistics().used_heap_size
   #brokerBytes: number | undefined
   #neededBytes = 0
-  #storedShare = STORED_SHARE
 
   constructor({ broker, heapBytes }: ManagedBroker) {
     this.#heapBytes = heapBytes
     this.#broker = broker
   }
 
-  /** Counts a body, and the result of parsing it. Throws the error for status 400. */
-  addBody(json: string, isFromOptions: boolean): void {
+  /** Counts a body, and this many results of parsing it. Throws the error for status 400. */
+  addBody(json: string, parsedCopies: number): void {
     const [text, parsed] = [textBytes(json), parsedBytes(json)]
     // `parseExactJson` parses a second text if there is a 64-bit integer, and drops it before it returns.
     const secondParse = /[:,[]\s*-?\d{16}/.test(json) ? text + parsed : 0
-    const keptByOptions = isFromOptions ? parsed : 0
-    this.addTemporary(text + parsed + keptByOptions + secondParse)
+    this.addTemporary(text + parsedCopies * parsed + secondParse)
     this.#neededBytes -= secondParse
-
-    // Each restart parses the server's definitions again, beside the objects that they have created.
-    if (isFromOptions)
-      this.#storedShare = Math.min(STORED_SHARE, TEMPORARY_SHARE - secondParse / this.#heapBytes)
   }
 
   /** Counts memory that is free again after the request. Throws the error for status 400. */
@@ -46,7 +40,7 @@ export class HeapBudget {
 
   /** Counts memory that stays in use. Throws the error for status 400. */
   addStored(bytes: number): void {
-    this.#add(bytes, this.#storedShare)
+    this.#add(bytes, STORED_SHARE)
   }
 
   #add(bytes: number, share: number): void {

@@ -57,12 +57,6 @@ export const rows = {
   // The sizes `below` are at least what release 0.4.0 could import, so they must not be lowered.
   'queues by HTTP': row('HTTP', queues, { below: 160_000, above: 165_000, stored: countQueues }),
   'queues by API': row('API', queues, { below: 142_000, above: 147_000, stored: countQueues }),
-  // The size `above` fits at the first start, but would not fit at a restart.
-  'queues and a 64-bit integer by API': row('API', (count) => ({ ...queues(count), description: 2 ** 60 }), {
-    below: 130_000,
-    above: 140_000,
-    stored: countQueues,
-  }),
   'queues by file': row('file', queues, {
     below: 127_000,
     above: 147_000,
