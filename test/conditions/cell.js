@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { inspect } from 'node:util'
+import { resetLogRate } from '../../dist/platform/telemetry/log-rate.js'
 
 const WAIT_MS_MAX = 30_000
 const POLL_MS = 5
@@ -22,6 +23,8 @@ process.on('warning', ({ name, message, detail }) =>
 export async function runCell(resources, check) {
   Object.assign(given, resources)
   reports.length = 0
+  // Cells can share a process, and each must see its own warnings.
+  resetLogRate()
   subscribe('fenbu:log', onRecord)
   try {
     await check()
