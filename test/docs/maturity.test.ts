@@ -1,0 +1,36 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { expect, it } from 'vitest'
+
+/** The cells of the table in a section, without its header. */
+function tableOf(page, heading) {
+  const [section] = readFileSync(page, 'utf8').split(`\n## ${heading}\n`)[1].split('\n## ')
+  const [, ...rows] = section.split('\n').filter((line) => line.startsWith('| '))
+  return rows.map((row) =>
+    row
+      .split('|')
+      .slice(1, -1)
+      .map((cell) => cell.trim()),
+  )
+}
+
+const namesIn = (cell) => [...cell.matchAll(/`([^`]+)`/g)].map(([, name]) => name)
+const statuses = tableOf('README.md', 'Maturity').map(([status]) => status.replaceAll('*', ''))
+const parts = tableOf('docs/internals/verification.md', 'Maturity of each part')
+
+it('every module of the README has a status', () => {
+  const modules = tableOf('README.md', 'Modules').flatMap(([module]) => namesIn(module))
+  const graded = parts.flatMap(([, entryPoints]) => namesIn(entryPoints).map((name) => `fenbu/${name}`))
+  expect(new Set(graded)).toEqual(new Set(modules))
+})
+
+it.each(parts)(
+  'the status of "%s" has its tests and its reason',
+  (_part, _entries, status, tests, reason) => {
+    expect(statuses).toContain(status)
+    expect(reason === '').toBe(status === 'adopt first')
+    if (status !== 'experimental') expect(namesIn(tests)).not.toEqual([])
+
+    const exists = (name) => existsSync(`test/${name}`) || existsSync(`test/${name}.test.ts`)
+    expect(namesIn(tests).filter((name) => !exists(name))).toEqual([])
+  },
+)
