@@ -114,7 +114,11 @@ function queueProblems(day: Day): Promise<string[]> {
     const names = isHosted ? [...QUEUES, 'price.changed:delivery'] : QUEUES
     // Without an import, a consumer declares its dead-letter queue only when it first needs it.
     if (!isHosted) for (const name of names) await channel.assertQueue(`${name}.dead`, { durable: true })
-    for (const queue of names.flatMap((name) => [name, `${name}.dead`])) {
+
+    // After the outage of PostgreSQL, a duplicate can wait a minute for its retry, although its work is done.
+    const retries = isHosted ? ['.retry.60000', '.retry.10000', '.retry.1000'] : []
+    const suffixes = [...retries, '', '.dead']
+    for (const queue of names.flatMap((name) => suffixes.map((suffix) => name + suffix))) {
       const { messageCount } = await channel.checkQueue(queue)
       if (messageCount > 0) problems.push(`the queue ${queue} holds ${messageCount} messages`)
     }
