@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { Controller, type ExecutionContext, Get, Injectable, Module, UseGuards } from '@nestjs/common'
 import { ConfigModule } from '@nestjs/config'
-import { ModuleRef } from '@nestjs/core'
+import { APP_FILTER, ModuleRef } from '@nestjs/core'
 import { RpcException } from '@nestjs/microservices'
 import { TypeOrmModule } from '@nestjs/typeorm'
 import type { Queue } from 'fenbu/mq'
@@ -13,12 +13,12 @@ import {
   InjectQueue,
   InjectService,
   Provide,
+  RemoteErrorFilter,
   Schedule,
 } from 'fenbu/nestjs'
 import type { Client } from 'fenbu/rpc'
 import type { Flow, Tick } from 'fenbu/workflow'
 import { DataSource, EntitySchema } from 'typeorm'
-import { ErrorsModule } from './guide/ErrorsModule.js'
 import { SharedModule } from './guide/InvoicesService.js'
 import { RefundsModule, RefundsService } from './guide/RefundsService.js'
 import { ReportsService } from './guide/ReportsService.js'
@@ -149,11 +149,10 @@ const tables = {
       consume: { timeoutMs: 60_000 },
     }),
     FenbuModule.forFeature({ queues: ['slow'] }),
-    ErrorsModule,
     RefundsModule,
     SharedModule,
   ],
   controllers: [ShopController],
-  providers: [StockService, Jobs, ReportsService],
+  providers: [StockService, Jobs, ReportsService, { provide: APP_FILTER, useClass: RemoteErrorFilter }],
 })
 export class ShopModule {}
