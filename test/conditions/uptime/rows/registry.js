@@ -1,7 +1,7 @@
 import { openRegistry } from 'fenbu/registry'
 import { closing, uniqueName } from '../../cell.js'
 import { onEach } from '../engines.js'
-import { ignore } from '../setups.js'
+import { ignore, VARYING_SOCKETS } from '../setups.js'
 
 const ENGINES = ['fenbu', 'redis', 'postgres', 'etcd', 'consul']
 
@@ -40,7 +40,7 @@ export const rows = {
   ...onEach(ENGINES, 'new services', {
     covers: ['registry OpenedRegistry.watch', 'registry ServiceWatch.subscribe'],
     // The two container znodes of a service stay until the server's next scans.
-    on: { fenbu: { keeps: { engineObjects: [2, 2] } } },
+    on: { fenbu: { keeps: { engineObjects: [2, 2] } }, consul: VARYING_SOCKETS },
     open: registering(openRegistry, true),
   }),
 }
