@@ -269,9 +269,12 @@ export function describeTraps(engineName: string, startEngine: () => Promise<Por
       await client.create('/listed', EMPTY, 1)
       await client.request(2, op.exists, { path: '/listed', watch: true })
       expect(await word(engine.port, 'conf')).toMatch(/^tickTime=\d+$/m)
-      expect(await word(engine.port, 'cons')).toMatch(
-        new RegExp(`^ /127.0.0.1:\\d+\\[1\\]\\(queued=0,recved=\\d+.*,sid=${id},.*\\bto=10000\\b`, 'm'),
-      )
+      // ZooKeeper sends a reply before it updates the connection's queue length and interest set.
+      await expect
+        .poll(() => word(engine.port, 'cons'))
+        .toMatch(
+          new RegExp(`^ /127.0.0.1:\\d+\\[1\\]\\(queued=0,recved=\\d+.*,sid=${id},.*\\bto=10000\\b`, 'm'),
+        )
       const dump = await word(engine.port, 'dump')
       expect(dump).toMatch(/^ephemeral nodes dump:\nSessions with Ephemerals \(\d+\):$/m)
       expect(dump).toContain(`\n${id}:\n\t/listed\n`)
