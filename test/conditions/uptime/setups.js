@@ -23,8 +23,3 @@ export class Arrivals {
     }
   }
 }
-
-/** For a row whose samples differ by up to two idle or closing sockets, of about 10 KB each. */
-export const VARYING_SOCKETS = {
-  keeps: { heapBytes: [-Infinity, 1_000], timersAndSockets: [-Infinity, 0.1] },
-}

@@ -21,8 +21,11 @@ const WARM_UP = 10
 const BATCH = 20
 const INTERVALS = 5
 const CALLERS = 5
-/** A leak shows in every measurement, and the warm-up of a process only in the first ones. */
-const MEASUREMENTS_MAX = 6
+/**
+ * The batches of an interval, for each successive measurement. A leak shows in every measurement, whereas warm-up
+ * and noise show only in the first, short ones.
+ */
+const BATCHES_PER_INTERVAL = [1, 1, 2, 4, 8]
 /** The growth for each operation that counts as flat. The smallest leak of an object is a `WeakRef` of 32 bytes. */
 const FLAT = { heapBytes: 24, timersAndSockets: 0, listeners: 0, series: 0, engineObjects: 0 }
 /**
@@ -87,17 +90,23 @@ async function reconnect(network, runOne, runMany) {
 
 async function assertGrowth(runBatch, sample, ranges) {
   const failures = []
-  while (failures.length < MEASUREMENTS_MAX) {
+  for (const batches of BATCHES_PER_INTERVAL) {
     // Allocated first, so that the samples do not measure themselves.
-    const series = ranges.map((range) => ({ ...range, samples: new Float64Array(INTERVALS + 1) }))
-    for (let at = 0; at <= INTERVALS; at++) {
-      if (at > 0) await runBatch()
+    const series = ranges.map((range) => ({
+      ...range,
+      minima: new Float64Array(INTERVALS + 1).fill(Infinity),
+    }))
+
+    // A socket that is idle or closing raises single samples by about 10 KB. Only a leak raises their minimum.
+    for (let done = 0; done < (INTERVALS + 1) * batches; done++) {
+      if (done > 0) await runBatch()
       const values = await sample()
-      for (const { quantity, samples } of series) samples[at] = values[quantity]
+      const at = Math.floor(done / batches)
+      for (const { quantity, minima } of series) minima[at] = Math.min(minima[at], values[quantity])
     }
 
-    const unexpected = series.flatMap(({ quantity, least, most, samples }) => {
-      const growth = medianGrowth(samples) / BATCH
+    const unexpected = series.flatMap(({ quantity, least, most, minima }) => {
+      const growth = medianGrowth(minima) / (batches * BATCH)
       return growth < least || growth > most ? `${growth} ${quantity}` : []
     })
     if (unexpected.length === 0) return

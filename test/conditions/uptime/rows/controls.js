@@ -12,6 +12,17 @@ export const rows = {
       return { run: () => kept.push(new WeakRef({})) }
     },
   },
+  'a leak of one small object beside a large one that comes and goes': {
+    keeps: { heapBytes: [25, 100] },
+    open() {
+      const kept = []
+      const passing = []
+      return {
+        run: () => kept.push(new WeakRef({})),
+        settle: () => passing.pop() ?? passing.push(new ArrayBuffer(10_000)),
+      }
+    },
+  },
   'a leak of a timer, a listener and a series': {
     keeps: { heapBytes: [100, 2_000], timersAndSockets: [1, 1], listeners: [1, 1], series: [1, 1] },
     open() {

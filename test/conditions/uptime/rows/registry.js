@@ -1,7 +1,9 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { once } from 'node:events'
 import { openRegistry } from 'fenbu/registry'
-import { closing, uniqueName } from '../../cell.js'
+import { closing, defer, uniqueName } from '../../cell.js'
 import { onEach } from '../engines.js'
-import { ignore, VARYING_SOCKETS } from '../setups.js'
+import { ignore } from '../setups.js'
 
 const ENGINES = ['fenbu', 'redis', 'postgres', 'etcd', 'consul']
 
@@ -27,6 +29,20 @@ const registering = (open, hasNewServices) => async (url) => {
   return { run }
 }
 
+/** Adds a `settle` that closes the idle sockets of the HTTP pool, whose number varies with the watches that end. */
+const withoutIdleSockets = (open) => async (url) => {
+  const agents = new Set()
+  const addAgent = ({ request }) => agents.add(request.agent)
+  subscribe('http.client.request.start', addAgent)
+  defer(() => unsubscribe('http.client.request.start', addAgent))
+
+  function settle() {
+    const idle = [...agents].flatMap(({ freeSockets }) => Object.values(freeSockets).flat())
+    return Promise.all(idle.map((socket) => once(socket.destroy(), 'close')))
+  }
+  return { ...(await open(url)), settle }
+}
+
 export const rows = {
   ...onEach(ENGINES, 'new instances', {
     covers: [
@@ -40,7 +56,10 @@ export const rows = {
   ...onEach(ENGINES, 'new services', {
     covers: ['registry OpenedRegistry.watch', 'registry ServiceWatch.subscribe'],
     // The two container znodes of a service stay until the server's next scans.
-    on: { fenbu: { keeps: { engineObjects: [2, 2] } }, consul: VARYING_SOCKETS },
+    on: {
+      fenbu: { keeps: { engineObjects: [2, 2] } },
+      consul: { open: withoutIdleSockets(registering(openRegistry, true)) },
+    },
     open: registering(openRegistry, true),
   }),
 }

@@ -100,8 +100,6 @@ export const rows = {
     { covers: ['rpc RpcServer.provide', 'rpc ServiceRegistration.withdraw'] },
   ),
   ...onEach(['redis'], 'providers at new addresses', {
-    // Some objects of a closed server stay until a timer fires, so two samples differ by about 10 KB either way.
-    keeps: { heapBytes: [-Infinity, 250] },
     async open(url) {
       // Most providers vanish at once, so the client keeps them for this grace period.
       const registry = closing(await openRegistry(url, { cacheFolder: false, confirmGraceMs: 100 }))

@@ -1,5 +1,4 @@
 // Rows of the clients, with fenbu's server in the same heap. Its queues, channels, sessions and watches count there.
-import { VARYING_SOCKETS } from '../setups.js'
 import { rows as coordination } from './coordination.js'
 import { rows as kv } from './kv.js'
 import { rows as mq } from './mq.js'
@@ -13,7 +12,7 @@ const withServer = ({ open }, heapBytes = LOG_INDEX) => ({ engine: 'server', ope
 
 export const rows = {
   'znodes and watches': withServer(coordination['znodes and watches on fenbu']),
-  sessions: { ...withServer(coordination['new sessions on fenbu']), ...VARYING_SOCKETS },
+  sessions: withServer(coordination['new sessions on fenbu']),
   'keys and watches': withServer(kv['keys and watches on fenbu']),
   // A known defect: the name of an empty data set stays.
   'data sets': withServer(kv['new data sets on fenbu'], [100, 600]),
