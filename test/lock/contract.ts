@@ -464,7 +464,7 @@ export function describeLocks(
       expect(lease.signal.reason).toMatchObject({ code: 'LOCK_RELEASED' })
       expect(await waiting).toMatchObject({ code: 'LOCK_CLOSED' })
       expect(await failure(locks.lock(sku))).toMatchObject({ code: 'LOCK_CLOSED' })
-      await (await open().lock(sku, { timeoutMs: 0 })).close()
+      expect(await (await open().lock(sku, { timeoutMs: 0 })).close()).toBeUndefined()
     })
   })
 }

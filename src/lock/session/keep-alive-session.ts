@@ -136,7 +136,8 @@ export class KeepAliveSession {
     do {
       try {
         await action()
-        return this.#onAnswer()
+        this.#onAnswer()
+        return
       } catch {
         await this.#backOff()
       }
