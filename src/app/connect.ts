@@ -142,7 +142,11 @@ async function open(
       { createTables: options.createTables, ...options.transactions },
       engines.mq?.client,
     )
-    opened.push(() => opening.then(({ client }) => client.close()))
+    // After an abort the opening may never end, and the other engines must not wait for it.
+    opened.push(async () => {
+      const closing = opening.then(({ client }) => client.close())
+      await (transactions ? closing : awaitUndo(nodeTimers, closing))
+    })
     transactions = await abortable(opening, options.signal)
   }
   return new ConnectedApp({ options, releaseLogger, embedded, transactions, rules, ...engines })

@@ -1,4 +1,5 @@
 import { connect } from 'fenbu'
+import pg from 'pg'
 import { openPool } from '../../setups/sql.js'
 import { ABORTS, onEach, optionsOf } from '../setups.js'
 
@@ -33,6 +34,19 @@ export const rows = {
     async open({ url, name }) {
       const transactions = { log: url, databases: { [name]: await openPool('postgres') } }
       return { call: (options) => connect({ registry: 'static:' }, { transactions, ...options }), undo }
+    },
+  }),
+  ...onEach(['postgres'], 'connect to an embedded server and a database', {
+    conditions: ['waiting'],
+    answers: [0],
+    // The call waits for the server to close.
+    waitsMs: 20_000,
+    gate: { postgres: ['waiting'] },
+    open({ url, name, own }) {
+      const pool = new pg.Pool({ connectionString: url })
+      own({ close: () => pool.end() })
+      const transactions = { log: url, databases: { [name]: pool } }
+      return { call: (options) => connect('embedded:', { transactions, ...options }), undo }
     },
   }),
   'connect to an embedded server': {
