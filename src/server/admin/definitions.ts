@@ -465,13 +465,19 @@ class ImportPlan {
     plan.bindings.push({ source, destination, isToQueue, routingKey, args })
     this.#checkObjectLimit(plan)
     this.#budget.addStored(bindingBytes(type.name, routingKey, args))
-    if (type.name === 'topic') this.#countTrieNodes(`${plan.name} ${source}`, routingKey)
+    if (type.name === 'topic')
+      this.#countTrieNodes(
+        `${plan.name} ${source}`,
+        routingKey,
+        presentFrom?.matcher.countNewNodes?.(routingKey),
+      )
   }
 
-  #countTrieNodes(exchange: string, pattern: string): void {
+  /** Counts the last `newNodes` words of a pattern, except those that an earlier binding of the import shares. */
+  #countTrieNodes(exchange: string, pattern: string, newNodes: number = pattern.split('.').length): void {
     const path = `${exchange}.${pattern}`
     const before = this.#trieNodes.size
-    for (let end = path.length; end > exchange.length; end = path.lastIndexOf('.', end - 1))
+    for (let end = path.length, left = newNodes; left > 0; left--, end = path.lastIndexOf('.', end - 1))
       this.#trieNodes.add(path.slice(0, end))
     this.#budget.addStored((this.#trieNodes.size - before) * TRIE_NODE_BYTES)
   }

@@ -89,6 +89,17 @@ export const rows = {
     below: 133_000,
     above: 138_000,
   }),
+  'the same topic patterns for a second queue': {
+    below: 56_000,
+    async send(server, count) {
+      const first = bindings(count, 'amq.topic', '.sensor.*.alarm.#')
+      await post(server, first)
+      await post(server, {
+        ...queues(2),
+        bindings: first.bindings.map((one) => ({ ...one, destination: 'q1' })),
+      })
+    },
+  },
   'virtual hosts by HTTP': row('HTTP', hosts, { below: 36_000, above: 38_000 }),
   'virtual hosts by file': row('file', hosts, { above: 41_000 }),
   'skipped entries': row('HTTP', (count) => ({ queues: listOf(count, () => 0) }), { above: 3_000_000 }),

@@ -39,6 +39,16 @@ class TopicMatcher implements Matcher {
     return nodesBelow(this.#root)
   }
 
+  countNewNodes(pattern: string): number {
+    let at: Word | undefined = this.#root
+    let count = 0
+    for (const text of wordsOf(pattern)) {
+      at = at?.next.get(text)
+      if (at === undefined) count++
+    }
+    return count
+  }
+
   match(routingKeys: readonly string[], _headers: unknown, found: (binding: Binding) => void): void {
     if (lastKeys.keys !== routingKeys) lastKeys = new KeyPositions(routingKeys)
     visit(this.#root, lastKeys, lastKeys.starts, found)
