@@ -66,6 +66,9 @@ function get(call: Call): Promise<ManagementResponse> {
         payload_encoding: isText ? 'string' : 'base64',
       })
     }
+
+    // The response is built before the messages are removed, so that they stay if it exhausts the heap.
+    const response = ok(messages)
     if (messages.length > 0 && mode.endsWith('_false')) {
       channel.send(mode === 'ack_requeue_false' ? 'basic.ack' : 'basic.nack', {
         deliveryTag: messages.length,
@@ -76,7 +79,7 @@ function get(call: Call): Promise<ManagementResponse> {
         call.broker.schedule()
       })
     }
-    return ok(messages)
+    return response
   })
 }
 

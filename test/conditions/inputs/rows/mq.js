@@ -25,6 +25,14 @@ function overAmqp(fields, use) {
   return { needs: ['packages'], ...fields, send }
 }
 
+const publish = (server, body) =>
+  server.request('POST exchanges/%2F/amq.default/publish', {
+    routing_key: 'a',
+    properties: { delivery_mode: 2 },
+    payload: body.toString('base64'),
+    payload_encoding: 'base64',
+  })
+
 const MESSAGE = {
   covers: ['server BrokerOptionsInput.maxMessageBytes'],
   below: 16 * MIB,
@@ -44,12 +52,18 @@ export const rows = {
     ...MESSAGE,
     async send(server, bytes) {
       await server.request('PUT queues/%2F/a', {})
-      await server.request('POST exchanges/%2F/amq.default/publish', {
-        routing_key: 'a',
-        properties: { delivery_mode: 2 },
-        payload: Buffer.alloc(bytes, 'x').toString('base64'),
-        payload_encoding: 'base64',
-      })
+      await publish(server, Buffer.alloc(bytes, 'x'))
+    },
+  },
+  // The crash is a known defect. The messages must survive it.
+  'a get whose response exceeds the heap': {
+    heapMib: 48,
+    below: 3,
+    stored: async (server) => (await server.request('GET queues/%2F/a')).messages,
+    async send(server, count) {
+      await server.request('PUT queues/%2F/a', {})
+      for (let sent = 0; sent < count; sent++) await publish(server, Buffer.alloc(6 * MIB))
+      await assert.rejects(server.request('POST queues/%2F/a/get', { count, ackmode: 'ack_requeue_false' }))
     },
   },
   'many small messages': overAmqp(
