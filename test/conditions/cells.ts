@@ -44,10 +44,10 @@ export class CellProcess {
   }
 
   /** Rejects if the request fails or the process ends. */
-  async ask(request: 'cells' | 'coverage' | 'run', argument?: unknown) {
+  async ask(request: 'cells' | 'coverage' | 'run', argument?: unknown, timeoutMs = TIMEOUT_MS) {
     this.#child.send({ request, argument })
     const ended = this.#closed.then((how) => [{ failure: `the process ended (${how}):\n${this.#stderr}` }])
-    const limit = setTimeout(() => this.#child.kill('SIGKILL'), TIMEOUT_MS).unref()
+    const limit = setTimeout(() => this.#child.kill('SIGKILL'), timeoutMs).unref()
     const [{ failure, result }] = await Promise.race([once(this.#child, 'message'), ended])
     clearTimeout(limit)
     if (failure !== undefined) throw new Error(failure)
@@ -55,10 +55,10 @@ export class CellProcess {
   }
 
   /** `own` has the resources that only the cell's table needs. */
-  async run(cell, own = {}): Promise<void> {
+  async run(cell, own = {}, timeoutMs = TIMEOUT_MS): Promise<void> {
     const given = {}
     for (const name of cell.needs) given[name] = await (own[name] ?? RESOURCES[name])()
-    await this.ask('run', { ...cell, given })
+    await this.ask('run', { ...cell, given }, timeoutMs)
   }
 
   async stop(): Promise<void> {

@@ -51,6 +51,7 @@ export const rows = {
       'registry Registration.deregister',
     ],
     reconnects: true,
+    on: { consul: { open: withoutIdleSockets(registering(openRegistry, false)) } },
     open: registering(openRegistry, false),
   }),
   ...onEach(ENGINES, 'new services', {
