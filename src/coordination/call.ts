@@ -1,4 +1,4 @@
-import { isFenbuError } from '../platform/base/index.ts'
+import { isFenbuError, onAbort } from '../platform/base/index.ts'
 import type { ByteReader, ByteWriter } from '../platform/bytes/index.ts'
 import { encodeRequest, type Request } from './request.ts'
 
@@ -51,10 +51,9 @@ export class RequestCall<Fields, Result> implements Call {
   attempts = 0
   settled = false
   readonly #request: Request<Fields, Result>
-  readonly #signal: AbortSignal | undefined
   readonly #resolve: (result: Result) => void
   readonly #reject: (error: unknown) => void
-  readonly #onAbort: (() => void) | undefined
+  readonly #removeListener: (() => void) | undefined
 
   constructor(
     request: Request<Fields, Result>,
@@ -69,15 +68,13 @@ export class RequestCall<Fields, Result> implements Call {
     this.bytes = start.bytes
     this.xid = start.xid
     this.#request = request
-    this.#signal = start.signal
     this.#resolve = resolve
     this.#reject = reject
     if (!start.signal) return
-    this.#onAbort = () => {
-      this.fail(start.signal?.reason)
+    this.#removeListener = onAbort(start.signal, (reason) => {
+      this.fail(reason)
       start.aborted()
-    }
-    start.signal.addEventListener('abort', this.#onAbort, { once: true })
+    })
   }
 
   replied(error: number, reader: ByteReader): void {
@@ -105,6 +102,6 @@ export class RequestCall<Fields, Result> implements Call {
 
   #settle(): void {
     this.settled = true
-    if (this.#onAbort) this.#signal?.removeEventListener('abort', this.#onAbort)
+    this.#removeListener?.()
   }
 }

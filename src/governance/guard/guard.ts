@@ -4,6 +4,8 @@ import {
   copyUnlessFrozen,
   invalidOption,
   sleep,
+  unwatchSignal,
+  watchSignal,
 } from '../../platform/base/index.ts'
 import { callOrThrowLater, OverloadWarning, UserHook } from '../../platform/telemetry/index.ts'
 import {
@@ -240,8 +242,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
   ): Promise<Awaited<Result>> {
     const { timeoutMs } = this.#options.policy
     signal?.throwIfAborted()
-    const onAbort = signal && (() => call.abort(signal.reason))
-    if (onAbort) signal.addEventListener('abort', onAbort, { once: true })
+    if (signal) watchSignal(signal, call)
     const timer =
       timeoutMs === undefined
         ? undefined
@@ -266,7 +267,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
       throw error
     } finally {
       timer?.cancel()
-      if (onAbort) signal.removeEventListener('abort', onAbort)
+      if (signal) unwatchSignal(signal, call)
     }
   }
 

@@ -3,6 +3,7 @@ import {
   invalidOption,
   isFenbuError,
   isThenable,
+  onAbort,
   propertyOf,
   shownError,
   TIMER_MS_MAX,
@@ -90,13 +91,12 @@ export class Requests {
       }
       if (ready && !this.#hasListened) ready.then(startTimer, failed)
       else startTimer()
-      const onAbort = (): void => failed(signal?.reason)
-      signal?.addEventListener('abort', onAbort, { once: true })
+      const removeListener = onAbort(signal, failed)
       this.#waiting.set(correlationId, { answered, failed, format })
       finish = () => {
         isFinished = true
         timer?.cancel()
-        signal?.removeEventListener('abort', onAbort)
+        removeListener()
         this.#waiting.delete(correlationId)
       }
     })

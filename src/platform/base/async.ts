@@ -35,13 +35,12 @@ export function abortableWait<Value>(
     const settle = <Result>(settleWith: (result: Result) => void, result: Result): void => {
       if (isSettled) return
       isSettled = true
-      signal?.removeEventListener('abort', abort)
+      removeListener()
       undo?.()
       settleWith(result)
     }
     const fail = (error: unknown): void => settle(reject, error)
-    const abort = (): void => fail(signal?.reason)
-    signal?.addEventListener('abort', abort)
+    const removeListener = onAbort(signal, fail)
     try {
       undo = begin((value) => settle(resolve, value), fail)
       if (isSettled) undo()
@@ -135,10 +134,11 @@ export function awaitUndo(timers: Timers, cleanup: Promise<unknown>): Promise<un
 
 /** Calls `listener` when the signal aborts, or at once if it has. Returns a function that removes the listener. */
 export function onAbort(signal: AbortSignal | undefined, listener: (reason: unknown) => void): () => void {
-  const notify = (): void => listener(signal?.reason)
-  if (signal?.aborted) notify()
-  else signal?.addEventListener('abort', notify)
-  return () => signal?.removeEventListener('abort', notify)
+  if (!signal) return () => {}
+  const call = { abort: listener }
+  if (signal.aborted) listener(signal.reason)
+  else watchSignal(signal, call)
+  return () => unwatchSignal(signal, call)
 }
 
 /**
@@ -196,9 +196,10 @@ export function watchSignal(signal: AbortSignal, call: Abortable): void {
   }
   const calls = new Set([call])
   const listener = (): void => {
-    watched.delete(signal)
     signal.removeEventListener('abort', listener)
+    // The entry stays meanwhile, so that a call that is unwatched by an earlier one is not aborted.
     for (const each of calls) each.abort(signal.reason)
+    watched.delete(signal)
   }
   watched.set(signal, { calls, listener })
   signal.addEventListener('abort', listener)
