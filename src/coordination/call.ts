@@ -1,4 +1,4 @@
-import { isFenbuError, onAbort } from '../platform/base/index.ts'
+import { isFenbuError } from '../platform/base/index.ts'
 import type { ByteReader, ByteWriter } from '../platform/bytes/index.ts'
 import { encodeRequest, type Request } from './request.ts'
 
@@ -51,9 +51,10 @@ export class RequestCall<Fields, Result> implements Call {
   attempts = 0
   settled = false
   readonly #request: Request<Fields, Result>
+  readonly #signal: AbortSignal | undefined
   readonly #resolve: (result: Result) => void
   readonly #reject: (error: unknown) => void
-  readonly #removeListener: (() => void) | undefined
+  readonly #onAbort: (() => void) | undefined
 
   constructor(
     request: Request<Fields, Result>,
@@ -68,13 +69,15 @@ export class RequestCall<Fields, Result> implements Call {
     this.bytes = start.bytes
     this.xid = start.xid
     this.#request = request
+    this.#signal = start.signal
     this.#resolve = resolve
     this.#reject = reject
     if (!start.signal) return
-    this.#removeListener = onAbort(start.signal, (reason) => {
-      this.fail(reason)
+    this.#onAbort = () => {
+      this.fail(start.signal?.reason)
       start.aborted()
-    })
+    }
+    start.signal.addEventListener('abort', this.#onAbort, { once: true })
   }
 
   replied(error: number, reader: ByteReader): void {
@@ -102,6 +105,6 @@ export class RequestCall<Fields, Result> implements Call {
 
   #settle(): void {
     this.settled = true
-    this.#removeListener?.()
+    if (this.#onAbort) this.#signal?.removeEventListener('abort', this.#onAbort)
   }
 }

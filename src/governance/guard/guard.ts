@@ -4,8 +4,6 @@ import {
   copyUnlessFrozen,
   invalidOption,
   sleep,
-  unwatchSignal,
-  watchSignal,
 } from '../../platform/base/index.ts'
 import { callOrThrowLater, OverloadWarning, UserHook } from '../../platform/telemetry/index.ts'
 import {
@@ -242,7 +240,8 @@ class HookedGuard<Answer> implements Guard<Answer> {
   ): Promise<Awaited<Result>> {
     const { timeoutMs } = this.#options.policy
     signal?.throwIfAborted()
-    if (signal) watchSignal(signal, call)
+    const onAbort = signal && (() => call.abort(signal.reason))
+    if (onAbort) signal.addEventListener('abort', onAbort, { once: true })
     const timer =
       timeoutMs === undefined
         ? undefined
@@ -267,7 +266,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
       throw error
     } finally {
       timer?.cancel()
-      if (signal) unwatchSignal(signal, call)
+      if (onAbort) signal.removeEventListener('abort', onAbort)
     }
   }
 

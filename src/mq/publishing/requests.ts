@@ -3,7 +3,6 @@ import {
   invalidOption,
   isFenbuError,
   isThenable,
-  onAbort,
   propertyOf,
   shownError,
   TIMER_MS_MAX,
@@ -91,12 +90,13 @@ export class Requests {
       }
       if (ready && !this.#hasListened) ready.then(startTimer, failed)
       else startTimer()
-      const removeListener = onAbort(signal, failed)
+      const onAbort = (): void => failed(signal?.reason)
+      signal?.addEventListener('abort', onAbort, { once: true })
       this.#waiting.set(correlationId, { answered, failed, format })
       finish = () => {
         isFinished = true
         timer?.cancel()
-        removeListener()
+        signal?.removeEventListener('abort', onAbort)
         this.#waiting.delete(correlationId)
       }
     })

@@ -35,12 +35,13 @@ export function abortableWait<Value>(
     const settle = <Result>(settleWith: (result: Result) => void, result: Result): void => {
       if (isSettled) return
       isSettled = true
-      removeListener()
+      signal?.removeEventListener('abort', abort)
       undo?.()
       settleWith(result)
     }
     const fail = (error: unknown): void => settle(reject, error)
-    const removeListener = onAbort(signal, fail)
+    const abort = (): void => fail(signal?.reason)
+    signal?.addEventListener('abort', abort)
     try {
       undo = begin((value) => settle(resolve, value), fail)
       if (isSettled) undo()
@@ -132,13 +133,15 @@ export function awaitUndo(timers: Timers, cleanup: Promise<unknown>): Promise<un
   return withTimeout(timers, UNDO_WAIT_MS, cleanup, () => {})
 }
 
-/** Calls `listener` when the signal aborts, or at once if it has. Returns a function that removes the listener. */
+/**
+ * Calls `listener` when the signal aborts, or at once if it has. Returns a function that removes the listener.
+ * Unlike `watchSignal`, it keeps the listener's async context and its order among the application's listeners.
+ */
 export function onAbort(signal: AbortSignal | undefined, listener: (reason: unknown) => void): () => void {
-  if (!signal) return () => {}
-  const call = { abort: listener }
-  if (signal.aborted) listener(signal.reason)
-  else watchSignal(signal, call)
-  return () => unwatchSignal(signal, call)
+  const notify = (): void => listener(signal?.reason)
+  if (signal?.aborted) notify()
+  else signal?.addEventListener('abort', notify)
+  return () => signal?.removeEventListener('abort', notify)
 }
 
 /**
@@ -196,10 +199,9 @@ export function watchSignal(signal: AbortSignal, call: Abortable): void {
   }
   const calls = new Set([call])
   const listener = (): void => {
-    signal.removeEventListener('abort', listener)
-    // The entry stays meanwhile, so that a call that is unwatched by an earlier one is not aborted.
-    for (const each of calls) each.abort(signal.reason)
     watched.delete(signal)
+    signal.removeEventListener('abort', listener)
+    for (const each of calls) each.abort(signal.reason)
   }
   watched.set(signal, { calls, listener })
   signal.addEventListener('abort', listener)

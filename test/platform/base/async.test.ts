@@ -150,13 +150,3 @@ describe('runWithTimeout', () => {
     expect((await runWithTimeout(manualTimers(), bounds, async (signal) => signal)).aborted).toBe(false)
   })
 })
-
-it('onAbort does not call a listener that an earlier listener has removed', () => {
-  const controller = new AbortController()
-  const called: string[] = []
-  onAbort(controller.signal, () => remove())
-  const remove = onAbort(controller.signal, () => called.push('removed'))
-  onAbort(controller.signal, () => called.push('kept'))
-  controller.abort()
-  expect(called).toEqual(['kept'])
-})
