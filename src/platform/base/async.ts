@@ -36,8 +36,12 @@ export function abortableWait<Value>(
       if (isSettled) return
       isSettled = true
       signal?.removeEventListener('abort', abort)
-      undo?.()
-      settleWith(result)
+      // `undo` can run the application's code, which may throw.
+      try {
+        undo?.()
+      } finally {
+        settleWith(result)
+      }
     }
     const fail = (error: unknown): void => settle(reject, error)
     const abort = (): void => fail(signal?.reason)

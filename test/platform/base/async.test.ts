@@ -2,6 +2,7 @@ import { getEventListeners } from 'node:events'
 import { describe, expect, it } from 'vitest'
 import {
   abortable,
+  abortableWait,
   backoffMs,
   boundedWait,
   onAbort,
@@ -149,4 +150,16 @@ describe('runWithTimeout', () => {
     const bounds = { timeoutMs: 5, timedOut: () => 'late' }
     expect((await runWithTimeout(manualTimers(), bounds, async (signal) => signal)).aborted).toBe(false)
   })
+})
+
+it('a wait ends even if its cleanup throws', async () => {
+  let finish: (value: string) => void
+  const wait = abortableWait(undefined, (resolve) => {
+    finish = resolve
+    return () => {
+      throw new Error('teardown')
+    }
+  })
+  expect(() => finish('done')).toThrow('teardown')
+  expect(await wait).toBe('done')
 })
