@@ -59,6 +59,7 @@ export const rows = {
   'a get whose response exceeds the heap': {
     heapMib: 48,
     below: 3,
+    gate: ['below'],
     stored: async (server) => (await server.request('GET queues/%2F/a')).messages,
     async send(server, count) {
       await server.request('PUT queues/%2F/a', {})
