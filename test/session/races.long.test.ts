@@ -11,7 +11,8 @@ import { RELOGINS } from './relogins.ts'
 
 const SEEDS = Math.ceil(400 * effort)
 const STALL_MS = 1_000
-const OPTIONS = resolveSessionsOptions({ sweepIntervalMs: 0 })
+// A few stalls in a row exceed the default timeout, and the race would then end with an error instead of a result.
+const OPTIONS = resolveSessionsOptions({ sweepIntervalMs: 0, timeoutMs: 60 * STALL_MS })
 
 function simulation(seed) {
   const random = seededRandom(seed)
