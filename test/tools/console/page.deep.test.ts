@@ -202,7 +202,7 @@ describe.each([
     await page.locator('summary').click()
     await expectText(page.locator('.group .value'))
     await expectText(page.locator('.group dd'))
-    expect(await page.locator('.group dd').allInnerTexts()).toContain(`Error: ${MARKUP}\n  at line two`)
+    expect(await page.locator('.group dd').allInnerTexts()).toContain(`Error: ${MARKUP}\\n  at line two`)
     await page.getByText(/Truncated: the whole value has 97\.\d KiB/).waitFor()
 
     await situations.provideService(world, 'order', { metadata: { note: MARKUP } })
