@@ -12,8 +12,10 @@ import { SELF_TEST_MUTANTS } from './self-test/mutants.ts'
 
 const { words = '', areas = [], ids = [], selfTest } = JSON.parse(process.env['FENBU_MUTANTS'] ?? '{}')
 
-/** Time limit of a test, with and without a mutant. Every mutant that hangs costs this much. */
-const TIMEOUT_MS = selfTest ? 1_000 : 20_000
+/** Time limit of a test with a mutant that hangs. Every such mutant costs this much. */
+const HANG_TIMEOUT_MS = selfTest ? 1_000 : 20_000
+/** Elsewhere a timeout proves nothing, so the limit leaves time to start real engines on a busy machine. */
+const TIMEOUT_MS = selfTest ? 1_000 : 90_000
 /** Simulations wait for nothing, but take long on a busy machine. */
 const SIMULATION_TIMEOUT_MS = 300_000
 
@@ -51,7 +53,8 @@ function project(
   selection: Selection,
   isSimulation = false,
 ): TestProjectInlineConfiguration {
-  const timeoutMs = isSimulation ? SIMULATION_TIMEOUT_MS : TIMEOUT_MS
+  const usualMs = mutant?.hangs ? HANG_TIMEOUT_MS : TIMEOUT_MS
+  const timeoutMs = isSimulation ? SIMULATION_TIMEOUT_MS : usualMs
   return {
     root: ROOT,
     plugins: [
@@ -72,7 +75,7 @@ function project(
       pool: 'forks',
       testTimeout: timeoutMs,
       hookTimeout: timeoutMs,
-      expect: { poll: { timeout: TIMEOUT_MS / 2, interval: 10 } },
+      expect: { poll: { timeout: HANG_TIMEOUT_MS / 2, interval: 10 } },
       env: { FENBU_SEEDS: '1', FENBU_FIRST_SEED: '1' },
       provide: { selection, mutant: mutant ? { why: mutant.why, hangs: mutant.hangs === true } : null },
     },
