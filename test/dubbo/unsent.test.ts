@@ -58,23 +58,31 @@ it.each([
   })
 })
 
-it("keeps back the requests above the provider's limit on streams, and sends them when a stream ends", async () => {
+it("keeps back a request above the provider's limit on streams, so that a new connection can take it", async () => {
   const streams = []
   const stock = await tripleService((stream) => streams.push(stream), { maxConcurrentStreams: 1 })
-  const abort = new AbortController()
-  const cancelled = outcomeOf(stock.with({ signal: abort.signal }).take())
   const [lost, waiting] = [stock.take(), stock.take()].map(outcomeOf)
   await expect.poll(() => streams).toHaveLength(1)
-  abort.abort()
-  await cancelled
-  await expect.poll(() => streams).toHaveLength(2)
-  streams[1].session.destroy(new Error('crash'))
+  streams[0].session.destroy(new Error('crash'))
   expect(await lost).toBe('unknown')
 
-  // The third request has not been sent, so a new connection takes it.
-  await expect.poll(() => streams).toHaveLength(3)
-  streams[2].respond({ 'grpc-status': '12' }, { endStream: true })
+  await expect.poll(() => streams).toHaveLength(2)
+  streams[1].respond({ 'grpc-status': '12' }, { endStream: true })
   expect(await waiting).toBe('not-executed')
+})
+
+it('sends a request that was kept back when a stream is cancelled', async () => {
+  const abort = new AbortController()
+  const stock = await tripleService(
+    (stream) =>
+      abort.signal.aborted ? stream.respond({ 'grpc-status': '12' }, { endStream: true }) : abort.abort(),
+    { maxConcurrentStreams: 1 },
+  )
+  const cancelled = outcomeOf(stock.with({ signal: abort.signal }).take())
+
+  // Node's server may still count the cancelled stream, and then resets the next one. Both answers show that it was sent.
+  await expect(stock.take()).rejects.toThrow(/gRPC status 12|reset the stream with code 11/)
+  await cancelled
 })
 
 it('does not count a request as sent that waits behind others for a dubbo:// provider that reads nothing', async () => {
