@@ -43,8 +43,11 @@ export interface Participant {
 /** The connections and the catalog of one kind of database. It loads without Kysely, which users of an ORM do not install. */
 export interface BaseEngine extends EngineSyntax {
   openPool(url: string, options: PoolOptions): Promise<Pool>
-  /** Opens a connection outside the pools and closes it, without a statement. Undefined if the engine has no server. */
-  handshake?(url: string, options: PoolOptions): Promise<void>
+  /**
+   * Opens a connection outside the pools and closes it, without a statement. An abort of `signal` destroys that connection.
+   * Undefined if the engine has no server.
+   */
+  handshake?(url: string, options: PoolOptions, signal: AbortSignal): Promise<void>
   /** Undefined if the engine cannot take part in distributed transactions, and so cannot be sharded. */
   readonly sharding?: ShardingSupport
   readonly replication?: ReplicationSupport

@@ -1,12 +1,13 @@
 import type { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
-import { Semaphore } from '../../platform/base/index.ts'
+import { abortable, Semaphore } from '../../platform/base/index.ts'
 import {
   MYSQL_RESTORE_IDLE_LIMIT,
   mysqlIdleLimit,
   nodeTimers,
   OWN_IDLE_MS,
+  OwnedSockets,
 } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
@@ -367,12 +368,15 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
       }
     },
 
-    async handshake(url, options) {
-      const pool = await openDriverPool(url, options, zone)
+    async handshake(url, options, signal) {
+      const sockets = new OwnedSockets()
+      const opening = openDriverPool(url, { ...options, sockets }, zone)
       try {
-        await pool.getConnection()
+        const pool = await abortable(opening, signal)
+        await abortable(pool.getConnection(), signal)
       } finally {
-        pool.end().catch(() => {})
+        if (signal.aborted) sockets.destroy()
+        opening.then((pool) => pool.end()).catch(() => {})
       }
     },
 

@@ -292,9 +292,9 @@ export const postgres: BaseEngine = {
     }
   },
 
-  async handshake(url, { connectTimeoutMs }) {
+  async handshake(url, { connectTimeoutMs }, signal) {
     const { pingPostgres } = await import('../../platform/engines/postgres/index.ts')
-    await pingPostgres(url, connectTimeoutMs)
+    await pingPostgres(url, connectTimeoutMs, signal)
   },
 
   idleLimitSql: { set: `select ${postgresIdleLimit(OWN_IDLE_MS)}` },

@@ -50,6 +50,10 @@ export class ServerHealth {
   /** True if a connection was made since the start, and since the server last left a check or a probe unanswered. */
   #hasConnected = false
   #probe: Promise<boolean> | undefined
+  /** Ends the connections of the probes, which would keep the process alive after a close. */
+  #probeController = new AbortController()
+  /** True from the start of a close until the next connection is made. */
+  #isClosing = false
 
   constructor(engine: BaseEngine, url: string, options: PoolOptions) {
     this.#engine = engine
@@ -57,6 +61,7 @@ export class ServerHealth {
     const onSocket = (socket: Socket): void => {
       if (this.#sockets.has(socket)) return
       this.#hasConnected = true
+      this.#isClosing = false
       this.#sockets.add(socket)
       socket.once('close', () => this.#sockets.delete(socket))
     }
@@ -140,7 +145,8 @@ export class ServerHealth {
   suspect(waitedMs: number): void {
     // A timer may fire a little early. A check that has failed sooner than that was refused, and so was answered.
     if (waitedMs >= 0.9 * this.poolOptions.connectTimeoutMs) this.#hasConnected = false
-    if (this.#sockets.size > 0) void this.#disconnectIfSilent()
+    // A close probes the server itself, and the checks that it interrupts may fail after its end.
+    if (this.#sockets.size > 0 && !this.#isClosing) void this.#disconnectIfSilent()
   }
 
   /**
@@ -157,7 +163,11 @@ export class ServerHealth {
 
   /** Closes the pools of this server. */
   async close(pools: readonly ({ close(): Promise<void> } | undefined)[], isCleanup = false): Promise<void> {
+    this.#isClosing = true
     await this.drain(Promise.all(pools.map((pool) => pool?.close())), isCleanup)
+
+    this.#probeController.abort()
+    this.#probeController = new AbortController()
     if (this.#hasJustProvedSilent) this.poolOptions.sockets?.destroy()
 
     // A driver closes only its half of a connection. Without an answer, the other half would keep the process alive.
@@ -245,7 +255,7 @@ export class ServerHealth {
       size: 1,
       connectTimeoutMs: Math.min(limitMs + 1_000, TIMER_MS_MAX),
     }
-    const handshake = this.#engine.handshake?.(this.#url, options)
+    const handshake = this.#engine.handshake?.(this.#url, options, this.#probeController.signal)
     if (!handshake) return false
 
     const isUnreachable = (error: NodeJS.ErrnoException): boolean =>

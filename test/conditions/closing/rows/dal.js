@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { dialect, sharded } from 'fenbu/dal'
 import { shards } from 'fenbu/dal/shards'
 import { Kysely } from 'kysely'
@@ -8,6 +9,8 @@ import { applicationPool, onEach } from '../setups.js'
 
 /** A statement in flight is awaited until the server has ignored a new connection for `connectTimeoutMs`. */
 const WAITS_MS = { idle: 0, busy: 10_000 }
+/** After this time without a statement, the next one first checks the layout and the schema. */
+const CHECKS_DUE_MS = 1_100
 
 const querying = (dialectOf) => async (url) => {
   const db = new Kysely({ dialect: dialectOf(url) })
@@ -25,7 +28,7 @@ function drizzleOn(url, pool) {
 
 const layoutOf = (url) => ({ sources: { ds0: url }, tables: { orders: { key: 'id' } } })
 
-export const rows = forEach(Object.entries(WAITS_MS), ([condition, waitsMs]) => {
+const byCondition = forEach(Object.entries(WAITS_MS), ([condition, waitsMs]) => {
   const row = { conditions: [condition], waitsMs }
   return {
     ...onEach(SQL_SERVERS, `${condition} dialect`, { ...row, open: querying(dialect) }),
@@ -47,3 +50,15 @@ export const rows = forEach(Object.entries(WAITS_MS), ([condition, waitsMs]) => 
     }),
   }
 })
+
+export const rows = {
+  ...byCondition,
+  ...onEach(SQL_SERVERS, 'sharded dialect whose checks are due', {
+    conditions: ['busy'],
+    waitsMs: WAITS_MS.busy,
+    async open(url) {
+      const { handle, use } = await querying((url) => sharded(layoutOf(url)))(url)
+      return { handle, use: () => use().then(() => sleep(CHECKS_DUE_MS)) }
+    },
+  }),
+}
