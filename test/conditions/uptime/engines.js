@@ -1,5 +1,5 @@
 // The engines of the rows, the count of their objects, and the network that resets their connections.
-import { closing, defer, forEach, given, uniqueName } from '../cell.js'
+import { closing, defer, forEach, given, uniqueName, until } from '../cell.js'
 import { openPool, sqliteUrl } from '../setups/sql.js'
 
 const LOCAL = ['fenbu', 'amqp', 'sqlite']
@@ -34,11 +34,10 @@ export class Network {
     return Object.assign(new URL(url), { port: proxy.address.port }).href
   }
 
-  /** Resolves with the number of connections that it has reset. */
+  /** Waits for a connection, because a client of HTTP may have none between two requests, and resets all. */
   async dropConnections() {
-    const count = this.#proxies.reduce((sum, { connections }) => sum + connections, 0)
+    await until('connection to reset', () => this.#proxies.some(({ connections }) => connections > 0))
     await Promise.all(this.#proxies.map((proxy) => proxy.dropConnections()))
-    return count
   }
 }
 
