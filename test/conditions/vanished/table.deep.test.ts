@@ -7,6 +7,8 @@ import { startRealMariaDb } from '../../interop/real-mariadb.ts'
 import { startRealPgBouncer } from '../../interop/real-pgbouncer.ts'
 import { startRealPostgres } from '../../interop/real-postgres.ts'
 import { MARIADB_DATABASES, POSTGRES_DATABASES } from '../../interop/test-databases.ts'
+import { thirdPartyPackage } from '../../interop/third-party.ts'
+import { generatePrisma } from '../../platform/orm/clients.mjs'
 import { inNewProcess, listCells } from '../cells.ts'
 
 /** The least and the most time between the starts of two cells, in ms. */
@@ -15,6 +17,10 @@ const START_GAP_MS_MAX = 1_600
 const CONNECTIONS = 'max_connections=1000'
 
 const listed = await inNewProcess((child) => listCells(child, () => true, 'vanished'))
+
+// In a new clone, several cells would otherwise generate the same client at once, within their time limits.
+await thirdPartyPackage('@prisma/adapter-pg')
+for (const dialect of ['postgres', 'mysql']) generatePrisma(dialect)
 
 const postgres = await startRealPostgres([
   CONNECTIONS,
