@@ -23,7 +23,8 @@ function calling(call, { createServer = createRpcServer, createClient = createRp
     own({ close: () => client[Symbol.asyncDispose]() })
     return { ...work, call: (options) => call(client, options, server), isLeft: () => server.inFlight > 0 }
   }
-  return { codes: ['RPC_DEADLINE_EXCEEDED'], open }
+  // If the deadline passes while the client abandons an unresponsive attempt, the call fails with that attempt's error.
+  return { codes: ['RPC_DEADLINE_EXCEEDED', 'RPC_INSTANCE_SILENT'], open }
 }
 
 const run = (client, options) => client.service(SERVICE, ANY).with(options).run()
