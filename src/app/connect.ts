@@ -1,9 +1,8 @@
 import { openCoordinationEngine } from '../coordination/shared.ts'
-import type { FencedLease, Lease, Locks, LocksTarget } from '../lock/index.ts'
+import type { Lease, LocksTarget } from '../lock/index.ts'
 import type { BrokerEngine } from '../mq/engine/index.ts'
 import type { MqClientOptions } from '../mq/index.ts'
 import { abortable, awaitUndo, isFenbuError, withoutCredentials } from '../platform/base/index.ts'
-import type { TlsOptions } from '../platform/engines/index.ts'
 import { causesOf, nodeTimers } from '../platform/host/index.ts'
 import { useLogger } from '../platform/telemetry/index.ts'
 import { REGISTRY_DEFAULTS, type Registry } from '../registry/index.ts'
@@ -17,6 +16,7 @@ import { storeTls, tlsFor, warnOfUnencrypted } from './engine-tls.ts'
 import { targetsOfEnvironment } from './environment.ts'
 import { appError } from './errors.ts'
 import { waitForLimitStore, waitForRules } from './governance-stores.ts'
+import { openLocksAndIds } from './locks-and-ids.ts'
 import { mqUsable } from './mq-start.ts'
 import { type ConnectOptions, type ResolvedConnectOptions, resolveConnectOptions } from './options.ts'
 import { openAppLimitStore, openAppRegistry, openAppRules } from './registry-engines.ts'
@@ -93,10 +93,7 @@ async function open(
   const limitStore = await openAppLimitStore(targets, embedded, options)
   if (limitStore) opened.push(() => limitStore.close())
 
-  const lockTls = await tlsOfLocks(targets, options)
-  const { locks, createIdSources } = targets.lock
-    ? await openLocks(targets.lock, embedded, options, lockTls)
-    : {}
+  const { locks, createIdSources } = await openLocksAndIds(targets, embedded, options)
   if (locks) opened.push(() => locks.close())
 
   const mq =
@@ -156,40 +153,7 @@ function mqOptions(url: string, { name, tls, mq }: ResolvedConnectOptions): MqCl
   return { ...mq, ...(name !== undefined && { name }), ...tlsFor(url, tls) }
 }
 
-async function tlsOfLocks(
-  targets: ResolvedTargets,
-  options: ResolvedConnectOptions,
-): Promise<TlsOptions | undefined> {
-  const { tls, isShared } = storeTls(targets.lock, targets, options)
-  if (!tls || !isShared) return tls
-  const { sharedRedisTls } = await import('../platform/engines/redis/index.ts')
-  return await sharedRedisTls(targets.lock as string, tls, options)
-}
-
-/**
- * Uses the coordination session's timeout, so that the locks share that session. The module of ids is loaded here too, because
- * `app.idSources` is synchronous.
- */
-async function openLocks(
-  target: LocksTarget,
-  embedded: EmbeddedServers,
-  options: ResolvedConnectOptions,
-  tls: TlsOptions | undefined,
-): Promise<Pick<Engines, 'locks' | 'createIdSources'>> {
-  // One after the other, because Jest fails to link ES modules that two concurrent imports share.
-  const { connect: connectLocks } = await import('../lock/index.ts')
-  const { IdSources } = await import('../id/index.ts')
-
-  const to = typeof target === 'string' ? await embedded.resolve(target) : target
-  const locks = connectLocks(to, {
-    ttlMs: options.sessionTimeoutMs,
-    createTables: options.createTables,
-    ...(tls && { tls }),
-  }) as Locks<FencedLease>
-  return { locks, createIdSources: () => IdSources.on(target, () => locks, options.createTables, tls) }
-}
-
-/** True if the locks are in the application's Redis, etcd or PostgreSQL registry, which may start from its cache. */
+/** True if the locks are in the application's Redis, etcd or SQL registry, which may start from its cache. */
 function locksInRegistry({ lock, registry }: ResolvedTargets): boolean {
   return lock === registry && isOutsideTree(registry)
 }

@@ -55,7 +55,7 @@ export interface Engines {
   readonly hasRegistry: boolean
   readonly limitStore: LimitStore | undefined
   readonly locks: Locks<FencedLease> | undefined
-  /** Creates the id sources on the engine of the locks. Undefined if there are no locks. */
+  /** Undefined if the application has no engine for ids or locks. */
   readonly createIdSources: (() => IdSources) | undefined
   readonly mq: BrokerEngine | undefined
   readonly dataSets: DataSets | undefined
@@ -162,7 +162,11 @@ export class ConnectedApp implements App {
   }
 
   get idSources(): IdSources {
-    if (this.#parts.createIdSources === undefined) throw noLocks()
+    if (this.#parts.createIdSources === undefined)
+      throw appError(
+        'APP_NOT_CONNECTED',
+        'this application has no locks or ids: name their engine in connect({ lock: URL }) or connect({ ids: URL })',
+      )
     this.#idSources ??= this.#parts.createIdSources()
     return this.#idSources
   }
@@ -428,6 +432,6 @@ function warnOfMissingRegistry({ address }: RpcServer): void {
 function noLocks(): Error {
   return appError(
     'APP_NOT_CONNECTED',
-    'this application has no locks: name their engine in connect({ lock: URL, registry: URL }), or coordination',
+    'this application has no locks: name their engine in connect({ lock: URL }), or coordination',
   )
 }

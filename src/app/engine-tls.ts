@@ -35,8 +35,8 @@ export function storeTls(
 /** The option `tls` cannot encrypt these connections, and its user may believe that it does. */
 export function warnOfUnencrypted(targets: ResolvedTargets, { tls }: ResolvedConnectOptions): void {
   if (tls === undefined) return
-  const { registries, limits, lock, mq, session } = targets
-  const urls = [...registries, limits, lock, mq, session].filter(
+  const { registries, limits, lock, ids, mq, session } = targets
+  const urls = [...registries, limits, lock, ids, mq, session].filter(
     (url): url is string => typeof url === 'string' && UNENCRYPTED.test(url),
   )
   for (const url of new Set(urls.map(withoutCredentials)))

@@ -54,7 +54,7 @@ export interface ConnectOptions {
   readonly governance?: {
     /**
      * Source of the rules. Default `tree`: where `fenbu rules set` stores them, which is the coordination tree, or else a
-     * registry on Redis, etcd or Consul, or the first of several. PostgreSQL stores no rules. `none` turns them off.
+     * registry on Redis, etcd or Consul, or the first of several. An SQL database stores no rules. `none` turns them off.
      * A source that you pass in is not closed with the application.
      */
     readonly rules?: RuleSource | 'tree' | 'none'

@@ -1,5 +1,5 @@
 import { normalizeUrl } from '../platform/base/index.ts'
-import { canServeAs, isPostgres, schemeOf } from '../platform/engines/index.ts'
+import { canServeAs, isMysql, isPostgres, schemeOf } from '../platform/engines/index.ts'
 
 /** The engines of the capabilities that an application gets from its registry, unless it names others. */
 export interface RegistryTargets {
@@ -18,8 +18,10 @@ export function registryTargets(
   coordination: string | undefined,
   givenLimits: string | URL | undefined,
 ): RegistryTargets {
-  // A static list and PostgreSQL store neither rules nor limits.
-  const first = registries.find((url) => schemeOf(url, 'registry') !== 'static' && !isPostgres(url))
+  // A static list and an SQL database store neither rules nor limits.
+  const first = registries.find(
+    (url) => schemeOf(url, 'registry') !== 'static' && !isPostgres(url) && !isMysql(url),
+  )
   for (const url of registries) schemeOf(url, 'registry')
   const hasRules =
     coordination === undefined && first !== undefined && (registries.length > 1 || isOutsideTree(first))
@@ -35,7 +37,7 @@ export function registryTargets(
 }
 
 /**
- * The registry as the lock engine, if it is one Redis, etcd or PostgreSQL. A list has no such default: locks exclude each other only
+ * The registry as the lock engine, if it is one Redis, etcd or SQL database. A list has no such default: locks exclude each other only
  * on one engine, and the list changes during a migration.
  */
 export function lockOfRegistry([url, ...more]: readonly string[]): string | undefined {
@@ -43,7 +45,7 @@ export function lockOfRegistry([url, ...more]: readonly string[]): string | unde
   return isUsable && canServeAs(schemeOf(url, 'registry'), 'lock') ? url : undefined
 }
 
-/** True for Redis, etcd, Consul and PostgreSQL. */
+/** True for Redis, etcd, Consul and the SQL databases. */
 export function isOutsideTree(registry: string): boolean {
   return !['zookeeper', 'fenbu', 'embedded', 'static'].includes(schemeOf(registry, 'registry'))
 }

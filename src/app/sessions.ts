@@ -4,7 +4,7 @@ import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
 import type { ResolvedConnectOptions, StoreTls } from './options.ts'
 
-/** The store of `app.sessions`: the given one, or else the first fenbu server, Redis or PostgreSQL among the application's other engines. */
+/** The store of `app.sessions`: the given one, or else the first fenbu server, Redis, PostgreSQL or MySQL among the application's other engines. */
 export function sessionsTarget(
   given: SessionsTarget | undefined,
   others: readonly unknown[],
@@ -14,7 +14,8 @@ export function sessionsTarget(
     .map(normalizeUrl)
     .find(
       (url): url is string =>
-        typeof url === 'string' && /^(?:fenbu|embedded|rediss?|valkeys?|postgres(?:ql)?):/i.test(url),
+        typeof url === 'string' &&
+        /^(?:fenbu|embedded|rediss?|valkeys?|postgres(?:ql)?|mysql|mariadb):/i.test(url),
     )
 }
 

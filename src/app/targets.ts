@@ -12,8 +12,8 @@ export interface ConnectTargets {
   /** `zookeeper://zk1,zk2/path`, `fenbu://host`, `embedded:` or `embedded:./data`. */
   readonly coordination?: string | URL
   /**
-   * As `coordination`, `redis://host`, `etcd://host`, `consul://host`, `postgres://host/database`, or
-   * `static:service=host:port,dns:name:port`. With a list, services register in all and the instance lists are merged.
+   * As `coordination`, `redis://host`, `etcd://host`, `consul://host`, `postgres://host/database`,
+   * `mysql://host/database`, or `static:service=host:port,dns:name:port`. With a list, services register in all and the instance lists are merged.
    * Default: the engine of `coordination`, or an empty registry.
    */
   readonly registry?: string | URL | readonly (string | URL)[]
@@ -23,10 +23,16 @@ export interface ConnectTargets {
    */
   readonly limits?: string | URL
   /**
-   * The lock engine: as `coordination`, `etcd://host`, `postgres://host/database`, `redis://host`, or an existing
-   * client such as `{ redis: client }`. Default: the engine of `coordination`, or else a registry on Redis, etcd or PostgreSQL.
+   * The lock engine: as `coordination`, `etcd://host`, `postgres://host/database`, `mysql://host/database`, `redis://host`, or
+   * an existing client such as `{ redis: client }`. Default: the engine of `coordination`, or else a registry on Redis, etcd,
+   * PostgreSQL or MySQL.
    */
   readonly lock?: LocksTarget
+  /**
+   * The store of `app.ids` and `app.idSources`: any engine of `lock`, or `sqlite:./ids.db`. It is first contacted when a generator
+   * is created. Changing it restarts all sequences. Default: the engine of `lock`.
+   */
+  readonly ids?: LocksTarget
   /** A message broker: `amqp://user:password@rabbit/shop`, `amqps://…`, `fenbu://host`, `embedded:`. */
   readonly mq?: string | URL
   /**
@@ -36,7 +42,7 @@ export interface ConnectTargets {
   readonly kv?: string | URL
   /**
    * The store of `app.sessions`: `fenbu://host`, `embedded:`, a Redis or SQL URL, or `{ redis: client }`. Default: the
-   * first of `kv`, `coordination` and `registry` that is a fenbu server, or else a registry on Redis or PostgreSQL.
+   * first of `kv`, `coordination` and `registry` that is a fenbu server, or else a registry on Redis, PostgreSQL or MySQL.
    */
   readonly session?: SessionsTarget
 }
@@ -67,6 +73,7 @@ export interface ResolvedTargets extends RegistryTargets {
   /** False if no URL names a registry, so that `registry` is an empty one. */
   readonly hasRegistry: boolean
   readonly lock: LocksTarget | undefined
+  readonly ids: LocksTarget | undefined
   /** True if the registry and coordination use the same engine, and so one connection and session. */
   readonly shared: boolean
   readonly mq: string | undefined
@@ -80,7 +87,7 @@ export interface ResolvedTargets extends RegistryTargets {
 
 /** Capabilities that are configured elsewhere, each with its advice. */
 const MISPLACED: readonly (readonly [name: RegExp, where: string])[] = [
-  [/^ids?$/, 'app.ids uses the engine of lock, and connect() of fenbu/id accepts other engines'],
+  [/^id$/, 'write connect({ ids: URL }), or leave it out, so that app.ids uses the engine of lock'],
   [/^transactions?$/, 'write connect(URL, { transactions: { log, databases } })'],
   [
     /^(?:name|logger|createTables)$/,
@@ -98,19 +105,28 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
       'a URL, or an object such as { coordination: URL }',
     )
   refuseMisplaced(given)
-  checkKnownOptions('connect', given, ['coordination', 'registry', 'lock', 'limits', 'mq', 'kv', 'session'])
+  checkKnownOptions('connect', given, [
+    'coordination',
+    'registry',
+    'lock',
+    'ids',
+    'limits',
+    'mq',
+    'kv',
+    'session',
+  ])
   const coordination = normalizeUrl<undefined>(given.coordination)
   const mq = normalizeUrl<undefined>(given.mq)
   const named =
     given.registry ??
     coordination ??
-    ((mq ?? given.kv ?? given.session) === undefined ? undefined : EMPTY_REGISTRY)
+    ((mq ?? given.kv ?? given.session ?? given.lock ?? given.ids) === undefined ? undefined : EMPTY_REGISTRY)
   if (named === undefined)
     throw invalidOption(
       'connect',
       'the first argument',
       given,
-      'an object with one or more of { coordination: URL, registry: URL, mq: URL }',
+      'an object with one or more of { coordination: URL, registry: URL, lock: URL, mq: URL }',
     )
   if (coordination !== undefined) schemeOf(coordination, 'coordination')
   const registries = registryUrls(named)
@@ -120,6 +136,8 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
       ? (coordination ?? lockOfRegistry(registries))
       : normalizeUrl<LocksTarget>(given.lock)
   if (typeof lock === 'string') schemeOf(lock, 'lock')
+  const ids = given.ids === undefined ? lock : normalizeUrl<LocksTarget>(given.ids)
+  if (typeof ids !== 'object' && ids !== lock && !/^sqlite:/i.test(String(ids))) schemeOf(ids, 'lock')
   if (mq !== undefined) schemeOf(mq, 'mq')
   return {
     coordination,
@@ -127,6 +145,7 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
     hasRegistry: given !== NO_ENGINES && (given.registry ?? coordination) !== undefined,
     ...registryTargets(registries, coordination, given.limits),
     lock,
+    ids,
     shared: registry === coordination,
     mq,
     awaitsMq: mq !== undefined,
@@ -147,12 +166,14 @@ function targetsOfSingleUrl(url: string): ResolvedTargets {
   if (registryUrls(url).length > 1) return resolveTargets({ registry: url })
   const scheme = schemeOf(url, 'registry')
   const isCoordinator = canServeAs(scheme, 'coordination')
+  const lock = canServeAs(scheme, 'lock') ? url : undefined
   return {
     coordination: isCoordinator ? url : undefined,
     registry: url,
     hasRegistry: true,
     ...registryTargets([url], isCoordinator ? url : undefined, undefined),
-    lock: canServeAs(scheme, 'lock') ? url : undefined,
+    lock,
+    ids: lock,
     shared: isCoordinator,
     mq: canServeAs(scheme, 'mq') ? url : undefined,
     awaitsMq: false,

@@ -31,7 +31,7 @@ export type LocksTarget =
 
 /** Targets whose type shows that they issue fencing tokens. */
 type Fencing =
-  | `${'zookeeper' | 'fenbu' | 'etcd' | 'postgres' | 'postgresql'}://${string}`
+  | `${'zookeeper' | 'fenbu' | 'etcd' | 'postgres' | 'postgresql' | 'mysql' | 'mariadb'}://${string}`
   | `embedded:${string}`
   | { readonly postgres: PostgresClient }
 
@@ -39,8 +39,8 @@ type Fencing =
 export type LeaseOf<To> = [To] extends [Fencing] ? FencedLease : Lease
 
 /**
- * Creates the locks of the engine at a URL: `zookeeper://`, `fenbu://`, `etcd://`, `postgres://`, or `redis://` (no
- * fencing tokens). Does no I/O: the first lock connects, or call `ready()`.
+ * Creates the locks of the engine at a URL: `zookeeper://`, `fenbu://`, `etcd://`, `postgres://`, `mysql://`,
+ * `mariadb://`, or `redis://` (no fencing tokens). Does no I/O: the first lock connects, or call `ready()`.
  *
  * ```ts
  * const locks = connect('zookeeper://zk1:2181,zk2:2181/shop')
@@ -88,6 +88,9 @@ export function openEngine(
     case 'postgres':
     case 'postgresql':
       return postgresEngine(engineUrl(to), undefined, createTables)
+    case 'mysql':
+    case 'mariadb':
+      return mysqlEngine(engineUrl(to), createTables)
     case 'redis':
     case 'rediss':
     case 'valkey':
@@ -127,6 +130,13 @@ function postgresEngine(
   return new LazyEngine(shownTarget('postgres', to), async () => {
     const { PostgresLocks } = await import('./engines/postgres/postgres-locks.ts')
     return new PostgresLocks(to, schema, createTables)
+  })
+}
+
+function mysqlEngine(url: string, createTables: boolean): LockEngine {
+  return new LazyEngine(withoutCredentials(url), async () => {
+    const { MysqlLocks } = await import('./engines/mysql/mysql-locks.ts')
+    return new MysqlLocks(url, createTables)
   })
 }
 

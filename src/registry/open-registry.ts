@@ -1,6 +1,6 @@
 import { openCoordinationEngine } from '../coordination/shared.ts'
 import { withoutCredentials } from '../platform/base/index.ts'
-import { engineUrl, isPostgres, schemeOf } from '../platform/engines/index.ts'
+import { engineUrl, isMysql, isPostgres, schemeOf } from '../platform/engines/index.ts'
 import { isLogging, log } from '../platform/telemetry/index.ts'
 import { CacheFile, defaultCacheFolder } from './cache-file.ts'
 import type { RegistryDriver } from './driver.ts'
@@ -15,7 +15,8 @@ import { registryUrls } from './registry-urls.ts'
 
 /**
  * Opens the registry of a URL: `zookeeper://host:port/path`, `fenbu://host:port`, `redis://host`, `etcd://host`,
- * `consul://host`, `postgres://host/database`, or `static:service=host:port,host:port;other=dns:name:port`. With a list of URLs, instances register in
+ * `consul://host`, `postgres://host/database`, `mysql://host/database`, or
+ * `static:service=host:port,host:port;other=dns:name:port`. With a list of URLs, instances register in
  * all of them, and their lists are merged. Reads the cache file and does not wait for the registry. Fails with
  * `ENGINE_…` for an unsupported URL, and with `REGISTRY_URL_INVALID`.
  *
@@ -103,8 +104,8 @@ async function openLeaseStore(
   url: string,
   options: ResolvedRegistryOptions,
 ): Promise<LeaseStore> {
-  if (isPostgres(url))
-    return (await import('./leased/postgres/postgres-store.ts')).openPostgresStore(url, options)
+  if (isPostgres(url) || isMysql(url))
+    return (await import('./leased/sql/sql-store.ts')).openSqlStore(url, options)
   if (scheme === 'etcd') return (await import('./leased/etcd-store.ts')).openEtcdStore(url, options)
   if (scheme === 'consul') return (await import('./leased/consul-store.ts')).openConsulStore(url, options)
   return (await import('./leased/redis-store.ts')).openRedisStore(url, options)

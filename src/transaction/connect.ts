@@ -52,6 +52,7 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   const all = [...databases.values()]
   checkSchemaOption('transaction connect', schema, isPostgresLog(resolved.log) || all.some(isPostgres))
   checkThatLogIsApart(resolved)
+  keepConnectionForLog(resolved, databases)
   if (all.length > 1) await Promise.all(all.map(checkCanPrepare))
   await Promise.all(all.map(createIdentity))
   const identities = await identitiesOf(resolved.log, all)
@@ -106,6 +107,17 @@ function checkThatLogIsApart({ log, databases }: ResolvedTransactionsOptions): v
   const files = Object.values(databases).flatMap((handle) => ('path' in handle ? [handle.path] : []))
   if (file !== undefined && files.map(resolvedPath).includes(resolvedPath(file)))
     throw invalidOption('transaction connect', 'log', file, 'an SQLite file that is not one of the databases')
+}
+
+/** A transaction writes to the log while it holds its connection, so transactions must not fill a pool that is also the log. */
+function keepConnectionForLog(
+  { log }: ResolvedTransactionsOptions,
+  databases: ReadonlyMap<unknown, ResourceManager>,
+): void {
+  const admission = isPostgresLog(log) ? undefined : databases.get(log)?.pool?.admission
+  if (admission?.size === 1)
+    throw invalidOption('transaction connect', 'log', log, 'a URL, or a pool with more than one connection')
+  admission?.keepLastConnection()
 }
 
 function resolvedPath(path: string): string {

@@ -13,7 +13,7 @@ import { isSameObject } from '../platform/frameworks/index.ts'
 import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
 import type { EventTopic } from './outbox/event-topic.ts'
 import { RELAY_OPTIONS, resolveRelayOptions } from './outbox/relay-options.ts'
-import type { DatabaseHandle } from './resource/handle.ts'
+import type { DatabaseHandle, MysqlClient } from './resource/handle.ts'
 import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
 
 /** Options of `connect`. Times are in milliseconds. */
@@ -22,11 +22,13 @@ export interface TransactionsOptions {
    * The decision log. All processes that share databases must use the same one.
    *
    * - PostgreSQL: a URL, which may be that of one of the databases, or a connected `pg` client used for nothing else.
+   * - MySQL or MariaDB: a URL, which may be that of one of the databases, a pool of `mysql2/promise`, or a connection of it that is
+   *   used for nothing else. A URL needs the fewest round trips.
    * - SQLite: a URL (`sqlite:data/decisions.db`) or a result of `openSqlite`. It must not be one of the databases.
    * - Replicated: a cluster URL (`fenbu://a,b,c/shop`, `zookeeper://a,b,c/shop`) or a client such as
    *   `app.coordination`.
    */
-  readonly log: string | URL | PostgresClient | SqliteDatabase | CoordinationClient
+  readonly log: string | URL | PostgresClient | MysqlClient | SqliteDatabase | CoordinationClient
   /**
    * The participating databases by name: pools of `pg` or `mysql2`, clients of Prisma, Drizzle, TypeORM, Kysely or Knex
    * for PostgreSQL or MySQL, or results of `openSqlite`. A name has letters, digits, `_` and `-`. It must be the same in every process, because recovery finds databases by
@@ -155,7 +157,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
       WHERE,
       'log',
       typeof log === 'string' ? withoutCredentials(log) : log,
-      'the URL of a PostgreSQL database or an SQLite file, of fenbu or ZooKeeper, or a client of one of them',
+      'the URL of a PostgreSQL, MySQL or MariaDB database or an SQLite file, of fenbu or ZooKeeper, or a client of one of them (for MySQL, of mysql2/promise)',
     )
   const names = Object.keys(databases ?? {})
   if (names.length === 0) throw invalidOption(WHERE, 'databases', databases, '{ name: pool, … }')
@@ -191,10 +193,15 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
   }
 }
 
-/** The PostgreSQL driver accepts any string, and would connect to a MariaDB server or to its default host. */
+/** The PostgreSQL driver accepts any string, and would connect to its default host. */
 function isLog(log: unknown): boolean {
-  if (typeof log === 'string') return /^(postgres|postgresql|sqlite|fenbu|zookeeper|embedded):/.test(log)
-  return ['query', 'multi'].some((method) => method in Object(log))
+  if (typeof log === 'string')
+    return /^(postgres|postgresql|mysql|mariadb|sqlite|fenbu|zookeeper|embedded):/.test(log)
+
+  // The clients of `mysql2` with callbacks and those of the package `mariadb` have the same methods, but other results.
+  const has = (member: string): boolean => member in Object(log)
+  if ((has('getConnection') || has('beginTransaction')) && (has('promise') || has('batch'))) return false
+  return has('query') || has('multi')
 }
 
 function resolveKeys(keys: KeysOptions, databases: TransactionsOptions['databases']): Required<KeysOptions> {

@@ -49,8 +49,8 @@ const REPEATING_TIMERS = {
     'dal/runtime/source-connections.ts',
   ],
   'retries of an operation for which a caller or an accepted write waits': [
-    'lock/engines/postgres/queue-poller.ts',
-    'lock/engines/postgres/row-batcher.ts',
+    'lock/engines/sql/queue-poller.ts',
+    'lock/engines/sql/row-batcher.ts',
     'tools/cli/verbs/mq-watch.ts',
     'platform/engines/redis/redis.ts',
     'server/cluster/peers/cluster-node.ts',

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { VirtualTime } from '../../sim/simulator/index.ts'
-import { QueuePoller } from '../../src/lock/engines/postgres/queue-poller.ts'
+import { QueuePoller } from '../../src/lock/engines/sql/queue-poller.ts'
 
 const entry = (id) => ({ id, kind: 'exclusive' })
 

@@ -39,7 +39,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lock sends the whole backlog of one PostgreSQL row ahead of other locks',
-    file: 'src/lock/engines/postgres/row-batcher.ts',
+    file: 'src/lock/engines/sql/row-batcher.ts',
     find: 'row.pending.slice(0, REQUESTS_PER_ROW)',
     replace: 'row.pending',
     why: 'A burst of requests for one lock would make unrelated locks time out.',
@@ -191,7 +191,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lock queues a refused try-lock on PostgreSQL',
-    file: 'src/lock/engines/postgres/postgres-queues.ts',
+    file: 'src/lock/engines/sql/sql-queues.ts',
     find: 'isTry: change.isTry',
     replace: 'isTry: false',
     why: 'Refused attempts would refuse each other, and nobody would get the free lock.',
@@ -227,7 +227,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lock sends one PostgreSQL row at a time',
-    file: 'src/lock/engines/postgres/row-batcher.ts',
+    file: 'src/lock/engines/sql/row-batcher.ts',
     find: 'requests >= REQUESTS_PER_STATEMENT',
     replace: 'requests > 0',
     why: 'A burst of unrelated locks would time out on a distant database.',
@@ -236,7 +236,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lock fails all rows of a statement for one',
-    file: 'src/lock/engines/postgres/row-batcher.ts',
+    file: 'src/lock/engines/sql/row-batcher.ts',
     find: ", 'other']",
     replace: ']',
     why: 'One refused row would fail unrelated locks.',
@@ -282,7 +282,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lock keeps its token domain after the tables were emptied',
-    file: 'src/lock/engines/postgres/postgres-queues.ts',
+    file: 'src/lock/engines/sql/sql-queues.ts',
     find: 'else this.domain.adopt(domain)',
     replace: '',
     why: 'A fence would reject the tokens of some processes until they restart.',
@@ -291,7 +291,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lock polls slowly after its queue has moved',
-    file: 'src/lock/engines/postgres/queue-poller.ts',
+    file: 'src/lock/engines/sql/queue-poller.ts',
     find: ' || watch.first.position !== ahead.length',
     replace: '',
     why: 'After one slow holder, each handover would take 500 ms.',

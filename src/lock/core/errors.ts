@@ -34,7 +34,7 @@ export const LOCK_ERRORS: ErrorTable<LockErrorCode> = {
   LOCK_TABLE_UNUSABLE: {
     outcome: 'not-executed',
     meaning:
-      'A PostgreSQL database has lock tables in several schemas, or this role may not use the ones that it has.',
+      'The role or user may not use the lock tables, or a PostgreSQL database has them in several schemas.',
     remedy:
       'Run the grants in the message. With several schemas, merge the tables or name one: see the lock guide.',
   },
@@ -75,8 +75,9 @@ export const LOCK_ERRORS: ErrorTable<LockErrorCode> = {
   },
   LOCK_NOT_FENCED: {
     outcome: 'not-executed',
-    meaning: 'A fencing token is required but missing. Only exclusive locks have one, and Redis issues none.',
-    remedy: 'Use an engine with fencing tokens: a fenbu server, ZooKeeper, etcd or PostgreSQL.',
+    meaning:
+      'A fencing token is required but missing. Only exclusive locks have one, and Redis issues none. Counters and worker ids also get this error on an engine that can lose acknowledged writes.',
+    remedy: 'Use an engine with fencing tokens: a fenbu server, ZooKeeper, etcd, PostgreSQL or MySQL.',
   },
   LOCK_FENCED_OFF: {
     outcome: 'not-executed',

@@ -3,15 +3,24 @@
 import type { ZooKeeperEngine } from '../../coordination/shared.ts'
 import { unlessCode } from '../../platform/base/index.ts'
 import { etcdKeysBelow, etcdNameBelow, openEtcd } from '../../platform/engines/etcd/index.ts'
-import { engineUrl, schemeOf, type TlsOptions } from '../../platform/engines/index.ts'
+import {
+  classifySqlError,
+  engineUrl,
+  isMysql,
+  schemeOf,
+  type TlsOptions,
+} from '../../platform/engines/index.ts'
+import { openMysql } from '../../platform/engines/mysql/index.ts'
 import { openPostgres } from '../../platform/engines/postgres/index.ts'
 import { openRedis, redisScript } from '../../platform/engines/redis/index.ts'
 import { checkSchemaName, schemaParameterOf } from '../../platform/sql/index.ts'
 import type { QueueEntry } from '../core/index.ts'
 import * as etcd from './etcd/requests.ts'
+import { listMysqlQueues } from './mysql/mysql-rows.ts'
 import { lockSchemaOf } from './postgres/lock-tables.ts'
 import { lockStatements } from './postgres/statements.ts'
 import { keysOf, entriesOf as redisEntriesOf } from './redis/redis-session.ts'
+import type { StoredEntry } from './sql/lock-rows.ts'
 import { entriesOf, ROOT } from './zookeeper/layout.ts'
 
 /** A holder or waiter, with what its engine records about it. */
@@ -71,7 +80,7 @@ export function treeLockListing(engine: ZooKeeperEngine): LockListing {
   }
 }
 
-/** The listing of etcd, PostgreSQL or Redis. */
+/** The listing of etcd, PostgreSQL, MySQL or Redis. */
 export async function openLockListing(
   url: string,
   tls: TlsOptions | undefined,
@@ -79,6 +88,7 @@ export async function openLockListing(
 ): Promise<LockListing> {
   const scheme = schemeOf(url, 'lock')
   if (scheme === 'etcd') return etcdListing(engineUrl(url), tls, timeoutMs)
+  if (isMysql(url)) return await mysqlListing(engineUrl(url), timeoutMs)
   return await (scheme.startsWith('postgres')
     ? postgresListing(engineUrl(url), timeoutMs)
     : redisListing(engineUrl(url), tls, timeoutMs))
@@ -113,15 +123,31 @@ async function postgresListing(url: string, timeoutMs: number): Promise<LockList
       const rows = await engine.query<{ queue: string; places: string }>(lockStatements(schema).listAll, [], {
         timeoutMs,
       })
-      const parse = (places: string): readonly ListedEntry[] =>
-        (JSON.parse(places) as (QueueEntry & { token: string })[]).map((entry) => ({
-          ...entry,
-          token: BigInt(entry.token),
-        }))
-      return new Map(rows.map(({ queue, places }) => [queue, parse(places)]))
+      return new Map(rows.map(({ queue, places }) => [queue, listedOf(JSON.parse(places))]))
     },
     close: () => engine.close(),
   }
+}
+
+async function mysqlListing(url: string, timeoutMs: number): Promise<LockListing> {
+  const engine = await openMysql(url, 1)
+  return {
+    async queues() {
+      try {
+        const queues = await listMysqlQueues(engine, timeoutMs)
+        return new Map([...queues].map(([queue, entries]) => [queue, listedOf(entries)]))
+      } catch (error) {
+        // The first lock creates the tables.
+        if (classifySqlError('mysql', Object(error).cause) !== 'missing-table') throw error
+        return new Map()
+      }
+    },
+    close: () => engine.close(),
+  }
+}
+
+function listedOf(entries: readonly StoredEntry[]): readonly ListedEntry[] {
+  return entries.map((entry) => ({ ...entry, token: BigInt(entry.token) }))
 }
 
 async function redisListing(

@@ -32,8 +32,10 @@ export {
   withMysqlIdleLimit,
 } from './idle-limit.ts'
 export { openMssql } from './mssql.ts'
-export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
-export { mysqlRows, mysqlStatement } from './mysql/statements.ts'
+export type { MysqlEngine } from './mysql/engine.ts'
+export { mysqlDiskFindings, mysqlFindings, mysqlReplicationFindings } from './mysql/findings.ts'
+export { MYSQL_FAILS_IF_READ_ONLY, MYSQL_IS_READ_ONLY } from './mysql/read-only.ts'
+export { mysqlRows, mysqlStatement, mysqlTableOf } from './mysql/statements.ts'
 export { OwnedSockets } from './owned-sockets.ts'
 export { postgresFindings } from './postgres/findings.ts'
 export {
@@ -46,7 +48,15 @@ export {
 export { postgresLiteral, postgresStatement } from './postgres/literals.ts'
 export type { PostgresClient } from './postgres/postgres.ts'
 export { checkRedisClient, type RedisClient } from './redis/client.ts'
-export { canServeAs, isPostgres, isSecureRedis, notRunning, type Scheme, schemeOf } from './schemes.ts'
+export {
+  canServeAs,
+  isMysql,
+  isPostgres,
+  isSecureRedis,
+  notRunning,
+  type Scheme,
+  schemeOf,
+} from './schemes.ts'
 export {
   classifySqlError,
   isConnectionLimit,
@@ -65,5 +75,5 @@ export {
   sqlErrorFromCode,
   withMysqlMessage,
 } from './sql-errors.ts'
-export { TimeLimitError } from './time-limit.ts'
+export { TimeLimitError, withinTime } from './time-limit.ts'
 export { checkTls, unlessTlsRefused } from './tls-refusal.ts'

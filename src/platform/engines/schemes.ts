@@ -3,6 +3,7 @@ import type { EngineRole } from './engine.ts'
 import { engineError } from './errors.ts'
 
 type PostgresScheme = 'postgres' | 'postgresql'
+type MysqlScheme = 'mysql' | 'mariadb'
 type RedisScheme = 'redis' | 'rediss' | 'valkey' | 'valkeys'
 
 /** The URL schemes that support each role. */
@@ -16,8 +17,9 @@ interface SchemesByRole {
     | 'etcd'
     | 'consul'
     | PostgresScheme
+    | MysqlScheme
     | RedisScheme
-  readonly lock: 'zookeeper' | 'fenbu' | 'embedded' | 'etcd' | PostgresScheme | RedisScheme
+  readonly lock: 'zookeeper' | 'fenbu' | 'embedded' | 'etcd' | PostgresScheme | MysqlScheme | RedisScheme
   readonly limits: 'fenbu' | 'embedded' | RedisScheme
   readonly mq: 'amqp' | 'amqps' | 'fenbu' | 'embedded'
 }
@@ -41,13 +43,18 @@ const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
   consul: { roles: ['registry'], example: 'consul://localhost:8500' },
   postgres: { roles: ['registry', 'lock'], example: 'postgres://user@host/database' },
   postgresql: { roles: ['registry', 'lock'], example: 'postgresql://user@host/database' },
+  mysql: { roles: ['registry', 'lock'], example: 'mysql://user@host/database' },
+  mariadb: { roles: ['registry', 'lock'], example: 'mariadb://user@host/database' },
   redis: { roles: ['registry', 'lock', 'limits'], example: 'redis://cache:6379' },
   rediss: { roles: ['registry', 'lock', 'limits'], example: 'rediss://cache:6380' },
   valkey: { roles: ['registry', 'lock', 'limits'], example: 'valkey://cache:6379' },
   valkeys: { roles: ['registry', 'lock', 'limits'], example: 'valkeys://cache:6380' },
 }
 
-/** Well-known engines that support none of these roles in this version. They get a clearer error than a typo does. */
+/**
+ * Well-known engines that get `ENGINE_NOT_AVAILABLE` in a role that they do not support, which is clearer than the error of a typo.
+ * Released programs expect that code for MySQL too.
+ */
 const NOT_YET: ReadonlySet<string> = new Set(['mariadb', 'mysql', 'nacos', 'rabbitmq', 'sqlite'])
 
 /** Returns the scheme of a URL, and checks that it supports the role. */
@@ -60,12 +67,13 @@ export function schemeOf<Role extends EngineRole>(url: unknown, role: Role): Sch
       `${role} ${shownUrl(url)} is not a URL; write for example ${examples(role)}`,
     )
   if (!Object.hasOwn(SCHEMES, scheme)) throw unavailable(scheme, url as string, role)
-  if (!canServeAs(scheme as Scheme, role))
-    throw engineError(
-      'ENGINE_WRONG_ROLE',
-      `${scheme}: cannot serve as ${role} (${shownUrl(url)}); write for example ${examples(role)}`,
-    )
-  return scheme as SchemesByRole[Role]
+  if (canServeAs(scheme as Scheme, role)) return scheme as SchemesByRole[Role]
+
+  if (NOT_YET.has(scheme)) throw unavailable(scheme, url as string, role)
+  throw engineError(
+    'ENGINE_WRONG_ROLE',
+    `${scheme}: cannot serve as ${role} (${shownUrl(url)}); write for example ${examples(role)}`,
+  )
 }
 
 /** True if the scheme supports the role. */
@@ -105,6 +113,11 @@ function shownUrl(url: unknown): string {
 
 export function isPostgres(url: string): boolean {
   return /^\s*postgres(?:ql)?:/i.test(url)
+}
+
+/** True for the URLs of MySQL and MariaDB. */
+export function isMysql(url: string): boolean {
+  return /^\s*(?:mysql|mariadb):/i.test(url)
 }
 
 /** True for the URLs of Redis and Valkey that use TLS. */

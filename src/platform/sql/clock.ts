@@ -11,6 +11,9 @@ export const NOW_MS: Readonly<Record<SqlDialect, string>> = {
   sqlite: `cast((julianday('now') - 2440587.5) * 86400000 as integer)`,
 }
 
+/** MySQL: the start of the statement, in microseconds since 1970. */
+export const MYSQL_NOW_US = 'timestampdiff(microsecond, makedate(1970, 1), utc_timestamp(6))'
+
 // `date_part` computes in floating point, which is faster than the `numeric` of `extract`.
 
 /** PostgreSQL: the start of the statement, so that a row counts as expired either everywhere in it or nowhere. */

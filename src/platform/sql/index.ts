@@ -1,9 +1,9 @@
 // The definitions of fenbu's tables, their creation and the database's clock. This file loads no adapter of an ORM.
 
-export { CLOCK_MS, NOW_MS, STATEMENT_MS, STATEMENT_US } from './clock.ts'
+export { MYSQL_IS_READ_ONLY } from '../engines/index.ts'
+export { CLOCK_MS, MYSQL_NOW_US, NOW_MS, STATEMENT_MS, STATEMENT_US } from './clock.ts'
 export { warningOfWait } from './lock-wait.ts'
 export { lacksPrivilege, rethrowXaRecoverError } from './privileges.ts'
-export { MYSQL_IS_READ_ONLY } from './read-only.ts'
 export {
   checkSchemaName,
   indexed,
@@ -14,6 +14,7 @@ export {
   schemaParameterOf,
   type TableDefinition,
 } from './tables/definitions.ts'
+export { findOrCreateMysqlTables } from './tables/mysql-creation.ts'
 export {
   createOnce,
   createSchema,

@@ -1,12 +1,13 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
 import {
   classifySqlError,
+  MYSQL_FAILS_IF_READ_ONLY,
   mysqlReadOnlyError,
   mysqlRows,
   type SqlErrorKind,
 } from '../../platform/engines/index.ts'
 import { openTimedMysqlPool } from '../../platform/engines/mysql/index.ts'
-import { MYSQL_IS_READ_ONLY, NOW_MS } from '../../platform/sql/index.ts'
+import { NOW_MS } from '../../platform/sql/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'
@@ -42,18 +43,14 @@ export async function openMysqlBackend(
 }
 
 /**
- * Adds a query block that returns no row on a primary. On a read-only server its subquery has two rows, so the statement fails
- * for every account, also if no session matches, and the pool replaces its connections to find the primary.
+ * Adds a query block that returns no row on a primary. On a read-only server the statement fails, also if no session matches.
  *
  * A proxy that splits reads sends a statement that ends in `for update` to the primary. The clause applies only to the last
  * block, which has no table. The read therefore locks nothing, and neither waits for a write nor deadlocks with one.
- *
- * Writes have no such check: with `binlog_format = STATEMENT`, a replica would evaluate it and stop replicating.
  */
 function notOnStandby(read: string, columns: number): string {
   const nulls = new Array(columns).fill('null').join(', ')
-  const check = `(select 1 union all select 1 from dual where ${MYSQL_IS_READ_ONLY}) = 0`
-  return `${read} union all select ${nulls} from dual where ${check} for update`
+  return `${read} union all select ${nulls} from dual where ${MYSQL_FAILS_IF_READ_ONLY} = 0 for update`
 }
 
 /** Only `notOnStandby` has a subquery. The server's message about its rows would not name the cause. */

@@ -1,7 +1,8 @@
 import type { CoordinationClient } from '../../coordination/shared.ts'
 import { normalizeUrl } from '../../platform/base/index.ts'
-import type { PostgresClient } from '../../platform/engines/index.ts'
+import { isMysql, type PostgresClient } from '../../platform/engines/index.ts'
 import type { TransactionsOptions } from '../options.ts'
+import type { MysqlClient } from '../resource/handle.ts'
 import { IDENTITY } from '../resource/postgres/dialect.ts'
 import { openSqlite, SqliteFile } from '../resource/sqlite/sqlite-file.ts'
 import type { DecisionLog, DecisionLogView } from './decision-log.ts'
@@ -21,14 +22,20 @@ export async function openDecisionLog(
   setup: PostgresLogSetup = {},
 ): Promise<DecisionLog & Pick<DecisionLogView, 'coordinators'>> {
   const log = normalizeUrl<GivenLog>(given)
-  const [tree, file] = [treeOf(log), fileOf(log)]
-  if (setup.lastAgent && (tree ?? file)) throw noLastAgent(setup.lastAgent.name)
+  const tree = treeOf(log)
+  const file = fileOf(log)
+  const mysql = mysqlOf(log)
+  if (setup.lastAgent && (tree ?? file ?? mysql)) throw noLastAgent(setup.lastAgent.name)
 
   if (tree !== undefined) {
     const { ZooKeeperDecisionLog } = await import('./zookeeper/decision-log.ts')
     return ZooKeeperDecisionLog.open(tree, databases, leaseMs)
   }
   if (file !== undefined) return SqliteDecisionLog.open(file, databases, leaseMs)
+  if (mysql !== undefined) {
+    const { MysqlDecisionLog } = await import('./mysql/decision-log.ts')
+    return MysqlDecisionLog.open(mysql, databases, leaseMs, setup.createTables)
+  }
   const { PostgresDecisionLog } = await import('./postgres/decision-log.ts')
   return PostgresDecisionLog.open(log as string | PostgresClient, databases, leaseMs, setup)
 }
@@ -47,13 +54,15 @@ export async function viewDecisionLog(
   }
   const file = fileOf(log)
   if (file !== undefined) return SqliteDecisionLog.open(file, [], 0)
+  const mysql = mysqlOf(log)
+  if (mysql !== undefined) return (await import('./mysql/log-view.ts')).MysqlLogView.open(mysql)
   const { PostgresLogView } = await import('./postgres/decision-log.ts')
   return PostgresLogView.open(log as string | PostgresClient, schema, databases)
 }
 
 export function isPostgresLog(given: GivenLog): boolean {
   const log = normalizeUrl<GivenLog>(given)
-  return (treeOf(log) ?? fileOf(log)) === undefined
+  return (treeOf(log) ?? fileOf(log) ?? mysqlOf(log)) === undefined
 }
 
 /** An id that distinguishes a log from its copies. Undefined if the store offers none. */
@@ -72,6 +81,8 @@ export async function identityOfLog(given: GivenLog): Promise<string | undefined
     const opened = await openSqlite(file)
     return identityOfFile(opened).finally(() => opened.close())
   }
+  const mysql = mysqlOf(log)
+  if (mysql !== undefined) return (await import('./mysql/log-view.ts')).identityOfMysqlLog(mysql)
   const { openPostgres } = await import('../../platform/engines/postgres/index.ts')
   const engine = await openPostgres(log as string | PostgresClient)
   const [row] = await engine.query<{ id: string }>(IDENTITY).finally(() => engine.close())
@@ -84,8 +95,14 @@ function treeOf(log: Log): string | CoordinationClient | undefined {
   return 'multi' in log ? log : undefined
 }
 
-/** The SQLite URL or file. Undefined if the log is in PostgreSQL. */
+/** The SQLite URL or file. Undefined if the log is elsewhere. */
 function fileOf(log: Log): string | SqliteFile | undefined {
   const isFile = typeof log === 'string' ? log.startsWith('sqlite:') : log instanceof SqliteFile
   return isFile ? (log as string | SqliteFile) : undefined
+}
+
+/** The URL of MySQL or MariaDB, or a pool or a connection of `mysql2`. Undefined if the log is elsewhere. */
+function mysqlOf(log: Log): string | MysqlClient | undefined {
+  if (typeof log === 'string') return isMysql(log) ? log : undefined
+  return 'getConnection' in log || 'beginTransaction' in log ? log : undefined
 }

@@ -1,42 +1,9 @@
 import { nodeTimers } from '../../platform/engines/index.ts'
 import type { Decision, Saga, SagaStep } from '../core/index.ts'
 import type { SagaLog, WaitingSaga } from './saga-log.ts'
+import { BY_INDEX, type SagaEntry, type SagaTable } from './saga-table.ts'
 import { AHEAD_MS_MAX, workLeaseMsOf } from './work-lease.ts'
 import { WriteBatcher } from './write-batcher.ts'
-
-interface QueryHints {
-  /** The name of a frequent statement, which is worth preparing. */
-  readonly name?: string
-  /** True for a statement on many rows. The statistics usually describe an almost empty log, which the planner would scan. */
-  readonly byIndex?: boolean
-}
-
-const BY_INDEX: QueryHints = { byIndex: true }
-
-/** Runs one statement; parameters are `$1`, `$2` and so on. */
-export type Query = <Row>(
-  text: string,
-  values: readonly unknown[],
-  hints?: QueryHints,
-) => Promise<readonly Row[]>
-
-/** The SQL that differs between dialects. */
-export interface SagaSql {
-  /** Expression for the current time, in whole ms since 1970. */
-  readonly nowMs: string
-  /** Expression that each write returns, and that makes its commit synchronous. */
-  readonly onDisk: string
-  /** Table expression for the JSON object in `$1`, with the text columns `key` and `value`. */
-  readonly entries: string
-  /** The clauses after the table's name that find, by primary key, the sagas whose gids are keys of that object. */
-  readonly listed: string
-  /** Condition for the sagas without a due time. It must use the index. */
-  readonly isOpen: string
-}
-
-/** A saga without `decision` is open. `steps` is JSON. `due_ms` is the end of the work lease or of the retry delay. */
-export const SAGA_COLUMNS = `gid text primary key, begun_ms bigint not null, steps text not null, decision text,
-  attempt bigint not null default 0, due_ms bigint, problem text`
 
 interface Row {
   readonly gid: string
@@ -47,8 +14,6 @@ interface Row {
   readonly age_ms: string
   readonly problem: string | null
 }
-
-type Entry = readonly [gid: string, steps: string]
 
 /** The position at which a poll starts: after the first `skipped` of the sagas that are due from `dueMs` on. */
 interface Cursor {
@@ -67,46 +32,50 @@ const BATCHED_LENGTH_MAX = 64 * 1024
 /** Delay of a deletion, in ms, so that it shares a statement with others. No transaction waits for it. */
 const FORGET_MS = 100
 
-/** The saga log in the table `fenbu_saga`, for PostgreSQL and SQLite. Concurrent sagas share their insert and their deletion. */
+/** The saga log in the table `fenbu_saga`. Concurrent sagas share their insert and their deletion. */
 export class SqlSagaLog implements SagaLog {
-  readonly #query: Query
-  readonly #sql: SagaSql
+  readonly #table: SagaTable
   readonly #columns: string
   readonly #workLeaseMs: number
   /** It follows the sagas at the head of the queue whose steps this process has not defined. */
   #cursor = START
-  readonly #inserts = new WriteBatcher((sagas: readonly Entry[]) => this.#insert(sagas), setImmediate)
+  readonly #inserts = new WriteBatcher(
+    (sagas: readonly SagaEntry[]) => this.#table.insert(sagas),
+    setImmediate,
+  )
   readonly #deletions = new WriteBatcher(
-    (sagas: readonly Entry[]) => this.#delete(sagas),
+    (gids: readonly string[]) => this.#table.delete(gids),
     (start) => nodeTimers.after(FORGET_MS, start),
   )
 
-  constructor(query: Query, sql: SagaSql, leaseMs: number) {
+  constructor(table: SagaTable, leaseMs: number) {
     this.#workLeaseMs = workLeaseMsOf(leaseMs)
-    this.#query = query
-    this.#sql = sql
-    this.#columns = `gid, steps, decision, cast(attempt as text) as attempt, cast(${sql.nowMs} - begun_ms as text) as age_ms, problem`
+    this.#table = table
+    const { nowMs, textType } = table
+    this.#columns = `gid, steps, decision, cast(attempt as ${textType}) as attempt, cast(${nowMs} - begun_ms as ${textType}) as age_ms, problem`
   }
 
   async add(gid: string, steps: readonly SagaStep[]): Promise<boolean> {
     const entry = [gid, JSON.stringify(steps)] as const
     if (steps.at(-1)!.number === 1) {
-      const inserted = entry[1].length > BATCHED_LENGTH_MAX ? this.#insert([entry]) : this.#inserts.add(entry)
+      const inserted =
+        entry[1].length > BATCHED_LENGTH_MAX ? this.#table.insert([entry]) : this.#inserts.add(entry)
       return (await inserted).delete(gid)
     }
-    const text = `update fenbu_saga set steps = $2 where gid = $1 and decision is null returning gid, ${this.#sql.onDisk}`
-    return (await this.#query(text, entry)).length > 0
+    const text = 'update fenbu_saga set steps = $2 where gid = $1 and decision is null'
+    return (await this.#table.update(text, entry)).length > 0
   }
 
   async decide(gid: string, decision: Decision, steps?: readonly SagaStep[]): Promise<Saga | undefined> {
     const text = `update fenbu_saga set decision = $2, steps = coalesce($3, steps), ${this.#leaseSql} where gid = $1 and decision is null`
-    const [row] = await this.#write(text, [gid, decision, steps ? JSON.stringify(steps) : null])
+    // An open saga has had no attempt.
+    const [row] = await this.#write(text, [gid, decision, steps ? JSON.stringify(steps) : null], 1)
     return row && sagaOf(row)
   }
 
   async decisionOf(gid: string): Promise<Decision | undefined> {
     const text = 'select decision from fenbu_saga where gid = $1'
-    const [row] = await this.#query<Pick<Row, 'decision'>>(text, [gid])
+    const [row] = await this.#table.select<Pick<Row, 'decision'>>(text, [gid])
     return row?.decision ?? undefined
   }
 
@@ -121,7 +90,9 @@ export class SqlSagaLog implements SagaLog {
     if (page.length < PAGE) this.#cursor = START
 
     const text = `update fenbu_saga set ${this.#leaseSql} where gid = $1 and attempt = $2`
-    const taken = await Promise.all(known.map(({ gid, attempt }) => this.#write(text, [gid, attempt])))
+    const taken = await Promise.all(
+      known.map(({ gid, attempt }) => this.#write(text, [gid, attempt], attempt + 1)),
+    )
     return taken.flat().map(sagaOf)
   }
 
@@ -131,30 +102,33 @@ export class SqlSagaLog implements SagaLog {
     delayMs: number,
     problem: string,
   ): Promise<void> {
-    const text = `update fenbu_saga set steps = $3, due_ms = ${this.#sql.nowMs} + $4, problem = $5, decision = $6
+    const text = `update fenbu_saga set steps = $3, due_ms = ${this.#table.nowMs} + $4, problem = $5, decision = $6
       where gid = $1 and attempt = $2`
-    await this.#write(text, [gid, attempt, JSON.stringify(left), delayMs, problem, decision])
+    await this.#write(text, [gid, attempt, JSON.stringify(left), delayMs, problem, decision], attempt)
   }
 
   async forget(gid: string): Promise<void> {
-    await this.#deletions.add([gid, ''])
+    await this.#deletions.add(gid)
   }
 
   gids(limit: number): Promise<readonly string[]> {
     return this.#gids(`order by gid limit ${limit}`)
   }
 
-  existing(gids: readonly string[]): Promise<readonly string[]> {
-    return this.#gids(this.#sql.listed, [jsonOf(gids.map((gid) => [gid, '']))])
+  async existing(gids: readonly string[]): Promise<readonly string[]> {
+    return (await this.#table.existing(gids)).map(({ gid }) => gid)
   }
 
   /** Only an open saga has no due time, and that column has an index. */
   undecided(): Promise<readonly string[]> {
-    return this.#gids(`where ${this.#sql.isOpen} and decision is null`)
+    return this.#gids(`where ${this.#table.isOpen} and decision is null`)
   }
 
   async waiting(): Promise<readonly WaitingSaga[]> {
-    const rows = await this.#query<Row>(`select ${this.#columns} from fenbu_saga order by begun_ms, gid`, [])
+    const rows = await this.#table.select<Row>(
+      `select ${this.#columns} from fenbu_saga order by begun_ms, gid`,
+      [],
+    )
     return rows.map((row) => ({
       ...sagaOf(row),
       decision: row.decision ?? undefined,
@@ -167,58 +141,40 @@ export class SqlSagaLog implements SagaLog {
    * order of the index. The clock can bound such a scan only as a subquery, and the addition keeps the cursor from doing so.
    */
   #duePage(): Promise<readonly (Row & { readonly due: string })[]> {
-    const { nowMs } = this.#sql
+    const { nowMs, textType } = this.#table
     const { dueMs, skipped } = this.#cursor
     const first = (condition: string): string =>
       `select * from (select * from fenbu_saga where ${condition} order by due_ms limit ${skipped + PAGE}) as page`
 
-    const text = `select ${this.#columns}, cast(due_ms as text) as due from (
+    const text = `select ${this.#columns}, cast(due_ms as ${textType}) as due from (
       ${first(`due_ms >= $1 and due_ms <= (select ${nowMs})`)}
       union all ${first(`due_ms > (select ${nowMs} + ${AHEAD_MS_MAX}) and due_ms + 0 >= $1`)}
     ) as ranges limit ${PAGE} offset ${skipped}`
-    return this.#query(text, [dueMs], BY_INDEX)
+    return this.#table.select(text, [dueMs], BY_INDEX)
   }
 
-  /** Returns the gids that were new. */
-  async #insert(sagas: readonly Entry[]): Promise<Set<string>> {
-    const { nowMs, onDisk, entries } = this.#sql
-    const text = `insert into fenbu_saga (gid, steps, begun_ms) select key, value, ${nowMs} from ${entries} where true
-      on conflict do nothing returning gid, ${onDisk}`
-    const rows = await this.#query<Pick<Row, 'gid'>>(text, [jsonOf(sagas)], { name: 'fenbu_add' })
-    return new Set(rows.map(({ gid }) => gid))
-  }
-
-  #delete(sagas: readonly Entry[]): Promise<unknown> {
-    const text = `delete from fenbu_saga ${this.#sql.listed}`
-    return this.#query(text, [jsonOf(sagas)], BY_INDEX)
-  }
-
-  async #gids(clauses: string, values: readonly string[] = []): Promise<readonly string[]> {
-    const rows = await this.#query<Pick<Row, 'gid'>>(
+  async #gids(clauses: string): Promise<readonly string[]> {
+    const rows = await this.#table.select<Pick<Row, 'gid'>>(
       `select gid from fenbu_saga ${clauses}`,
-      values,
+      [],
       BY_INDEX,
     )
     return rows.map(({ gid }) => gid)
   }
 
   get #leaseSql(): string {
-    return `attempt = attempt + 1, due_ms = ${this.#sql.nowMs} + ${this.#workLeaseMs}`
+    return `attempt = attempt + 1, due_ms = ${this.#table.nowMs} + ${this.#workLeaseMs}`
   }
 
-  #write(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
-    return this.#query<Row>(`${text} returning ${this.#columns}, ${this.#sql.onDisk}`, values)
+  /** `attempt`: that of the saga after the update. */
+  #write(text: string, values: readonly unknown[], attempt: number): Promise<readonly Row[]> {
+    return this.#table.update<Row>(text, values, { columns: this.#columns, attempt })
   }
 }
 
 /** Moves the cursor past one saga. */
 function advanced(cursor: Cursor, dueMs: number): Cursor {
   return { dueMs, skipped: dueMs === cursor.dueMs ? cursor.skipped + 1 : 1 }
-}
-
-/** Written by hand, because an object with new keys each time costs V8 a new hidden class for each. */
-function jsonOf(sagas: readonly Entry[]): string {
-  return `{${sagas.map(([gid, steps]) => `${JSON.stringify(gid)}:${JSON.stringify(steps)}`)}}`
 }
 
 function sagaOf({ gid, steps, decision, attempt, age_ms: ageMs }: Row): Saga {

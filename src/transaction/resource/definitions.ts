@@ -4,6 +4,7 @@ import type { SqlDialect } from '../../platform/engines/index.ts'
 import type { ModuleTables, TableDefinition } from '../../platform/sql/index.ts'
 import { indexed, inEachDialect } from '../../platform/sql/index.ts'
 import { failureColumns, TABLE_SQL } from '../../platform/sql/internal.ts'
+import { LOG_TABLES as MYSQL_LOG } from '../log/mysql/tables.ts'
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'
 import { LOG_TABLES as SQLITE_LOG } from '../log/sqlite/decision-log.ts'
 import { IDENTITY_TABLE as SQLITE_LOG_IDENTITY } from '../log/sqlite/identity.ts'
@@ -37,6 +38,7 @@ export const TRANSACTION_TABLES: ModuleTables = inEachDialect((dialect) => [
 
 export const LOG_TABLES: ModuleTables = {
   postgres: POSTGRES_LOG,
+  mysql: MYSQL_LOG,
   sqlite: [...SQLITE_LOG, SQLITE_LOG_IDENTITY],
 }
 

@@ -13,6 +13,16 @@ export interface MysqlPool {
   getConnection(): Promise<any>
 }
 
+/** The members that fenbu uses of a `Connection` of `mysql2/promise`. */
+export interface MysqlConnection {
+  // biome-ignore lint/suspicious/noExplicitAny: the driver's own overloads.
+  query(...args: any[]): Promise<any>
+  beginTransaction(): Promise<void>
+}
+
+/** A client of `mysql2/promise` that can hold the decision log. */
+export type MysqlClient = MysqlPool | MysqlConnection
+
 /** The members that fenbu uses of a Kysely instance. */
 export interface KyselyInstance {
   connection(): {

@@ -15,7 +15,7 @@ const BOUNDS = {
   'rpc/core/services/definitions.js': { DEFINITIONS_MAX: 10 },
   'rpc/telemetry/called-methods.js': { METHODS_MAX: 10 },
   'server/data-sets/core/cp/history.js': { HISTORY_BYTES_MAX: 4_096 },
-  'transaction/log/postgres/decision-log.js': { ENDED_MAX: 1 },
+  'transaction/log/sql-lease.js': { ENDED_MAX: 1 },
   'transaction/log/sql-saga-log.js': { FORGET_MS: 0 },
   'transaction/log/zookeeper/lease.js': { ENDED_MAX: 1 },
   'transaction/resource/postgres/prepared-statements.js': { STATEMENTS_MAX: 4 },

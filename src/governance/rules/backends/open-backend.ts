@@ -1,5 +1,11 @@
 import { openCoordinationEngine } from '../../../coordination/shared.ts'
-import { engineError, engineUrl, schemeOf, type TlsOptions } from '../../../platform/engines/index.ts'
+import {
+  engineError,
+  engineUrl,
+  isMysql,
+  schemeOf,
+  type TlsOptions,
+} from '../../../platform/engines/index.ts'
 import type { RulePaths } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
 import { treeBackend } from './tree.ts'
@@ -16,8 +22,11 @@ export async function openBackend(
       throw engineError('ENGINE_WRONG_ROLE', `${scheme}: cannot store rules; name a server`)
     case 'postgres':
     case 'postgresql':
+    case 'mysql':
+    case 'mariadb':
       throw engineError(
-        'ENGINE_WRONG_ROLE',
+        // Released programs expect these codes.
+        isMysql(url) ? 'ENGINE_NOT_AVAILABLE' : 'ENGINE_WRONG_ROLE',
         `${scheme}: cannot store rules; keep them in a file with rulesFromFile, or on fenbu, ZooKeeper, Redis, etcd or Consul`,
       )
     case 'etcd': {

@@ -1,5 +1,5 @@
 import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
-import type { ModuleTables, TableDefinition } from '../../../platform/sql/index.ts'
+import type { TableDefinition } from '../../../platform/sql/index.ts'
 import { findOrCreateTables } from '../../../platform/sql/index.ts'
 import { lockError } from '../../core/index.ts'
 
@@ -34,9 +34,10 @@ const TABLES: readonly TableDefinition[] = [
   },
 ]
 
-export const LOCK_TABLES: ModuleTables = {
-  postgres: TABLES.map((table) => ({ ...table, isOnePerDatabase: true })),
-}
+export const POSTGRES_LOCK_TABLES: readonly TableDefinition[] = TABLES.map((table) => ({
+  ...table,
+  isOnePerDatabase: true,
+}))
 
 /**
  * Returns the quoted schema of the database's lock tables, and creates them if there are none. `named` restricts the search to

@@ -1,11 +1,12 @@
 import { propertyOf } from '../../../platform/base/index.ts'
 import { classifySqlError, type PostgresClient } from '../../../platform/engines/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
+import { SqlQueues } from '../sql/sql-queues.ts'
+import { SqlLockSession } from '../sql/sql-session.ts'
 import { type LockConnections, openLockConnections } from './lock-connections.ts'
 import { lockSchemaOf } from './lock-tables.ts'
-import { PostgresQueues } from './postgres-queues.ts'
 import { PostgresRecords } from './postgres-records.ts'
-import { PostgresLockSession, type SchemaAccess } from './postgres-session.ts'
+import { PostgresRows } from './postgres-rows.ts'
 import { lockStatements } from './statements.ts'
 
 /** Lock driver for one PostgreSQL database. */
@@ -14,7 +15,7 @@ export class PostgresLocks implements LockDriver {
   readonly #schema: string | undefined
   readonly #createsTables: boolean
   /** Each session looks for the tables again, because they may have been dropped or moved. */
-  readonly #bySchema = new Map<string, SchemaAccess>()
+  readonly #bySchema = new Map<string, { readonly queues: SqlQueues; readonly records: PostgresRecords }>()
   #connections: Promise<LockConnections> | undefined
   #opened: LockConnections | undefined
 
@@ -38,14 +39,13 @@ export class PostgresLocks implements LockDriver {
 
     const statements = lockStatements(schema)
     const access = this.#bySchema.get(schema) ?? {
-      statements,
-      queues: new PostgresQueues(engine, statements),
+      queues: new SqlQueues(new PostgresRows(connections, statements)),
       records: new PostgresRecords(engine, statements),
     }
     this.#bySchema.set(schema, access)
 
     await access.queues.domain.load()
-    return new PostgresLockSession(connections, access, ttlMs)
+    return new SqlLockSession(access.queues, access.records, ttlMs)
   }
 
   /** The application's client stays with a demoted primary, so the application must get that error. */

@@ -1,6 +1,6 @@
 import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
-import { RowBatcher } from './row-batcher.ts'
+import { RowBatcher } from '../sql/row-batcher.ts'
 import type { LockStatements } from './statements.ts'
 
 interface Write {
@@ -16,7 +16,8 @@ export class PostgresRecords implements RecordStore {
   readonly #additions: RowBatcher<number, number | undefined>
 
   constructor(engine: PostgresEngine, statements: LockStatements) {
-    this.#loads = new RowBatcher(engine.url, {
+    const database = { url: engine.url, dialect: 'postgres' } as const
+    this.#loads = new RowBatcher(database, {
       async send(requests) {
         const keys = [...requests.keys()]
         const rows = await engine.query<VersionedRecord & { key: string }>(statements.loadRecords, [keys])
@@ -25,7 +26,7 @@ export class PostgresRecords implements RecordStore {
       },
     })
 
-    this.#writes = new RowBatcher(engine.url, {
+    this.#writes = new RowBatcher(database, {
       // Each write must see the version that the one before it left.
       conflicts: () => true,
       async send(requests) {
@@ -42,7 +43,7 @@ export class PostgresRecords implements RecordStore {
       },
     })
 
-    this.#additions = new RowBatcher(engine.url, {
+    this.#additions = new RowBatcher(database, {
       // Each addition needs a sum of its own.
       conflicts: () => true,
       async send(requests) {

@@ -1,6 +1,5 @@
 import { POSTGRES_ON_DISK, postgresLiteral } from '../../../platform/engines/index.ts'
 import { CLOCK_MS, creationLock, STATEMENT_MS, STATEMENT_US } from '../../../platform/sql/index.ts'
-import type { QueueEntry } from '../../core/index.ts'
 
 /**
  * The statements on the lock tables of one schema. Each queue is one row, changed atomically. Its column `places` holds
@@ -42,18 +41,6 @@ interface Write {
   readonly one: string
   /** Skips the rows that are locked, and leaves them out of its result. */
   readonly several: string
-}
-
-/** The changes that one statement makes to one queue. */
-export interface RowChange {
-  /** Ids of the entries to remove. */
-  readonly remove: string[]
-  /** Ids of the entries to mark as granted. */
-  readonly grant: string[]
-  /** The new TTL in ms, by id. */
-  readonly renew: Record<string, number>
-  /** Appended last, in this order. An entry is left out if it exists, or if it is a try-lock that would have to wait. */
-  readonly add: { readonly entry: QueueEntry; readonly ttlMs: number; readonly isTry: boolean }[]
 }
 
 /**

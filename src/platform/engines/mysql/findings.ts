@@ -59,6 +59,26 @@ export async function mysqlDiskFindings(ask: RunQuery): Promise<readonly Finding
 }
 
 /**
+ * Finds a primary that has fallen back from semi-synchronous replication. It is only advice, because the server works. MySQL
+ * names the variables with `source` or `master`, depending on the plugin, and any account may read them.
+ */
+export async function mysqlReplicationFindings(ask: RunQuery): Promise<readonly Finding[]> {
+  const isOn = async (kind: 'variables' | 'status', suffix: string): Promise<boolean> => {
+    const names = `'rpl_semi_sync_source_${suffix}', 'rpl_semi_sync_master_${suffix}'`
+    const rows = await ask<{ Value: string }>(`show global ${kind} where variable_name in (${names})`)
+    return rows.some(({ Value }) => Value === 'ON')
+  }
+  return found([
+    {
+      is: (await isOn('variables', 'enabled')) && !(await isOn('status', 'status')),
+      severity: 'advice',
+      what: 'semi-synchronous replication has fallen back to asynchronous: a failover can lose commit decisions, saga steps and ids that were acknowledged',
+      todo: 'reconnect a replica, and do not fail over until it has caught up',
+    },
+  ])
+}
+
+/**
  * Finds the privileges that the user has on no table of the URL's database. They are only advice: the user may be meant for reading. `show grants`
  * includes the active roles, which the tables of `information_schema` do not.
  */

@@ -9,6 +9,13 @@ export function mysqlStatement(text: string, values: readonly unknown[]): string
   return inlineParameters(text, 'mysql', values, literalOf)
 }
 
+/** A derived table that holds these rows, of which there must be at least one. MySQL and MariaDB share no syntax for `values`. */
+export function mysqlTableOf(rows: readonly Readonly<Record<string, string | number>>[]): string {
+  const selectOf = (row: Readonly<Record<string, unknown>>): string =>
+    `select ${Object.entries(row).map(([name, value]) => `${literalOf(value)} as ${name}`)}`
+  return `(${rows.map(selectOf).join(' union all ')})`
+}
+
 /** Returns the rows of a result, with binary columns decoded as strings. */
 export function mysqlRows<Row>(result: unknown): readonly Row[] {
   // A statement without rows returns a header object.

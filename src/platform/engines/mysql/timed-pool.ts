@@ -7,27 +7,36 @@ import { withinTime } from '../time-limit.ts'
 import { type MysqlConnection, mysqlQuery, mysqlSetup, openMysqlPool } from './mysql.ts'
 import { mysqlStatement } from './statements.ts'
 
-interface TimedPool {
+export interface QueryLimits {
+  /** Replaces the pool's time limit in this process, but not in the server. */
+  readonly timeoutMs?: number
+  /** Called once there is a connection. If it throws, the statement is not sent. */
+  beforeSend?(): void
+}
+
+export interface TimedPool {
   /** The most connections that the pool opens. */
   readonly size: number
+  /** See `Engine.problem`. */
+  readonly problem: Error | undefined
   /** Runs a statement as a transaction of its own. Rejects with the driver's error, or at the time limit. */
-  query(text: string, values?: readonly unknown[]): Promise<unknown>
+  query(text: string, values?: readonly unknown[], limits?: QueryLimits): Promise<unknown>
   bytesRead(): number
   /** `silentMs`: the time for which the caller has already waited for an answer. */
   end(silentMs?: number): Promise<void>
 }
 
 /**
- * A pool with a time limit for connecting and for each statement. `setup` says when the settings of `mysqlSetup` are sent: once
- * for each connection, or before each statement, which then fails with them.
+ * A pool with a time limit for connecting and for each statement. `setup` says when `setupSql` is sent: once
+ * for each connection, or before each statement, which then fails with it.
  */
 export async function openTimedMysqlPool(
   url: string,
   timeoutMs: number,
   setup: 'connection' | 'statement',
   size = 10,
+  setupSql: string = mysqlSetup(timeoutMs),
 ): Promise<TimedPool> {
-  const setupSql = mysqlSetup(timeoutMs)
   const sockets = new OwnedSockets()
   // The driver ignores a parameter of the URL if it is also given as an option.
   const limit = /[?&]connectionLimit=/.test(url) ? {} : { connectionLimit: size }
@@ -40,12 +49,12 @@ export async function openTimedMysqlPool(
   const log = new ConnectionLog('mysql', withoutCredentials(url))
   pool.on('connection', () => log.connected())
   const health = new PoolHealth('mysql')
-  const connect = async (): Promise<MysqlConnection> => {
+  const connect = async (limitMs: number): Promise<MysqlConnection> => {
     for (;;) {
       const waiting = pool.getConnection()
-      const pooled = await withTimeout(peerTimers, timeoutMs, waiting, () => {
+      const pooled = await withTimeout(peerTimers, limitMs, waiting, () => {
         waiting.then((late) => late.release()).catch(() => {})
-        throw new Error(`no connection within ${timeoutMs} ms`)
+        throw new Error(`no connection within ${limitMs} ms`)
       })
       if (!health.isRetired(pooled.connection)) return pooled
       pooled.destroy()
@@ -53,14 +62,24 @@ export async function openTimedMysqlPool(
   }
   return {
     size: pool.pool.config.connectionLimit || Number.POSITIVE_INFINITY,
-    async query(text, values = []) {
-      const pooled = await connect().catch((error: unknown) => {
+    get problem() {
+      return log.problem
+    },
+    async query(text, values = [], { timeoutMs: limitMs = timeoutMs, beforeSend } = {}) {
+      const pooled = await connect(Math.min(limitMs, timeoutMs)).catch((error: unknown) => {
         log.failed(error)
         throw error
       })
+      try {
+        beforeSend?.()
+      } catch (error) {
+        pooled.release()
+        throw error
+      }
+
       // Not the driver's timeout, whose timer outlasts a destroyed connection and keeps the process alive.
       const run = (sql: string) =>
-        withinTime(pooled.query(mysqlQuery(sql, 0)), { timeoutMs, signal: undefined })
+        withinTime(pooled.query(mysqlQuery(sql, 0)), { timeoutMs: limitMs, signal: undefined })
       try {
         if (setup === 'statement') await run(setupSql)
         const [result] = await run(mysqlStatement(text, values))

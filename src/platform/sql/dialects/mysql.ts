@@ -1,6 +1,5 @@
-import { classifySqlError, mysqlReadOnlyError } from '../../engines/index.ts'
+import { classifySqlError, MYSQL_IS_READ_ONLY, mysqlReadOnlyError } from '../../engines/index.ts'
 import { NOW_MS } from '../clock.ts'
-import { MYSQL_IS_READ_ONLY } from '../read-only.ts'
 import type { Session, StatementSession } from '../session.ts'
 import { inOwnTransaction, onPrimary } from './mysql-queries.ts'
 import {

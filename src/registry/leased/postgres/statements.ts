@@ -1,9 +1,7 @@
 // The statements of the PostgreSQL registry. Each is a transaction of its own and leaves nothing in the session, so they work
 // behind a pooler in transaction mode. All times come from the database's clock, and all result columns are text.
 import { POSTGRES_NOT_ON_STANDBY } from '../../../platform/engines/index.ts'
-
-/** Expired rows that one statement deletes. */
-export const SWEEP_ROWS = 500
+import { SWEEP_ROWS } from '../sql/registry-rows.ts'
 
 /**
  * The rows that count as instances. No provider can renew its lease on a server that was made read-only, so expiry proves
@@ -17,7 +15,6 @@ const IS_LISTED = `root = $1 and (expires_at > now() or current_setting('transac
  * when a lease expires, and cannot repeat with another content after a failover.
  */
 const FINGERPRINT = 'coalesce(sum(digest), 0)::text'
-export const EMPTY_FINGERPRINT = '0'
 
 const IS_INSTANCE = 'root = $1 and service = $2 and id = $3'
 const LEASE_END = `now() + $5::integer * interval '1 millisecond'`

@@ -3,7 +3,6 @@ import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts
 import {
   checkSchemaName,
   findOrCreateTables,
-  type ModuleTables,
   schemaParameterOf,
   type TableDefinition,
 } from '../../../platform/sql/index.ts'
@@ -16,7 +15,7 @@ import { registryError } from '../../errors.ts'
  * A renewal changes only `expires_at`. That column has no index and the pages have free space, so a renewal is a heap-only
  * update, which leaves nothing for vacuum.
  */
-const TABLE: TableDefinition = {
+export const TABLE: TableDefinition = {
   name: 'fenbu_registry',
   isOnePerDatabase: true,
   isOptional: true,
@@ -32,8 +31,6 @@ const TABLE: TableDefinition = {
 ) with (fillfactor = 50)`,
   ],
 }
-
-export const REGISTRY_TABLES: ModuleTables = { postgres: [TABLE] }
 
 /** The schema that a URL names with `fenbu_schema`. Throws `OPTION_INVALID`. */
 export function namedSchemaOf(url: string): string | undefined {

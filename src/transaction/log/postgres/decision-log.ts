@@ -3,16 +3,17 @@ import type { PostgresClient } from '../../../platform/engines/index.ts'
 import { openPostgres } from '../../../platform/engines/postgres/index.ts'
 import { createSchema, creating, lacksPrivilege, missingTable } from '../../../platform/sql/index.ts'
 import { checkSchemaOption, selectJson, txError } from '../../../platform/sql/internal.ts'
-import { TaskLog } from '../../../platform/telemetry/index.ts'
-import type { CoordinatorRecord, TransactionId } from '../../../protocols/atomic-commit/index.ts'
+import type { TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
 import { selectOnPrimary } from '../../resource/postgres/primary.ts'
 import type { ResourceManager } from '../../resource/resource-manager.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
 import { newCoordinatorId } from '../epochs.ts'
-import type { CommitRecord, LastAgent } from '../last-agent.ts'
+import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
-import { type Query, SqlSagaLog } from '../sql-saga-log.ts'
+import { type Query, returningSagaTable } from '../saga-table.ts'
+import { type LeaseRows, SqlLease } from '../sql-lease.ts'
+import { SqlSagaLog } from '../sql-saga-log.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import { type AgentLocation, locateLastAgent, PostgresLastAgent } from './last-agent.ts'
 import {
@@ -24,11 +25,6 @@ import {
 } from './log-schema.ts'
 import { withPoolerAdvice } from './pooler-advice.ts'
 import * as statements from './statements.ts'
-
-/** Number of completed decisions at which they are deleted. */
-const ENDED_MAX = 200
-/** Most decisions that one statement deletes. New decisions wait for it on the same connection. */
-const REMOVED_MAX = 1_000
 
 /** The options of `connect` that only a PostgreSQL log has. */
 export interface PostgresLogSetup {
@@ -144,7 +140,9 @@ export class PostgresDecisionLog implements DecisionLog {
   /** Reads the decisions after the lease is acquired, when the previous owner can add no more. */
   async #leaseOf({ name, epoch }: CoordinatorRow): Promise<CoordinatorLease> {
     const records = await new PostgresLogView(this.#engine).decided(name)
-    return new PostgresLease(this.#engine, name, Number(epoch), records, this.#leaseMs, this.#agent)
+    const rows = leaseRowsOf(this.#engine, name, Number(epoch), this.#leaseMs)
+    const lastAgent = this.#agent && new PostgresLastAgent(this.#engine, this.#agent, name, rows.epoch)
+    return new SqlLease({ ...rows, lastAgent }, records)
   }
 }
 
@@ -250,116 +248,40 @@ async function createTables(
 function sagasOf(connections: LogQueries, leaseMs: number): SagaLog {
   const query: Query = (text, values, { name, byIndex = false } = {}) =>
     name ? connections.repeat(name, text, values) : connections.query(text, values, { byIndex })
-  return new SqlSagaLog(query, statements.SAGA_SQL, leaseMs)
+  return new SqlSagaLog(returningSagaTable(query, statements.SAGA_SQL), leaseMs)
 }
 
-class PostgresLease implements CoordinatorLease {
-  readonly name: string
-  readonly records: readonly CoordinatorRecord[]
-  readonly lastAgent: LastAgent | undefined
-  readonly #engine: LogEngine
-  readonly #leaseMs: number
-  readonly #epoch: number
-  /** Completed transactions whose decisions are still in the table. They are deleted in batches. */
-  readonly #ended: TransactionId[]
-  readonly #reporter = new TaskLog('deletion of completed decisions')
-  #forgetting: Promise<void> | undefined
-  /** Number of deletions that have failed in a row. */
-  #failures = 0
-  /** The last batch, to recognise a retry. A failed write is retried before any other. */
-  #lastDecided: string | undefined
+function leaseRowsOf(engine: LogEngine, name: string, epoch: number, leaseMs: number): LeaseRows {
+  /** The last batch, to recognise a retry. */
+  let lastDecided: string | undefined
+  return {
+    name,
+    epoch,
+    async decide(commits) {
+      const transactions = commits.map(({ transaction }) => transaction).join(' ')
+      const databases = commits.map(({ participants }) => participants.join()).join(' ')
+      const values = [name, epoch, transactions, databases]
 
-  constructor(
-    engine: LogEngine,
-    name: string,
-    epoch: number,
-    decided: readonly CommitRecord[],
-    leaseMs: number,
-    agent: AgentLocation | undefined,
-  ) {
-    this.name = name
-    this.lastAgent = agent && new PostgresLastAgent(engine, agent, name, epoch)
-    // The state machine increments the epoch, which acquiring the lease has already done.
-    this.records = [
-      { type: 'epoch', epoch: epoch - 1 },
-      ...decided.filter(({ participants }) => participants.length > 0),
-    ]
-    // Only the last agent had changes in these transactions, so they are complete.
-    this.#ended = decided
-      .filter(({ participants }) => participants.length === 0)
-      .map(({ transaction }) => transaction)
-    this.#engine = engine
-    this.#epoch = epoch
-    this.#leaseMs = leaseMs
-  }
+      // A retry needs another statement, because the failed attempt may have inserted the rows.
+      if (transactions === lastDecided)
+        return (await engine.query(statements.DECIDE_AGAIN, values)).length > 0
 
-  async write(records: readonly CoordinatorRecord[]): Promise<boolean> {
-    const commits = records.filter((record) => record.type === 'commit')
-    const ends = records.filter((record) => record.type === 'end')
-
-    // Only decisions are written now. An epoch record needs no write, because acquiring the lease has stored the epoch.
-    if (commits.length > 0) {
-      const rows = await this.#decide(commits)
-      if (rows.length === 0) return false
-    }
-
-    // Completed decisions are deleted later, in batches. After a deletion has failed, only the lease renewals retry it.
-    this.#ended.push(...ends.map(({ transaction }) => transaction))
-    if (this.#ended.length >= ENDED_MAX && this.#failures === 0) this.#startForgetting()
-    return true
-  }
-
-  /** Inserts the decisions if this lease's epoch is still the current one. Returns no row if it is not. */
-  #decide(commits: readonly CommitRecord[]): Promise<readonly unknown[]> {
-    const transactions = commits.map(({ transaction }) => transaction).join(' ')
-    const databases = commits.map(({ participants }) => participants.join()).join(' ')
-    const values = [this.name, this.#epoch, transactions, databases]
-
-    // A retry needs another statement, because the failed attempt may have inserted the rows.
-    if (transactions === this.#lastDecided) return this.#engine.query(statements.DECIDE_AGAIN, values)
-
-    this.#lastDecided = transactions
-    return this.#engine.repeat('fenbu_decide', statements.DECIDE, values)
-  }
-
-  /** Neither a decision nor a renewal waits for the deletion, or fails with it. */
-  #startForgetting(): void {
-    this.#forgetting ??= this.#forget()
-      .then(
-        () => {
-          this.#failures = 0
-          this.#reporter.recovered()
-        },
-        (error) => this.#reporter.failed(error, ++this.#failures),
-      )
-      .finally(() => (this.#forgetting = undefined))
-  }
-
-  /** Deletes the decisions that have completed so far. If the lease is lost, the new owner deletes them. */
-  async #forget(): Promise<void> {
-    for (let left = this.#ended.length; left > 0; left -= REMOVED_MAX) {
-      const batch = this.#ended.slice(0, REMOVED_MAX)
-      const owned = await this.#engine.query(statements.FORGET, [this.name, this.#epoch, batch.join(' ')], {
-        byIndex: true,
+      lastDecided = transactions
+      return (await engine.repeat('fenbu_decide', statements.DECIDE, values)).length > 0
+    },
+    async forget(transactions) {
+      const values = [name, epoch, transactions.join(' ')]
+      return (await engine.query(statements.FORGET, values, { byIndex: true })).length > 0
+    },
+    async renew() {
+      // It may overtake queued writes, because each checks the epoch itself. A later release does not overtake it.
+      const rows = await engine.repeat('fenbu_renew', statements.RENEW, [name, leaseMs, epoch], {
+        isRenewal: true,
       })
-      this.#ended.splice(0, owned.length > 0 ? batch.length : this.#ended.length)
-      if (this.#ended.length === 0) return
-    }
-  }
-
-  async renew(): Promise<boolean> {
-    const values = [this.name, this.#leaseMs, this.#epoch]
-    // It may overtake queued writes, because each checks the epoch itself. A later release does not overtake it.
-    const rows = await this.#engine.repeat('fenbu_renew', statements.RENEW, values, { isRenewal: true })
-    this.#startForgetting()
-    return rows.length > 0
-  }
-
-  async release(isFinished: boolean): Promise<void> {
-    await this.#forgetting
-    this.#startForgetting()
-    await this.#forgetting
-    // Recovery takes an unfinished coordinator over, and deletes the decisions that are left.
-    await this.#engine.query(statements.RELEASE, [this.name, this.#epoch, isFinished && this.#failures === 0])
+      return rows.length > 0
+    },
+    async release(isFinished) {
+      await engine.query(statements.RELEASE, [name, epoch, isFinished])
+    },
   }
 }

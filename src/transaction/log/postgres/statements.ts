@@ -2,7 +2,7 @@ import { POSTGRES_ON_DISK } from '../../../platform/engines/index.ts'
 import type { TableDefinition } from '../../../platform/sql/index.ts'
 import { CLOCK_MS, createTablesSql, STATEMENT_MS } from '../../../platform/sql/index.ts'
 import { isReusableSql, nextEpochSql } from '../epochs.ts'
-import { SAGA_COLUMNS, type SagaSql } from '../sql-saga-log.ts'
+import { SAGA_COLUMNS, type SagaSql } from '../saga-table.ts'
 
 const UPGRADE = [
   'alter table fenbu_coordinator add column if not exists lease_ms bigint',

@@ -8,7 +8,8 @@ import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } 
 import { isReusableSql, newCoordinatorId, nextEpochSql } from '../epochs.ts'
 import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
-import { SAGA_COLUMNS, SqlSagaLog } from '../sql-saga-log.ts'
+import { returningSagaTable, SAGA_COLUMNS } from '../saga-table.ts'
+import { SqlSagaLog } from '../sql-saga-log.ts'
 
 /** A null `lease_ends_ms` means released with nothing to recover. Lists are JSON. */
 export const LOG_TABLES: readonly TableDefinition[] = [
@@ -114,7 +115,7 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
   readonly #leaseMs: number
 
   private constructor(file: SqliteFile, isOwn: boolean, databases: readonly string[], leaseMs: number) {
-    this.sagas = new SqlSagaLog(
+    const table = returningSagaTable(
       async <Row>(text: string, values: readonly unknown[]) => (await file.query<Row>(text, values)).rows,
       {
         nowMs: NOW_MS.sqlite,
@@ -124,8 +125,8 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
         isOpen: 'likelihood(due_ms is null, 0.001)',
         listed: 'indexed by sqlite_autoindex_fenbu_saga_1 where gid in (select key from json_each($1))',
       },
-      leaseMs,
     )
+    this.sagas = new SqlSagaLog(table, leaseMs)
     this.#file = file
     this.#isOwn = isOwn
     this.#databases = JSON.stringify(databases)

@@ -1,27 +1,24 @@
 import { randomUUID } from 'node:crypto'
-import { classifySqlError } from '../../../platform/engines/index.ts'
-import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
+import { isDeniedObject } from '../../../platform/engines/index.ts'
 import { lockError } from '../../core/index.ts'
-import type { LockStatements } from './statements.ts'
+import type { LockRows } from './lock-rows.ts'
 
 /**
  * The domain of the fencing tokens, which is the only row of `fenbu_lock_domain`. If the table was emptied, the first client
  * that notices stores its domain, and the others adopt that. An earlier domain stays valid, because tokens follow the clock.
  */
 export class TokenDomain {
-  readonly #engine: PostgresEngine
-  readonly #statements: LockStatements
+  readonly #rows: LockRows
   #id: string = randomUUID()
   #loading: Promise<void> | undefined
 
-  constructor(engine: PostgresEngine, statements: LockStatements) {
-    this.#engine = engine
-    this.#statements = statements
+  constructor(rows: LockRows) {
+    this.#rows = rows
   }
 
   /** Valid after the first `load`. */
   get name(): string {
-    return `postgres:${this.#id}`
+    return `${this.#rows.dialect}:${this.#id}`
   }
 
   /** Adopts the row that another statement has read. */
@@ -41,12 +38,12 @@ export class TokenDomain {
     if (await this.#read()) return
 
     try {
-      await this.#engine.query(this.#statements.createDomain(this.#id))
+      await this.#rows.createDomain(this.#id)
     } catch (cause) {
-      if (classifySqlError('postgres', Object(cause).cause) !== 'missing-privilege') throw cause
+      if (!isDeniedObject(Object(cause).cause)) throw cause
       throw lockError(
         'LOCK_TABLE_UNUSABLE',
-        `${this.#engine.url}: the table fenbu_lock_domain is empty, and this role may not insert its row; grant it insert on that table`,
+        `${this.#rows.url}: the table fenbu_lock_domain is empty, and this role may not insert its row; grant it insert on that table`,
         { cause },
       )
     }
@@ -55,8 +52,8 @@ export class TokenDomain {
   }
 
   async #read(): Promise<boolean> {
-    const [row] = await this.#engine.query<{ readonly domain: string }>(this.#statements.domain)
-    if (row !== undefined) this.adopt(row.domain)
-    return row !== undefined
+    const id = await this.#rows.readDomain()
+    if (id !== undefined) this.adopt(id)
+    return id !== undefined
   }
 }

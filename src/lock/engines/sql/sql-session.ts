@@ -1,48 +1,30 @@
 import type { QueueEntry, RecordStore } from '../../core/index.ts'
 import type { Enqueued, EnqueueOptions, OwnEntry, PollingSession } from '../../session/lock-session.ts'
 import { renewalLimit, renewByQueue } from '../renewals.ts'
-import type { LockConnections } from './lock-connections.ts'
-import { entriesOf, type PostgresQueues } from './postgres-queues.ts'
-import type { LockStatements } from './statements.ts'
+import type { SqlQueues } from './sql-queues.ts'
 import { Sweeper } from './sweeper.ts'
-
-/** The access to the tables of one schema, which the sessions of a client share. */
-export interface SchemaAccess {
-  readonly statements: LockStatements
-  readonly queues: PostgresQueues
-  readonly records: RecordStore
-}
-
-interface RenewedRow {
-  readonly queue: string
-  /** Null if another transaction has locked the row. */
-  readonly places: string | null
-}
 
 /**
  * The database has no sessions for locks: each entry has an expiry time, which renewals extend. Tokens are only as
  * durable as the database. The fenced rows must therefore be in the same database, so that a failover loses both or
  * neither.
  */
-export class PostgresLockSession implements PollingSession {
+export class SqlLockSession implements PollingSession {
   readonly ttlMs: number
   readonly records: RecordStore
-  readonly #connections: LockConnections
-  readonly #queues: PostgresQueues
-  readonly #statements: LockStatements
+  readonly #queues: SqlQueues
   readonly #sweeper: Sweeper
   /** Queue of each entry that may be in the engine, by id. */
   readonly #own = new Map<string, string>()
   /** The entries whose enqueue has certainly added nothing. Their dequeue needs no statement. */
   readonly #neverAdded = new WeakSet<QueueEntry>()
 
-  constructor(connections: LockConnections, { statements, queues, records }: SchemaAccess, ttlMs: number) {
-    this.#connections = connections
+  /** The sessions of a client share `queues` and `records`. */
+  constructor(queues: SqlQueues, records: RecordStore, ttlMs: number) {
     this.#queues = queues
-    this.#statements = statements
     this.records = records
     this.ttlMs = ttlMs
-    this.#sweeper = new Sweeper(connections.commands, statements)
+    this.#sweeper = new Sweeper(queues.rows)
     this.#sweeper.start()
   }
 
@@ -85,7 +67,7 @@ export class PostgresLockSession implements PollingSession {
     return {
       entries,
       token: BigInt(added.token),
-      remainingMs: async () => added.ends - (await this.#serverMs()),
+      remainingMs: async () => added.ends - (await this.#queues.rows.serverMs(renewalLimit(this.ttlMs))),
     }
   }
 
@@ -115,10 +97,8 @@ export class PostgresLockSession implements PollingSession {
     }
   }
 
-  async renew(): Promise<void> {
-    const { commands, renewals } = this.#connections
-    const limit = renewalLimit(this.ttlMs)
-    await Promise.all([...new Set([renewals, commands])].map((engine) => engine.ready(limit)))
+  renew(): Promise<void> {
+    return this.#queues.rows.ready(renewalLimit(this.ttlMs))
   }
 
   /**
@@ -127,21 +107,14 @@ export class PostgresLockSession implements PollingSession {
    */
   renewEntries(entries: readonly OwnEntry[]): readonly Promise<boolean>[] {
     const { ttlMs } = this
-    const values = [
-      [...new Set(entries.map(({ queue }) => queue))],
-      entries.map(({ entry }) => entry.id),
-      ttlMs,
-    ]
-    const renewing = this.#connections.renewals
-      .query<RenewedRow>(this.#statements.renew, values, renewalLimit(ttlMs))
-      .then((rows) => new Map(rows.map(({ queue, places }) => [queue, places])))
+    const renewing = this.#queues.rows.renew(entries, ttlMs, renewalLimit(ttlMs))
 
     return renewByQueue(entries, async (queue, own) => {
-      const places = (await renewing).get(queue)
+      const renewed = (await renewing).get(queue)
       const stored =
-        places === null
+        renewed === null
           ? await this.#queues.change(queue, { type: 'renew', entries: own, ttlMs })
-          : entriesOf(places)
+          : (renewed ?? [])
       const kept = new Set(stored.map(({ id }) => id))
       return ({ id }) => kept.has(id)
     })
@@ -150,15 +123,5 @@ export class PostgresLockSession implements PollingSession {
   async close(): Promise<void> {
     const leaving = [...this.#own].map(([id, queue]) => this.dequeue(queue, { id, kind: 'exclusive' }))
     await Promise.allSettled([...leaving, this.#sweeper.close()])
-  }
-
-  async #serverMs(): Promise<number> {
-    const { renewals } = this.#connections
-    const [clock] = await renewals.query<{ now: string }>(
-      this.#statements.clock,
-      [],
-      renewalLimit(this.ttlMs),
-    )
-    return Number(clock!.now)
   }
 }

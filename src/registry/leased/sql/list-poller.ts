@@ -1,6 +1,6 @@
 import { type BackgroundTask, onAbort } from '../../../platform/base/index.ts'
 import { registryTask } from '../../registry-task.ts'
-import { EMPTY_FINGERPRINT } from './statements.ts'
+import { EMPTY_FINGERPRINT } from './registry-rows.ts'
 
 /**
  * Time between two polls, in ms. A provider that stops keeps serving for two polls, which have to fit into

@@ -3,6 +3,7 @@ import { runDetached } from '../../../platform/async-context/index.ts'
 import { backoffMs, isFenbuError } from '../../../platform/base/index.ts'
 import { classifySqlError, engineError, nodeTimers } from '../../../platform/engines/index.ts'
 import type { Caller } from '../../session/lock-session.ts'
+import type { RowDatabase } from './lock-rows.ts'
 
 /** A statement takes no further row once it has this many requests. */
 const REQUESTS_PER_STATEMENT = 500
@@ -16,7 +17,7 @@ const BACKOFF_MS_MAX = 250
 export interface BatchStatement<Request, Reply> {
   /**
    * Runs the requests, which are grouped by the key of their row, and returns a reply for each row. A statement for several rows
-   * skips those that are locked, and returns no reply for them. A statement for one row waits for it until a lock timeout.
+   * may skip those that are locked, and return no reply for them. A statement for one row waits for it until a lock timeout.
    */
   send(requests: ReadonlyMap<string, readonly Request[]>): Promise<ReadonlyMap<string, Reply>>
   /** True if two requests for one row need separate statements. */
@@ -52,7 +53,7 @@ interface Row<Request, Reply> {
  * statement runs between two batches. After a lock timeout the row backs off, and stays out of the batches until it is free.
  */
 export class RowBatcher<Request, Reply> {
-  readonly #url: string
+  readonly #database: RowDatabase
   readonly #statement: BatchStatement<Request, Reply>
   /** The rows that have requests, by key. The one that has waited longest is first. */
   readonly #rows = new Map<string, Row<Request, Reply>>()
@@ -60,8 +61,8 @@ export class RowBatcher<Request, Reply> {
   readonly #locked = new Set<Row<Request, Reply>>()
   #isRunning = false
 
-  constructor(url: string, statement: BatchStatement<Request, Reply>) {
-    this.#url = url
+  constructor(database: RowDatabase, statement: BatchStatement<Request, Reply>) {
+    this.#database = database
     this.#statement = statement
   }
 
@@ -134,9 +135,10 @@ export class RowBatcher<Request, Reply> {
         this.#finish(row, sent)
       }
     } catch (error) {
-      if (batch.size > 1 && mayConcernOneRow(error)) return await this.#sendHalves([...batch.keys()])
+      if (batch.size > 1 && mayConcernOneRow(this.#database, error))
+        return await this.#sendHalves([...batch.keys()])
       for (const [row, sent] of batch) {
-        if (isLockTimeout(error)) {
+        if (isLockTimeout(this.#database, error)) {
           this.#backOff(row, error)
           continue
         }
@@ -176,7 +178,7 @@ export class RowBatcher<Request, Reply> {
 
   #throwIfOverdue({ key, blocked }: Row<Request, Reply>, calledAtMs: number): void {
     if (!blocked || performance.now() < Math.max(calledAtMs, blocked.sinceMs) + LOCKED_TIMEOUT_MS) return
-    const message = `${this.#url}: another transaction keeps the row ${key} locked`
+    const message = `${this.#database.url}: another transaction keeps the row ${key} locked`
     // Callers retry an unknown outcome, within their own time limits.
     throw engineError('ENGINE_UNREACHABLE', message, { cause: blocked.cause, outcome: 'unknown' })
   }
@@ -201,15 +203,15 @@ export class RowBatcher<Request, Reply> {
 }
 
 /** True if the statement found a row locked, and so changed nothing. */
-function isLockTimeout(error: unknown): boolean {
-  return classifySqlError('postgres', Object(error).cause) === 'lock-timeout'
+function isLockTimeout({ dialect }: RowDatabase, error: unknown): boolean {
+  return classifySqlError(dialect, Object(error).cause) === 'lock-timeout'
 }
 
 /**
  * True if the statement changed nothing, and may succeed without one of its rows. It cannot skip a row whose insert is not yet
  * committed, for example, and the database's encoding may lack a character of one key.
  */
-function mayConcernOneRow(error: unknown): boolean {
+function mayConcernOneRow({ dialect }: RowDatabase, error: unknown): boolean {
   if (!isFenbuError(error, 'ENGINE_REFUSED')) return false
-  return ['lock-timeout', 'invalid-parameter', 'other'].includes(classifySqlError('postgres', error.cause))
+  return ['lock-timeout', 'invalid-parameter', 'other'].includes(classifySqlError(dialect, error.cause))
 }

@@ -1,0 +1,1 @@
+export { openRecordTable, RECORD_TABLE } from './record-table.ts'

@@ -1,0 +1,97 @@
+// The table `fenbu_id`, which holds all counters and worker ids of a MySQL database: those of `fenbu/id` and those of the locks.
+import { classifySqlError, mysqlDiskFindings, mysqlRows } from '../../../platform/engines/index.ts'
+import { openTimedMysqlPool } from '../../../platform/engines/mysql/index.ts'
+import { missingTable, type TableDefinition } from '../../../platform/sql/index.ts'
+
+/** Timeout of a statement, in ms. */
+const CALL_MS = 5_000
+export const RECORD_BYTES_MAX = 200
+
+const TABLE = `create table if not exists fenbu_id (name varbinary(760) primary key, text varbinary(${RECORD_BYTES_MAX}) not null)
+engine = InnoDB`
+
+export const RECORD_TABLE: TableDefinition = { name: 'fenbu_id', create: [TABLE] }
+
+/** The derived table keeps the `for update` of `ask` from locking the row, and from needing a further privilege. */
+const READ = 'select text from (select text from fenbu_id where name = $1 limit 1) as on_primary'
+
+/**
+ * `last_insert_id` puts the sum into the reply. Outside strict mode, the cast would turn any text into a number,
+ * so the condition checks that it changes nothing.
+ */
+const ADD = `update fenbu_id set text = last_insert_id(cast(text as unsigned) + $2)
+where name = $1 and text = cast(cast(text as unsigned) as binary)
+and cast(text as unsigned) + $2 <= ${Number.MAX_SAFE_INTEGER}`
+
+/** Texts by key. A call rejects with the driver's error, and may have written even then. */
+export interface RecordTable {
+  read(key: string): Promise<string | undefined>
+  /** Writes `text` if the value equals `before`, or is absent and `before` is undefined. */
+  swap(key: string, before: string | undefined, text: string): Promise<boolean>
+  /** Adds to an integer atomically, as `add` of a `RecordStore` does. */
+  add(key: string, by: number): Promise<number | undefined>
+  /** A number that changes with each answer of the server. */
+  answers(): number
+  /** `silentMs`: the time for which the caller has already waited for an answer. */
+  close(silentMs?: number): Promise<void>
+}
+
+/** Each call fails with the result of `unsafe` if the server does not fsync its commits. */
+export async function openRecordTable(
+  url: string,
+  createsTable: boolean,
+  unsafe: (why: string) => Error,
+): Promise<RecordTable> {
+  const pool = await openTimedMysqlPool(url, CALL_MS, 'statement')
+  const run = (text: string, ...values: string[]): Promise<unknown> => pool.query(text, values)
+  // A proxy that splits reads sends a query to the primary if it has one line, and ends in `for update`.
+  const ask = async <Row>(text: string, ...values: string[]) =>
+    mysqlRows<Row>(await run(`${text.replace(/\n */g, ' ')} for update`, ...values))
+  const check = async (): Promise<void> => {
+    const [found] = await mysqlDiskFindings(ask)
+    if (found) throw unsafe(`${found.what}; ${found.todo}`)
+  }
+  return {
+    async read(key) {
+      await check()
+      try {
+        return (await ask<{ text: string }>(READ, key))[0]?.text
+      } catch (error) {
+        // Created only when it is missing, so that a user without the CREATE privilege can use an existing table.
+        if (classifySqlError('mysql', error) !== 'missing-table') throw error
+        if (!createsTable) throw missingTable('fenbu_id', 'id')
+        await run(TABLE)
+        return undefined
+      }
+    },
+    async swap(key, before, text) {
+      await check()
+      try {
+        const result = await (before === undefined
+          ? run('insert into fenbu_id values ($1, $2)', key, text)
+          : run('update fenbu_id set text = $2 where name = $1 and text = $3', key, text, before))
+        return (result as { readonly affectedRows: number }).affectedRows === 1
+      } catch (error) {
+        if (classifySqlError('mysql', error) !== 'duplicate-key') throw error
+        return false
+      }
+    },
+    async add(key, by) {
+      await check()
+      try {
+        const reply = (await pool.query(ADD, [key, by])) as {
+          affectedRows: number
+          insertId: number | string
+        }
+        const sum = Number(reply.insertId)
+        // Behind a proxy that leaves the sum out, the caller skips these numbers and uses compare-and-set.
+        return reply.affectedRows === 1 && sum >= by ? sum : undefined
+      } catch (error) {
+        if (classifySqlError('mysql', error) !== 'missing-table') throw error
+        return undefined
+      }
+    },
+    answers: () => pool.bytesRead(),
+    close: (silentMs) => pool.end(silentMs),
+  }
+}

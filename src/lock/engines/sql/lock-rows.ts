@@ -1,0 +1,62 @@
+import type { EngineCallOptions } from '../../../platform/engines/index.ts'
+import type { QueueEntry } from '../../core/index.ts'
+import type { OwnEntry } from '../../session/lock-session.ts'
+
+/** An entry as its row stores it. */
+export interface StoredEntry extends QueueEntry {
+  readonly token: string
+  /** Expiry time, in ms since 1970 by the server's clock. */
+  readonly ends: number
+}
+
+/** The changes that one statement makes to one queue. */
+export interface RowChange {
+  /** Ids of the entries to remove. */
+  readonly remove: string[]
+  /** Ids of the entries to mark as granted. */
+  readonly grant: string[]
+  /** The new TTL in ms, by id. */
+  readonly renew: Record<string, number>
+  /** Appended last, in this order. An entry is left out if it exists, or if it is a try-lock that would have to wait. */
+  readonly add: { readonly entry: QueueEntry; readonly ttlMs: number; readonly isTry: boolean }[]
+}
+
+export interface ChangedRow {
+  readonly entries: readonly StoredEntry[]
+  /** Null if the table of the token domain is empty. */
+  readonly domain: string | null
+}
+
+/** The database of some rows, for messages and for the meaning of its errors. */
+export interface RowDatabase {
+  /** Without credentials. */
+  readonly url: string
+  readonly dialect: 'postgres' | 'mysql'
+}
+
+/**
+ * The lock tables of one SQL database, in which each queue is one row. Entries are returned in FIFO order, without the expired
+ * ones. `change` and `read` resolve in the order of the states that they show. Calls fail with `ENGINE_…`.
+ */
+export interface LockRows extends RowDatabase {
+  /** Changes each row atomically. A row that is left out of the result, such as a locked one among several, must be sent again. */
+  change(changes: ReadonlyMap<string, RowChange>): Promise<ReadonlyMap<string, ChangedRow>>
+  /** A queue without a row is left out. */
+  read(queues: readonly string[]): Promise<ReadonlyMap<string, readonly StoredEntry[]>>
+  /** Extends the entries, without waiting for other calls. Returns each existing queue, with null if its row may be locked. */
+  renew(
+    entries: readonly OwnEntry[],
+    ttlMs: number,
+    limit: EngineCallOptions,
+  ): Promise<ReadonlyMap<string, readonly StoredEntry[] | null>>
+  /** The server's time, in ms since 1970. It does not wait for other calls. */
+  serverMs(limit: EngineCallOptions): Promise<number>
+  /** Checks the connections, so that a silent one is replaced. */
+  ready(limit: EngineCallOptions): Promise<void>
+  /** Deletes a bounded number of the rows that have not been used for a day. `isFirst` is true at the start of a session. */
+  sweep(isFirst: boolean, signal: AbortSignal): Promise<void>
+  /** The id of the token domain. Undefined if its table is empty. */
+  readDomain(): Promise<string | undefined>
+  /** Stores the id unless there is one. */
+  createDomain(id: string): Promise<void>
+}
