@@ -68,7 +68,7 @@ interface Row {
 }
 
 /** The entries are those after the last line of the journal, and may have expired since. */
-interface ReadRow extends ChangedRow {
+interface ReadRow extends Required<ChangedRow> {
   readonly nowMs: number
 }
 
@@ -94,8 +94,18 @@ export class MysqlRows implements LockRows {
     this.#renewals = renewals
   }
 
-  async change(changes: ReadonlyMap<string, RowChange>): Promise<ReadonlyMap<string, ChangedRow>> {
+  async change(
+    changes: ReadonlyMap<string, RowChange>,
+    hasWaiters: (queue: string) => boolean,
+  ): Promise<ReadonlyMap<string, ChangedRow>> {
     await this.#append(this.#commands, changes).catch(rethrowDenial)
+
+    // A release for which nobody in this process waits saves its second round trip.
+    const needsResult = ([queue, { add, renew }]: [string, RowChange]): boolean =>
+      add.length > 0 || Object.keys(renew).length > 0 || hasWaiters(queue)
+    if (![...changes].some(needsResult))
+      return new Map([...changes.keys()].map((queue) => [queue, { domain: null }]))
+
     const found = await this.#readInOrder([...changes.keys()]).catch((cause: unknown) => {
       const text = `${this.url}: a change of locks could not be read back: ${shownError(cause)}`
       throw engineError('ENGINE_UNREACHABLE', text, { cause, outcome: 'unknown' })

@@ -22,7 +22,7 @@ export interface RowChange {
 }
 
 export interface ChangedRow {
-  readonly entries: readonly StoredEntry[]
+  readonly entries?: readonly StoredEntry[]
   /** Null if the table of the token domain is empty. */
   readonly domain: string | null
 }
@@ -39,8 +39,14 @@ export interface RowDatabase {
  * ones. `change` and `read` resolve in the order of the states that they show. Calls fail with `ENGINE_…`.
  */
 export interface LockRows extends RowDatabase {
-  /** Changes each row atomically. A row that is left out of the result, such as a locked one among several, must be sent again. */
-  change(changes: ReadonlyMap<string, RowChange>): Promise<ReadonlyMap<string, ChangedRow>>
+  /**
+   * Changes each row atomically. A row that is left out of the result, such as a locked one among several, must be sent again.
+   * The entries of a queue may be missing from its result if it only lost entries, and `hasWaiters` is false for it.
+   */
+  change(
+    changes: ReadonlyMap<string, RowChange>,
+    hasWaiters: (queue: string) => boolean,
+  ): Promise<ReadonlyMap<string, ChangedRow>>
   /** A queue without a row is left out. */
   read(queues: readonly string[]): Promise<ReadonlyMap<string, readonly StoredEntry[]>>
   /** Extends the entries, without waiting for other calls. Returns each existing queue, with null if its row may be locked. */

@@ -68,6 +68,10 @@ export class QueuePoller {
     })
   }
 
+  hasWaiters(queue: string): boolean {
+    return this.#watches.has(queue)
+  }
+
   /** Takes a state of the queue that is at least as new as the enqueue of each waiter. */
   observe(queue: string, entries: readonly QueueEntry[]): void {
     const watch = this.#watches.get(queue)

@@ -30,12 +30,14 @@ export class SqlQueues {
     this.#reads = new RowBatcher(rows, { send: (reads) => this.#sendReads([...reads.keys()]) })
   }
 
-  /** Returns the queue as the statement left it, which may have made other changes too. */
+  /** Returns the queue as the statement left it, which may have made other changes too. A removal or a grant may return none. */
   async change(queue: string, change: Change, caller?: Caller): Promise<readonly StoredEntry[]> {
     const isRenewal = change.type === 'renew'
-    const { entries, domain } = await this.#changes.run(queue, change, { caller, isRenewal }).finally(() => {
-      if (change.type === 'remove') this.#own.delete(change.entry.id)
-    })
+    const { entries = [], domain } = await this.#changes
+      .run(queue, change, { caller, isRenewal })
+      .finally(() => {
+        if (change.type === 'remove') this.#own.delete(change.entry.id)
+      })
     if (change.type !== 'add') return entries
 
     if (domain === null) await this.domain.load()
@@ -57,8 +59,9 @@ export class SqlQueues {
   ): Promise<ReadonlyMap<string, ChangedRow>> {
     const changed = await this.rows.change(
       new Map([...changes].map(([queue, each]) => [queue, rowChangeOf(each)])),
+      (queue) => this.poller.hasWaiters(queue),
     )
-    for (const [queue, { entries }] of changed) this.poller.observe(queue, entries)
+    for (const [queue, { entries }] of changed) if (entries) this.poller.observe(queue, entries)
     return changed
   }
 
