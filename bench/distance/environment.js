@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto'
+import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { Child } from '../harness/child.js'
+import { startMariaDb } from './mariadb.js'
 
 /** The time that the proxy adds to a round trip, in ms. */
 export const DELAY_MS = 4
@@ -21,6 +23,15 @@ export class Environment {
     await admin.connect()
     await admin.query(`create database ${name}`).finally(() => admin.end())
     return this.#postgres.urlOf(name)
+  }
+
+  /** Starts MariaDB, and returns the direct URL of an empty database. */
+  async mysqlDatabase() {
+    const server = await startMariaDb()
+    this.defer(() => server.stop())
+    const admin = await mysql.createConnection(server.urlOf('mysql'))
+    await admin.query('create database distance').finally(() => admin.end())
+    return server.urlOf('distance')
   }
 
   /** Starts a proxy for any engine on 127.0.0.1, and returns the URL that leads through it. */

@@ -318,7 +318,7 @@ describe('an application', () => {
   })
 
   it.each([
-    ['id', 'fenbu/id'],
+    ['id', '{ ids: URL }'],
     ['transaction', '{ transactions: { log, databases } }'],
     ['transactions', '{ transactions: { log, databases } }'],
   ])('says where %s belongs, which is not among the URLs', async (name, where) => {

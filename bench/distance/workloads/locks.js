@@ -1,7 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connect } from 'fenbu/lock'
 import pg from 'pg'
-import { closedLoopRate } from '../../harness/closed-loop.js'
+import { lockSide } from '../lock-side.js'
 
 export const unit = 'locks on PostgreSQL per second'
 export const other = 'bare advisory locks'
@@ -24,26 +23,10 @@ function sides(keyOf, clientCount) {
     environment.defer(() => Promise.all([pool.end(), ...clients.map((locks) => locks.close())]))
 
     return {
-      fenbu: side(keyOf, (key, worker) => clients[worker % clientCount].lock(key)),
-      other: side(keyOf, (key) => advisoryLock(pool, key)),
+      fenbu: lockSide(keyOf, (key, worker) => clients[worker % clientCount].lock(key)),
+      other: lockSide(keyOf, (key) => advisoryLock(pool, key)),
     }
   }
-}
-
-/** Holds each lock for one turn of the event loop, and checks that it has no other holder. */
-function side(keyOf, lock) {
-  const held = new Set()
-  const cycle = async (worker) => {
-    const key = keyOf(worker)
-    const lease = await lock(key, worker)
-    if (held.has(key)) throw new Error(`${key} has two holders`)
-
-    held.add(key)
-    await nextTurn()
-    held.delete(key)
-    await lease.close()
-  }
-  return (inFlight, forMs) => closedLoopRate(cycle, inFlight, forMs)
 }
 
 async function advisoryLock(pool, key) {
