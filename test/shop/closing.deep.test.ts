@@ -112,7 +112,7 @@ describe('closing the shop', { timeout: 180_000 }, () => {
     const read = (line: string) => () => readShopOptions(line.split(' '), new Date())
     expect(read('--mode 3pc')).toThrow('allowed: xa, tcc, saga, message')
     expect(read('--shape monolith --cluster 3')).toThrow('leave one of them out')
-    for (const engines of ['sqlite://a', 'sqlite://a,sqlite://a', 'mysql://a,postgres://b'])
+    for (const engines of ['sqlite://a', 'sqlite://a,sqlite://a', 'mysql://a,postgres://b,mysql://c'])
       expect(read(`--engines ${engines}`)).toThrow('allowed: ')
   })
 

@@ -1,9 +1,9 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { sharedPostgres, sharedRabbitMq, sharedZooKeeper } from '../interop/shared-engines.ts'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { sharedMariaDb, sharedPostgres, sharedRabbitMq, sharedZooKeeper } from '../interop/shared-engines.ts'
 import { describeAsyncOrders } from './async-orders.ts'
 import { type OpenShop, openShop } from './open-shop.ts'
 import { lastLine, runShop, shopFolder } from './shop-process.ts'
-import { expectAuditPasses } from './stores.ts'
+import { expectAuditPasses, storesOf } from './stores.ts'
 
 describe('the shop on a real RabbitMQ, ZooKeeper and PostgreSQL', () => {
   let folder: Awaited<ReturnType<typeof shopFolder>>
@@ -40,4 +40,35 @@ describe('the shop on a real RabbitMQ, ZooKeeper and PostgreSQL', () => {
 
     describeAsyncOrders(() => shop)
   })
+})
+
+test('one MariaDB URL holds the orders, the stock and the decision log', async () => {
+  const folder = await shopFolder()
+  onTestFinished(() => folder.remove())
+  const url = (await sharedMariaDb()).url.replace(/^mysql:/, 'mariadb:')
+  // The name becomes part of database names on a shared server.
+  const run = `alone-${Date.now()}`
+  const flags = [
+    '--run',
+    run,
+    '--mode',
+    'xa',
+    '--lock',
+    '--shape',
+    'monolith',
+    '--burst',
+    '5',
+    '--concurrency',
+    '5',
+  ]
+  const ended = await runShop(folder.path, '--engines', url, ...flags).ended
+  expect(ended.code, ended.stdout).toBe(0)
+  expect(lastLine(ended).engines).toMatchObject({
+    databases: expect.stringMatching(/^[^,]*(MariaDB|MySQL)[^,]*$/),
+  })
+  await expectAuditPasses(folder.path, 15)
+
+  const stores = await storesOf(folder.path, run)
+  onTestFinished(() => stores.close())
+  expect((await stores.orders.database.query('select 1 from fenbu_coordinator')).rows).not.toEqual([])
 })

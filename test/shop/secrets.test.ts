@@ -13,6 +13,14 @@ test('--engines takes upper-case schemes, spaces and mariadb:', () => {
 })
 
 test.each([
+  ['mysql://a', 'mysql://a', 'mysql://a'],
+  ['mariadb://a', 'mariadb://a', 'mariadb://a'],
+  ['mysql://a,postgres://b/c', 'mysql://a', 'postgres://b/c'],
+])('--engines %s has the orders at %s and the stock at %s', (text, orders, stock) => {
+  expect(readEngines(text)).toEqual({ databases: { orders, stock } })
+})
+
+test.each([
   'nacos://u:hunter2@a',
   'nacos://u:hunter/2@a',
   'amqp://u:hunter#2@a',

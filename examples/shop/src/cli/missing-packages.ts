@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isFenbuError } from 'fenbu'
 import { openSqlite } from 'fenbu/transaction'
+import { isMySql } from '../run/engines.ts'
 import type { ShopOptions } from './options.ts'
 
 interface Package {
@@ -21,7 +22,7 @@ export async function missingPackages({ engines, mail, shards }: ShopOptions): P
       purpose: `for SQLite on Node ${process.versions.node} (Node 22.16 and later need none)`,
     })
   if (uses('postgres') && !isInstalled('pg')) missing.push({ name: 'pg', purpose: 'for PostgreSQL' })
-  if (uses('mysql') && !isInstalled('mysql2'))
+  if (urls.some(isMySql) && !isInstalled('mysql2'))
     missing.push({ name: 'mysql2', purpose: 'for MariaDB and MySQL' })
   if (/^(redis|valkey)/.test(engines.registry ?? '') && !isInstalled('ioredis'))
     missing.push({ name: 'ioredis', purpose: 'for Redis' })

@@ -53,18 +53,19 @@ consumers that place, ship and notify asynchronous orders.
   npm start -- --mode tcc                          use another transaction mode
   npm start -- --shape monolith                    run the same code as one process
   npm start -- --engines zookeeper://HOST,amqp://HOST,postgres://HOST/shop    run on ZooKeeper, RabbitMQ and PostgreSQL
+  npm start -- --engines mysql://USER@HOST         keep the orders, the stock and the decision log in MySQL or MariaDB
   npm run shop:audit -- --json                     audit the databases of the latest run
 
 Options
   --engines URL,URL  external coordinator (fenbu://… or zookeeper://…), message broker (amqp://… or amqps://…) and
                      databases. A built-in fenbu server and two SQLite files replace those not given. Name two databases,
-                     orders first (postgres://… or sqlite://FILE; stock may also be in MariaDB: mysql://…), or one
-                     postgres://… to hold both in two schemas. With redis://…, etcd://… or consul://…, the services
-                     register there instead of in the coordinator
+                     orders first (postgres://…, mysql://…, mariadb://… or sqlite://FILE), or one database server to
+                     hold both in two schemas. The decision log is kept with the orders. With redis://…, etcd://… or
+                     consul://…, the services register there instead of in the coordinator
   --mode MODE        transaction mode for an order and its stock: xa, tcc, saga or message (default: saga)
   --lock             lock the item of each order, and check the fencing token in the database
   --shards N         shard the orders with fenbu/dal over N databases (2 to 8) of two tables each: SQLite files, or
-                     schemas of the orders' postgres://…
+                     schemas on the database server of the orders
   --shape SHAPE      services: one process for each role (default); monolith: one process for all roles and the server
   --cluster N        run the registry, locks and messages on N fenbu servers (3 or 5, tolerating 1 or 2 failures)
   --consensus NAME   with --cluster: the servers' consensus protocol: raft, zab or paxos (default: raft)

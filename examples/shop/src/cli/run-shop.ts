@@ -157,7 +157,7 @@ async function openEngines(
       `the run ${run} was created ${shards ? `with --shards ${shards}` : 'without --shards'}; reopen it in the same way`,
     )
   const databases = { ...(engines.databases ?? folder.databases), shards: options.shards || undefined }
-  await Stores.prepare(databases, run, options.stock).catch((error: unknown) => {
+  await Stores.prepare(databases, run, options.stock, mode).catch((error: unknown) => {
     throw new Error(`cannot open the databases: ${errorMessage(error)}`)
   })
   const members = engines.coordination === undefined ? await membersOf(options, before) : undefined

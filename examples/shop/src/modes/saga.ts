@@ -4,7 +4,7 @@ import type { Mode } from './mode.ts'
 /** Saga: the stock service deducts the stock at once, and compensates if the order is not written. */
 export const saga: Mode = {
   async sell(stores, { created, overdue }, stock) {
-    const transactions = await stores.connect(['orders', 'stock'], [created, overdue])
+    const transactions = await stores.connectForSteps([created, overdue])
     const take = transactions.step('take', {
       action: (line: Line, call) => stock.with({ ...call, idempotencyKey: line.id }).take(line),
       cancel: (line, call) => stock.with({ ...call, idempotencyKey: line.id }).putBack(line),

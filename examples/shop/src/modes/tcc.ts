@@ -7,7 +7,7 @@ import type { Mode } from './mode.ts'
  */
 export const tcc: Mode = {
   async sell(stores, { created, overdue }, stock) {
-    const transactions = await stores.connect(['orders', 'stock'], [created, overdue])
+    const transactions = await stores.connectForSteps([created, overdue])
     const reserve = transactions.step('reserve', {
       action: (line: Line, call) => stock.with({ ...call, idempotencyKey: line.id }).reserve(line),
       confirm: (line, call) => stock.with({ ...call, idempotencyKey: line.id }).confirm(line),

@@ -14,7 +14,7 @@ export interface Engines {
   readonly databases?: Databases
 }
 
-/** URLs of SQLite files or PostgreSQL databases; the stock may be in MariaDB, too. */
+/** URLs of SQLite files, PostgreSQL databases, or MySQL or MariaDB servers. `orders` also holds the decision log. */
 export interface Databases {
   readonly orders: string
   readonly stock: string
@@ -40,9 +40,9 @@ export function readEngines(text: string): Engines {
     throw new Error(
       `--engines is ${JSON.stringify(withoutSecrets(text))}; allowed: zookeeper://host:port,host:port/path ` +
         'or fenbu://host; a registry at redis://host, etcd://host or consul://host; ' +
-        'amqp://user:password@host:port/virtual-host, and postgres://user:password@host/database or ' +
-        'sqlite://FILE twice, for the orders and for the stock (which may be at mysql://user:password@host), or ' +
-        'postgres://… once for both; all with a comma between them',
+        'amqp://user:password@host:port/virtual-host, and postgres://user:password@host/database, ' +
+        'mysql://user:password@host, mariadb://… or sqlite://FILE twice, for the orders and for the stock, or ' +
+        'one database server for both; all with a comma between them',
     )
   return {
     coordination: coordination[0],
@@ -66,15 +66,14 @@ export function withoutSecrets(text: string): string {
     .join(',')
 }
 
-/**
- * Returns undefined for an unusable combination. The orders database also holds the decision log, which MariaDB cannot.
- */
+/** Returns undefined for an unusable combination. */
 function databasesOf([orders, stock = orders, ...more]: readonly string[]): Databases | undefined {
-  if (orders === undefined || stock === undefined || more.length > 0 || isMariaDb(orders)) return undefined
+  if (orders === undefined || stock === undefined || more.length > 0) return undefined
   return orders === stock && orders.startsWith('sqlite:') ? undefined : { orders, stock }
 }
 
-export function isMariaDb(url: string): boolean {
+/** True for MySQL and MariaDB. */
+export function isMySql(url: string): boolean {
   return /^(mysql|mariadb):/.test(url)
 }
 

@@ -1,6 +1,7 @@
 import { type DatabaseHandle, openSqlite, type Transaction } from 'fenbu/transaction'
 import type { Connection } from 'mysql2/promise'
-import { isMariaDb } from '../run/engines.ts'
+import { isMySql } from '../run/engines.ts'
+import { type Dialect, MYSQL, POSTGRES, SQLITE } from './dialect.ts'
 
 /** Runs a statement; `$1` stands for the first value. */
 export interface Statements {
@@ -14,10 +15,9 @@ export interface Statements {
 export interface Database extends Statements {
   /** The handle by which `fenbu/transaction` identifies it. */
   readonly handle: DatabaseHandle
+  readonly dialect: Dialect
   /** Returns its branch in the transaction. */
   within(tx: Transaction): Promise<Statements>
-  /** Product name and version. */
-  version(): Promise<string>
   close(): Promise<void>
 }
 
@@ -27,27 +27,27 @@ export const CONNECTIONS_MAX = 8
 /** Opens a database. A run has its own SQLite files, or its own schemas on a server. */
 export function openDatabase(url: string, schema: string): Promise<Database> {
   if (isFile(url)) return openFile(url)
-  return isMariaDb(url) ? openMariaDb(url, schema) : openPostgres(url, schema)
+  return isMySql(url) ? openMySql(url, schema) : openPostgres(url, schema)
 }
 
 /** Creates the schema. Call it before the database is first opened. */
 export async function createSchema(url: string, schema: string): Promise<void> {
   if (isFile(url)) return
-  const [server, text] = isMariaDb(url)
-    ? [await openMariaDb(url, ''), `create schema if not exists \`${schema}\` collate utf8mb4_bin`]
+  const [server, text] = isMySql(url)
+    ? [await openMySql(url, ''), `create schema if not exists \`${schema}\` collate utf8mb4_bin`]
     : [await openPostgres(url, schema), `create schema if not exists "${schema}"`]
   await server.query(text).finally(() => server.close())
 }
 
 /** URL of the decision log: the orders database, or a file beside it for SQLite. */
 export function decisionLogUrl(orders: string, schema: string): string {
-  return isFile(orders) ? `${orders}-decisions` : withSearchPath(orders, schema)
+  return isFile(orders) ? `${orders}-decisions` : withSchema(orders, schema)
 }
 
 /** The URL that selects the schema on a server. */
 export function withSchema(url: string, schema: string): string {
   if (isFile(url)) return url
-  if (!isMariaDb(url)) return withSearchPath(url, schema)
+  if (!isMySql(url)) return withSearchPath(url, schema)
   const own = new URL(url)
   own.pathname = `/${schema}`
   return own.href
@@ -61,9 +61,9 @@ async function openFile(url: string): Promise<Database> {
   const file = await openSqlite(url)
   return {
     handle: file,
+    dialect: SQLITE,
     query: (text, values) => file.query(text, values),
     within: (tx) => tx.use(file),
-    version: async () => `SQLite ${await versionOf(file, 'sqlite_version()')}`,
     close: () => file.close(),
   }
 }
@@ -76,41 +76,35 @@ async function openPostgres(url: string, schema: string): Promise<Database> {
   const statements = pool as Statements
   return {
     handle: pool,
+    dialect: POSTGRES,
     query: (text, values) => statements.query(text, values),
     within: async (tx) => (await tx.use(pool)) as Statements,
-    version: async () => `PostgreSQL ${await versionOf(statements, `current_setting('server_version')`)}`,
     close: () => pool.end(),
   }
 }
 
-export function withSearchPath(url: string, schema: string): string {
+function withSearchPath(url: string, schema: string): string {
   const own = new URL(url)
   own.searchParams.set('options', `-c search_path="${schema}"`)
   return own.href
 }
 
-async function openMariaDb(url: string, schema: string): Promise<Database> {
+async function openMySql(url: string, schema: string): Promise<Database> {
   const { createPool } = await import('mysql2/promise')
   const pool = createPool({ uri: withSchema(url, schema), connectionLimit: CONNECTIONS_MAX })
   return {
     handle: pool,
-    ...numbered(pool),
-    within: async (tx) => numbered(await tx.use(pool)),
-    async version() {
-      const version = await versionOf(numbered(pool), 'version()')
-      // MySQL reports only its number.
-      return version.includes('MariaDB') ? version : `MySQL ${version}`
-    },
+    dialect: MYSQL,
+    ...mySqlStatements(pool),
+    within: async (tx) => mySqlStatements(await tx.use(pool)),
     close: () => pool.end(),
   }
 }
 
-/** Translates `$n` placeholders to MariaDB's positional `?`. */
-function numbered(connection: Pick<Connection, 'query'>): Statements {
+function mySqlStatements(connection: Pick<Connection, 'query'>): Statements {
   return {
     async query<Row>(text: string, values: readonly unknown[] = []) {
-      const positional = [...text.matchAll(/\$(\d+)/g)].map(([, position]) => values[Number(position) - 1])
-      const [result] = await connection.query(text.replace(/\$\d+/g, '?'), positional)
+      const [result] = await connection.query(...MYSQL.bind(text, values))
       return Array.isArray(result)
         ? { rows: result as Row[], rowCount: result.length }
         : { rows: [], rowCount: result.affectedRows }
@@ -118,6 +112,8 @@ function numbered(connection: Pick<Connection, 'query'>): Statements {
   }
 }
 
-async function versionOf(database: Statements, expression: string): Promise<string> {
-  return (await database.query<{ version: string }>(`select ${expression} as version`)).rows[0]!.version
+/** Product name and version. */
+export async function versionOf(database: Database): Promise<string> {
+  const { rows } = await database.query<{ version: string }>(`select ${database.dialect.version} as version`)
+  return rows[0]!.version
 }

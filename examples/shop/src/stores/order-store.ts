@@ -2,7 +2,7 @@ import { type FencingToken, SqlFence } from 'fenbu/lock'
 import type { Transaction } from 'fenbu/transaction'
 import type { Order, OrderStatus } from '../domain/services.ts'
 import type { Database } from './database.ts'
-import { TABLES } from './schema.ts'
+import { orderTables } from './schema.ts'
 import type { Snapshot } from './snapshot.ts'
 
 /** Records a sent notification. `refused`: the notification rejected a different order that reused the request id. */
@@ -22,21 +22,19 @@ export interface OrderRow {
   readonly accepted_at_ms: string | null
 }
 
-/** Databases from `openSqlite` accept PostgreSQL's placeholders. */
-const FENCE = new SqlFence({ dialect: 'postgres' })
-
 /** Stores orders and deliveries. The request id is the primary key of an order, which deduplicates requests. */
 export class OrderStore {
   readonly database: Database
+  protected readonly sqlFence: SqlFence
 
   constructor(database: Database) {
     this.database = database
+    this.sqlFence = new SqlFence({ dialect: database.dialect.name })
   }
 
   async prepare(): Promise<void> {
-    // The statement for PostgreSQL is a `do` block, which SQLite does not run.
-    const { createTable } = 'path' in this.database.handle ? new SqlFence({ dialect: 'sqlite' }) : FENCE
-    for (const text of [...TABLES.orders, createTable]) await this.database.query(text)
+    for (const text of [...orderTables(this.database.dialect), this.sqlFence.createTable])
+      await this.database.query(text)
   }
 
   /** Inserts the order. Returns false if its request id already has one. */
@@ -44,7 +42,7 @@ export class OrderStore {
     const { id, number, item, quantity, status, placedAtMs, acceptedAtMs } = order
     const orders = await this.database.within(tx)
     const { rowCount } = await orders.query(
-      'insert into shop_order values ($1, $2, $3, $4, $5, $6, $7) on conflict (id) do nothing',
+      this.database.dialect.insertIfAbsent('shop_order values ($1, $2, $3, $4, $5, $6, $7)', 'id'),
       [id, number, item, quantity, status, placedAtMs, acceptedAtMs],
     )
     return rowCount === 1
@@ -73,7 +71,11 @@ export class OrderStore {
    */
   async fence(tx: Transaction, item: string, token: FencingToken): Promise<void> {
     const orders = await this.database.within(tx)
-    await FENCE.check(async (text, values) => (await orders.query(text, values)).rowCount, item, token)
+    await this.sqlFence.check(
+      async (text, values) => (await orders.query(text, values)).rowCount,
+      item,
+      token,
+    )
   }
 
   async deliver(tx: Transaction, id: string): Promise<void> {
@@ -87,7 +89,8 @@ export class OrderStore {
   }
 
   async note(id: string, done: Note): Promise<void> {
-    await this.database.query('insert into shop_note values ($1, $2) on conflict do nothing', [id, done])
+    const text = this.database.dialect.insertIfAbsent('shop_note values ($1, $2)', 'id, done')
+    await this.database.query(text, [id, done])
   }
 
   /** Returns the steps completed for an order after it was settled. */

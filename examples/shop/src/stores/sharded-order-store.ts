@@ -1,10 +1,11 @@
 import { sharded } from 'fenbu/dal'
-import { SqlFence } from 'fenbu/lock'
 import type { Transaction } from 'fenbu/transaction'
 import { CompiledQuery, Kysely } from 'kysely'
 import type { Order, OrderStatus } from '../domain/services.ts'
-import { type Database, type Statements, withSearchPath } from './database.ts'
+import { type Database, type Statements, withSchema } from './database.ts'
+import { type Dialect, dialectOf } from './dialect.ts'
 import { type OrderRow, OrderStore, orderOf } from './order-store.ts'
+import { NOTE_TABLE } from './schema.ts'
 import type { Snapshot } from './snapshot.ts'
 
 interface Tables {
@@ -19,13 +20,12 @@ interface Tables {
  */
 export class ShardedOrderStore extends OrderStore {
   readonly #db: Kysely<Tables>
-  readonly #isFile: boolean
 
-  /** The first shard is `url`. The others are files beside it, or further schemas of the same PostgreSQL database. */
+  /** The first shard is `url`. The others are files beside it, or further schemas on the same server. */
   constructor(url: string, schemas: readonly string[]) {
     const isFile = url.startsWith('sqlite:')
     const urls = schemas.map((schema, at) =>
-      isFile ? `${url}${at === 0 ? '' : `-shard${at}`}` : withSearchPath(url, schema),
+      isFile ? `${url}${at === 0 ? '' : `-shard${at}`}` : withSchema(url, schema),
     )
     const db = new Kysely<Tables>({
       dialect: sharded({
@@ -37,9 +37,8 @@ export class ShardedOrderStore extends OrderStore {
         poolSize: 4,
       }),
     })
-    super(databaseOf(db, isFile))
+    super(databaseOf(db, dialectOf(url)))
     this.#db = db
-    this.#isFile = isFile
   }
 
   override async prepare(): Promise<void> {
@@ -49,7 +48,7 @@ export class ShardedOrderStore extends OrderStore {
     await schema
       .createTable('shop_order')
       .ifNotExists()
-      .addColumn('id', 'text', (column) => column.primaryKey())
+      .addColumn('id', 'varchar(64)', (column) => column.primaryKey())
       .addColumn('number', 'text', (column) => column.notNull())
       .addColumn('item', 'text', (column) => column.notNull())
       .addColumn('quantity', 'integer', (column) => column.notNull())
@@ -60,11 +59,11 @@ export class ShardedOrderStore extends OrderStore {
     await schema
       .createTable('shop_delivery')
       .ifNotExists()
-      .addColumn('id', 'text', (column) => column.notNull())
+      .addColumn('id', 'varchar(64)', (column) => column.notNull())
       .execute()
     await schema.createIndex('shop_delivery_id').ifNotExists().on('shop_delivery').column('id').execute()
-    await this.database.query(new SqlFence({ dialect: this.#isFile ? 'sqlite' : 'postgres' }).createTable)
-    await this.database.query('create table shop_note (id text, done text, primary key (id, done))')
+    await this.database.query(this.sqlFence.createTable)
+    await this.database.query(NOTE_TABLE)
   }
 
   override async add(tx: Transaction, order: Order): Promise<boolean> {
@@ -139,22 +138,20 @@ export class ShardedOrderStore extends OrderStore {
 }
 
 /** SQL text that names no sharded table runs in the first database. */
-function databaseOf(db: Kysely<Tables>, isFile: boolean): Database {
+function databaseOf(db: Kysely<Tables>, dialect: Dialect): Database {
   const statementsOn = (on: Kysely<Tables>): Statements => ({
     async query<Row>(text: string, values: readonly unknown[] = []) {
-      const { rows, numAffectedRows } = await on.executeQuery<Row>(CompiledQuery.raw(text, [...values]))
+      const { rows, numAffectedRows } = await on.executeQuery<Row>(
+        CompiledQuery.raw(...dialect.bind(text, values)),
+      )
       return { rows, rowCount: Number(numAffectedRows ?? rows.length) }
     },
   })
-  const version = isFile
-    ? `'SQLite ' || sqlite_version()`
-    : `'PostgreSQL ' || current_setting('server_version')`
   return {
     ...statementsOn(db),
     handle: db,
+    dialect,
     within: async (tx) => statementsOn(await tx.use(db)),
-    version: async () =>
-      (await statementsOn(db).query<{ name: string }>(`select ${version} as name`)).rows[0]!.name,
     close: () => db.destroy(),
   }
 }

@@ -2,7 +2,7 @@ import type { Transaction } from 'fenbu/transaction'
 import { shopError } from '../domain/errors.ts'
 import type { Line, StockLevel } from '../domain/services.ts'
 import type { Database } from './database.ts'
-import { TABLES } from './schema.ts'
+import { STOCK_TABLES } from './schema.ts'
 import type { Deduction, Snapshot } from './snapshot.ts'
 
 const LEVELS = 'select item, initial, remaining as "left" from shop_shelf'
@@ -19,7 +19,7 @@ export class StockStore {
 
   /** Creates the tables, and inserts the items that do not exist yet. */
   async prepare(items: readonly string[], pieces: number): Promise<void> {
-    for (const text of TABLES.stock) await this.database.query(text)
+    for (const text of STOCK_TABLES) await this.database.query(text)
     for (const item of items) {
       if (await this.level(item)) continue
       await this.database.query('insert into shop_shelf values ($1, $2, $2, 0)', [item, pieces])

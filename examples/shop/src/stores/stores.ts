@@ -1,7 +1,9 @@
+import { isFenbuError } from 'fenbu'
 import { connect, type EventTopic, listInDoubt, type Transactions } from 'fenbu/transaction'
 import { CATALOGUE } from '../domain/catalogue.ts'
-import type { Databases } from '../run/engines.ts'
-import { createSchema, decisionLogUrl, openDatabase, withSchema } from './database.ts'
+import type { ModeName } from '../modes/mode.ts'
+import { type Databases, isMySql } from '../run/engines.ts'
+import { createSchema, decisionLogUrl, openDatabase, versionOf, withSchema } from './database.ts'
 import { OrderStore } from './order-store.ts'
 import type { Snapshot } from './snapshot.ts'
 import { StockStore } from './stock-store.ts'
@@ -31,15 +33,25 @@ export class Stores {
   /**
    * Creates the tables of a run and gives each new item `pieces` units of stock. Call it before the processes start.
    */
-  static async prepare(databases: Databases, run: string, pieces: number): Promise<void> {
+  static async prepare(
+    databases: Databases,
+    run: string,
+    pieces: number,
+    mode: ModeName = 'saga',
+  ): Promise<void> {
     for (const side of ['orders', 'stock'] as const) await createSchema(databases[side], schemaOf(side, run))
     for (const schema of shardSchemas(databases, run).slice(1)) await createSchema(databases.orders, schema)
     const stores = await Stores.open(databases, run)
     try {
       await stores.orders.prepare()
       await stores.stock.prepare([...CATALOGUE.keys()], pieces)
-      // Connecting creates the decision log.
-      await stores.connect(['orders'])
+      // Connecting creates the decision log. With both databases, it also refuses MySQL 8.0 before any process starts.
+      const needsXaOnMySql = mode === 'xa' && [databases.orders, databases.stock].some(isMySql)
+      await stores.connect(needsXaOnMySql ? ['orders', 'stock'] : ['orders'])
+    } catch (error) {
+      if (!isFenbuError(error, 'TX_PREPARE_DISABLED')) throw error
+      const flag = databases.shards ? '--shards' : '--mode xa'
+      throw new Error(`${error.message}; or run without ${flag}`, { cause: error })
     } finally {
       await stores.close()
     }
@@ -72,9 +84,21 @@ export class Stores {
     return transactions
   }
 
+  /**
+   * Connects the coordinator of sagas and TCC, whose transactions write only to the orders. On MySQL it leaves out the
+   * stock, because a coordinator of two databases requires two-phase commit, which fenbu refuses on MySQL 8.0. Elsewhere
+   * it names both, as it must to recover the existing runs whose leases name both.
+   */
+  connectForSteps(topics: readonly EventTopic[]): Promise<Transactions> {
+    return this.connect(
+      this.orders.database.dialect.name === 'mysql' ? ['orders'] : ['orders', 'stock'],
+      topics,
+    )
+  }
+
   /** Product names and versions of the databases. */
   async version(): Promise<string> {
-    return [...new Set([await this.orders.database.version(), await this.stock.database.version()])].join(
+    return [...new Set([await versionOf(this.orders.database), await versionOf(this.stock.database)])].join(
       ', ',
     )
   }
