@@ -13,6 +13,12 @@ describe(`the shop on MySQL ${MYSQL_LTS_VERSION} alone`, () => {
     (mode) => expectChaosPasses(url(), mode),
     300_000,
   )
+
+  test(
+    'does so with shards and locks',
+    () => expectChaosPasses(url(), 'saga', '--shards', '2', '--lock'),
+    300_000,
+  )
 })
 
 describe('the shop on MySQL 8.0 alone', () => {
@@ -38,9 +44,9 @@ function serverOf(version: string): () => string {
   return () => server.url
 }
 
-async function expectChaosPasses(url: string, mode: string): Promise<void> {
+async function expectChaosPasses(url: string, mode: string, ...further: readonly string[]): Promise<void> {
   const folder = await newFolder()
-  const flags = ['--mode', mode, '--orders', '60', '--exit', '--chaos']
+  const flags = ['--mode', mode, '--orders', '60', '--exit', '--chaos', ...further]
   const ended = await runShop(folder, '--engines', url, ...flags).ended
   expect(ended.code, ended.stdout + ended.stderr).toBe(0)
   expect(lastLine(ended)).toMatchObject({

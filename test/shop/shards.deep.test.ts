@@ -1,12 +1,11 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
+import { sharedPostgres } from '../interop/shared-engines.ts'
 import { runShop, shopFolder } from './shop-process.ts'
 import { expectAuditPasses } from './stores.ts'
 
 test.each([
   ['PostgreSQL', 'xa'],
   ['PostgreSQL', 'saga'],
-  ['MariaDB', 'saga'],
   ['SQLite', 'saga'],
   ['SQLite', 'xa'],
   ['SQLite', 'message'],
@@ -16,8 +15,7 @@ test.each([
   async (engine, mode) => {
     const folder = await shopFolder()
     onTestFinished(() => folder.remove())
-    const server = engine === 'MariaDB' ? sharedMariaDb : sharedPostgres
-    const engines = engine === 'SQLite' ? [] : ['--engines', (await server()).url]
+    const engines = engine === 'SQLite' ? [] : ['--engines', (await sharedPostgres()).url]
     const flags = ['--shards', '2', '--mode', mode, '--lock', '--orders', '60', '--exit', '--chaos']
     const ended = await runShop(folder.path, ...engines, ...flags).ended
     expect(ended.code, ended.stdout + ended.stderr).toBe(0)

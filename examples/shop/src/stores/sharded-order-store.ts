@@ -61,7 +61,9 @@ export class ShardedOrderStore extends OrderStore {
       .ifNotExists()
       .addColumn('id', 'varchar(64)', (column) => column.notNull())
       .execute()
-    await schema.createIndex('shop_delivery_id').ifNotExists().on('shop_delivery').column('id').execute()
+    const index = schema.createIndex('shop_delivery_id').on('shop_delivery').column('id')
+    // MySQL has no `create index if not exists`.
+    await (this.database.dialect.name === 'mysql' ? index : index.ifNotExists()).execute()
     await this.database.query(this.sqlFence.createTable)
     await this.database.query(NOTE_TABLE)
   }
