@@ -6,13 +6,15 @@ import { createSchema, lacksPrivilege } from '../platform/sql/index.ts'
 import { checkSchemaOption, txError, warnOfTablesLeftBehind, withSession } from '../platform/sql/internal.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'
-import { isPostgresLog, openDecisionLog } from './log/open.ts'
+import { isMysqlLog, isPostgresLog, openDecisionLog } from './log/open.ts'
+import { admissionOfLog } from './log/shared-pool.ts'
 import {
   type ResolvedTransactionsOptions,
   resolveTransactionsOptions,
   type TransactionsOptions,
 } from './options.ts'
 import { isPostgres, resourceManagersOf } from './resource/databases.ts'
+import { withCheckedPrepare } from './resource/mysql/checked-prepare.ts'
 import { checkCanPrepare, preparedIn } from './resource/operations.ts'
 import type { ResourceManager } from './resource/resource-manager.ts'
 import { SqliteDialect } from './resource/sqlite/dialect.ts'
@@ -48,12 +50,15 @@ const POLL_MS = 20
 export async function connect(options: TransactionsOptions): Promise<Transactions> {
   const resolved = resolveTransactionsOptions(await withMembers(options))
   const { createTables, schema } = resolved
-  const databases = await resourceManagersOf(resolved.databases, createTables, schema)
+  const databases = new Map(await resourceManagersOf(resolved.databases, createTables, schema))
+  // With the other logs, released programs prepare in a single database of any version.
+  if (databases.size === 1 && isMysqlLog(resolved.log))
+    for (const [handle, database] of databases) databases.set(handle, withCheckedPrepare(database))
   const all = [...databases.values()]
   checkSchemaOption('transaction connect', schema, isPostgresLog(resolved.log) || all.some(isPostgres))
   checkThatLogIsApart(resolved)
-  keepConnectionForLog(resolved, databases)
-  if (all.length > 1) await Promise.all(all.map(checkCanPrepare))
+  checkThatLogHasConnection(resolved, all)
+  if (all.length > 1) await Promise.all(all.map((database) => checkCanPrepare(database)))
   await Promise.all(all.map(createIdentity))
   const identities = await identitiesOf(resolved.log, all)
   const lastAgent = all.find(({ name }) => name === resolved.lastAgent)
@@ -109,15 +114,12 @@ function checkThatLogIsApart({ log, databases }: ResolvedTransactionsOptions): v
     throw invalidOption('transaction connect', 'log', file, 'an SQLite file that is not one of the databases')
 }
 
-/** A transaction writes to the log while it holds its connection, so transactions must not fill a pool that is also the log. */
-function keepConnectionForLog(
+function checkThatLogHasConnection(
   { log }: ResolvedTransactionsOptions,
-  databases: ReadonlyMap<unknown, ResourceManager>,
+  all: readonly ResourceManager[],
 ): void {
-  const admission = isPostgresLog(log) ? undefined : databases.get(log)?.pool?.admission
-  if (admission?.size === 1)
+  if (admissionOfLog(log, all)?.size === 1)
     throw invalidOption('transaction connect', 'log', log, 'a URL, or a pool with more than one connection')
-  admission?.keepLastConnection()
 }
 
 function resolvedPath(path: string): string {

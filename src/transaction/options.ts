@@ -6,10 +6,10 @@ import {
   normalizeUrl,
   TIMER_MS_MAX,
   wholeNumberOption,
-  withoutCredentials,
 } from '../platform/base/index.ts'
 import type { PostgresClient } from '../platform/engines/index.ts'
 import { isSameObject } from '../platform/frameworks/index.ts'
+import { checkLog } from './log/clients.ts'
 import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
 import type { EventTopic } from './outbox/event-topic.ts'
 import { RELAY_OPTIONS, resolveRelayOptions } from './outbox/relay-options.ts'
@@ -152,13 +152,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
   ])
   const { databases, lastAgent, topics = [] } = options
   const log = normalizeUrl<TransactionsOptions['log']>(options.log)
-  if (!isLog(log))
-    throw invalidOption(
-      WHERE,
-      'log',
-      typeof log === 'string' ? withoutCredentials(log) : log,
-      'the URL of a PostgreSQL, MySQL or MariaDB database or an SQLite file, of fenbu or ZooKeeper, or a client of one of them (for MySQL, of mysql2/promise)',
-    )
+  checkLog(WHERE, log)
   const names = Object.keys(databases ?? {})
   if (names.length === 0) throw invalidOption(WHERE, 'databases', databases, '{ name: pool, … }')
   for (const name of names)
@@ -191,17 +185,6 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     commitTimeoutMs: time('commitTimeoutMs', 1),
     leaseMs: time('leaseMs', 100),
   }
-}
-
-/** The PostgreSQL driver accepts any string, and would connect to its default host. */
-function isLog(log: unknown): boolean {
-  if (typeof log === 'string')
-    return /^(postgres|postgresql|mysql|mariadb|sqlite|fenbu|zookeeper|embedded):/.test(log)
-
-  // The clients of `mysql2` with callbacks and those of the package `mariadb` have the same methods, but other results.
-  const has = (member: string): boolean => member in Object(log)
-  if ((has('getConnection') || has('beginTransaction')) && (has('promise') || has('batch'))) return false
-  return has('query') || has('multi')
 }
 
 function resolveKeys(keys: KeysOptions, databases: TransactionsOptions['databases']): Required<KeysOptions> {

@@ -19,6 +19,7 @@ import { OverdueWork, type WatchedLog } from './coordinator/overdue-work.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { TxAborted } from './errors.ts'
 import type { DecisionLog } from './log/decision-log.ts'
+import { admissionOfLog } from './log/shared-pool.ts'
 import { InDoubtBranches, outboxMetrics, problemMetric } from './metrics.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
 import type { EventTopic } from './outbox/event-topic.ts'
@@ -84,6 +85,8 @@ export class Transactions implements AsyncClosable {
   readonly #outboxes: ReadonlyMap<string, TableRelay>
   readonly #remoteBranches: RemoteBranches[] = []
   readonly #stopWarnings: (() => void)[] = []
+  /** Set if the log shares the pool of a database. */
+  readonly #stopKeepingConnection: (() => void) | undefined
   #running = new Map<number, Promise<unknown>>()
   #runs = 0
   #finishing: Promise<void> | undefined
@@ -102,6 +105,7 @@ export class Transactions implements AsyncClosable {
     const all = [...databases.values()]
     this.#admissions = all.flatMap(({ pool }) => pool?.admission ?? [])
     for (const admission of this.#admissions) admission.link(this.#admissions[0]!)
+    this.#stopKeepingConnection = admissionOfLog(options.log, all)?.keepLastConnection()
     this.#barriers = new Map(all.map((database) => [database, new Barrier(database, world)]))
     this.#pivots = new Pivots(
       [...this.#barriers.values()],
@@ -552,6 +556,7 @@ export class Transactions implements AsyncClosable {
       this.#logging.stop(),
       this.#recovery.close(),
     ])
+    this.#stopKeepingConnection?.()
     await this.#log.close()
   }
 }

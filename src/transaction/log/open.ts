@@ -5,6 +5,7 @@ import type { TransactionsOptions } from '../options.ts'
 import type { MysqlClient } from '../resource/handle.ts'
 import { IDENTITY } from '../resource/postgres/dialect.ts'
 import { openSqlite, SqliteFile } from '../resource/sqlite/sqlite-file.ts'
+import { checkLog, isMysqlClient } from './clients.ts'
 import type { DecisionLog, DecisionLogView } from './decision-log.ts'
 import type { PostgresLogSetup } from './postgres/decision-log.ts'
 import { noLastAgent } from './postgres/last-agent.ts'
@@ -46,7 +47,7 @@ export async function viewDecisionLog(
   schema?: string,
   databases?: readonly string[],
 ): Promise<DecisionLogView> {
-  const log = normalizeUrl<GivenLog>(given)
+  const log = clientChecked(given)
   const tree = treeOf(log)
   if (tree !== undefined) {
     const { ZooKeeperDecisionLog } = await import('./zookeeper/decision-log.ts')
@@ -65,9 +66,13 @@ export function isPostgresLog(given: GivenLog): boolean {
   return (treeOf(log) ?? fileOf(log) ?? mysqlOf(log)) === undefined
 }
 
+export function isMysqlLog(given: GivenLog): boolean {
+  return mysqlOf(normalizeUrl<GivenLog>(given)) !== undefined
+}
+
 /** An id that distinguishes a log from its copies. Undefined if the store offers none. */
 export async function identityOfLog(given: GivenLog): Promise<string | undefined> {
-  const log = normalizeUrl<GivenLog>(given)
+  const log = clientChecked(given)
   const tree = treeOf(log)
   if (tree !== undefined) {
     const { LogTree } = await import('./zookeeper/log-tree.ts')
@@ -89,6 +94,13 @@ export async function identityOfLog(given: GivenLog): Promise<string | undefined
   return row!.id
 }
 
+/** The operators' functions get their log without the checks of `connect`. */
+function clientChecked(given: GivenLog): Log {
+  const log = normalizeUrl<GivenLog>(given)
+  if (typeof log !== 'string') checkLog('transaction', log)
+  return log
+}
+
 /** The coordination URL or client. Undefined if the log is in an SQL database. */
 function treeOf(log: Log): string | CoordinationClient | undefined {
   if (typeof log === 'string') return /^(fenbu|zookeeper|embedded):/.test(log) ? log : undefined
@@ -104,5 +116,5 @@ function fileOf(log: Log): string | SqliteFile | undefined {
 /** The URL of MySQL or MariaDB, or a pool or a connection of `mysql2`. Undefined if the log is elsewhere. */
 function mysqlOf(log: Log): string | MysqlClient | undefined {
   if (typeof log === 'string') return isMysql(log) ? log : undefined
-  return 'getConnection' in log || 'beginTransaction' in log ? log : undefined
+  return isMysqlClient(log) ? log : undefined
 }

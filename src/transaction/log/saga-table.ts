@@ -19,7 +19,10 @@ export interface SagaTable {
   select: Query
   /** Returns the gids that were new. */
   insert(sagas: readonly SagaEntry[]): Promise<Set<string>>
-  /** Runs an update of the saga `$1`. Returns one row if it has changed that saga, and otherwise none. */
+  /**
+   * Runs an update of the saga `$1`. Returns one row if it has changed that saga, and otherwise none. An update without `returned`
+   * sets the steps to `$2`.
+   */
   update<Row>(text: string, values: readonly unknown[], returned?: Returned): Promise<readonly Row[]>
   delete(gids: readonly string[]): Promise<unknown>
   /** Those of the gids that have a row. */

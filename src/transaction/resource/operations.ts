@@ -2,7 +2,7 @@
 
 import { isFenbuError, shownError } from '../../platform/base/index.ts'
 import { lacksPrivilege } from '../../platform/sql/index.ts'
-import { txError, withSession } from '../../platform/sql/internal.ts'
+import { type Session, txError, withSession } from '../../platform/sql/internal.ts'
 import type { PreparedBranch, ResourceManager } from './resource-manager.ts'
 
 /** Lists the prepared branches of a database. */
@@ -14,9 +14,10 @@ export function preparedIn(
   return withSession(database, (session) => database.dialect.recover(session, database.name, named), signal)
 }
 
-/** Fails with `TX_PREPARE_DISABLED` if the server cannot prepare transactions. */
-export async function checkCanPrepare(database: ResourceManager): Promise<void> {
-  const why = await withSession(database, (session) => database.dialect.whyCannotPrepare(session))
+/** Fails with `TX_PREPARE_DISABLED` if the server cannot prepare transactions. `held`: a connection that the caller has. */
+export async function checkCanPrepare(database: ResourceManager, held?: Session): Promise<void> {
+  const ask = (session: Session): Promise<string | undefined> => database.dialect.whyCannotPrepare(session)
+  const why = await (held ? ask(held) : withSession(database, ask))
   if (why === undefined) return
   throw txError('TX_PREPARE_DISABLED', `${database.name} cannot take part in two-phase commit: ${why}`)
 }

@@ -1,10 +1,4 @@
-import { shownError } from '../../../platform/base/index.ts'
-import {
-  classifySqlError,
-  engineError,
-  type MysqlEngine,
-  mysqlTableOf,
-} from '../../../platform/engines/index.ts'
+import { classifySqlError, type MysqlEngine, mysqlTableOf } from '../../../platform/engines/index.ts'
 import { findOrCreateMysqlTables, NOW_MS } from '../../../platform/sql/index.ts'
 import type { MysqlClient } from '../../resource/handle.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog } from '../decision-log.ts'
@@ -13,6 +7,7 @@ import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { type LeaseRows, SqlLease } from '../sql-lease.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
+import { confirmOnPrimary, ignoresReadOnly } from './demoted-primary.ts'
 import { openLogEngine } from './engine.ts'
 import { MysqlLogView, type StoredCoordinator } from './log-view.ts'
 import { ReplicationWarning } from './replication-warning.ts'
@@ -74,6 +69,7 @@ export class MysqlDecisionLog implements DecisionLog {
     sagaEngine: MysqlEngine,
     databases: readonly string[],
     leaseMs: number,
+    isPrivileged: boolean,
   ) {
     this.#engine = engine
     this.#sagaEngine = sagaEngine
@@ -82,7 +78,7 @@ export class MysqlDecisionLog implements DecisionLog {
     this.#databases = databases
     this.#leaseMs = leaseMs
     this.sagas = new SqlSagaLog(
-      mysqlSagaTable(sagaEngine, () => this.#replication.written()),
+      mysqlSagaTable(sagaEngine, { isPrivileged, onWritten: () => this.#replication.written() }),
       leaseMs,
     )
   }
@@ -97,8 +93,9 @@ export class MysqlDecisionLog implements DecisionLog {
     const engine = await openLogEngine(to, LEASE_CONNECTIONS)
     try {
       await findOrCreateMysqlTables(engine, { module: 'log', tables: LOG_TABLES, createsTables })
+      const isPrivileged = await ignoresReadOnly(engine)
       const sagaEngine = typeof to === 'string' ? await openLogEngine(to, SAGA_CONNECTIONS) : engine
-      return new MysqlDecisionLog(engine, sagaEngine, databases, leaseMs)
+      return new MysqlDecisionLog(engine, sagaEngine, databases, leaseMs, isPrivileged)
     } catch (error) {
       await engine.close()
       throw error
@@ -225,12 +222,8 @@ export class MysqlDecisionLog implements DecisionLog {
 
   /** A privileged account can write to a demoted primary, where recovery would never find the decisions. */
   async #confirmOnPrimary(commits: readonly CommitRecord[]): Promise<void> {
-    try {
-      const found = await this.#view.committed([commits[0]!.transaction])
-      if (found.length === 0) throw new Error('the primary does not have them')
-    } catch (cause) {
-      const text = `${this.#engine.url}: decisions were written but not confirmed: ${shownError(cause)}`
-      throw engineError('ENGINE_UNREACHABLE', text, { cause, outcome: 'unknown' })
-    }
+    await confirmOnPrimary(this.#engine, 'a batch of decisions', async () => {
+      return (await this.#view.committed([commits[0]!.transaction])).length > 0
+    })
   }
 }
