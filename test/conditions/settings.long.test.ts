@@ -147,6 +147,7 @@ describe('a misplaced password', () => {
     Object.entries({
       'an object': () => openApp({ limits: DATABASE_URL }),
       'all options': () => connectTransactions(DATABASE_URL),
+      'ids, without its scheme': () => connect({ ids: `shop:${PASSWORD}@tcp(db:3306)/shop` }),
       'a number': () => createRpcServer({ port: DATABASE_URL }),
       'a boolean': () => openApp({ requireMq: DATABASE_URL }),
       'a function': () => createRpcServer({ authorize: DATABASE_URL }),
@@ -270,6 +271,12 @@ describe('an empty option', () => {
       await expect(server.reloadTls(SERVER)).rejects.toMatchObject({ code: 'OPTION_INVALID' })
     },
   )
+
+  it.each(EMPTY.map((value) => [value]))('as ids is refused with a typed error: %j', async (ids) => {
+    await expect(connect({ lock: shared.url, ids }).then(closing)).rejects.toMatchObject({
+      name: 'FenbuError',
+    })
+  })
 
   it("as provide.rules leaves the provider under the application's rules", async () => {
     const limit = { type: 'sliding-window', permits: 1, windowMs: 60_000 }

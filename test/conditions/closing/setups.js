@@ -8,7 +8,7 @@ export const untilAborted = ({ signal }) => once(signal, 'abort')
 /** Each cell has a process of its own. */
 export const NAME = uniqueName()
 
-export const LOCK_ENGINES = ['postgres', 'redis', 'etcd', 'fenbu']
+export const LOCK_ENGINES = ['postgres', 'mysql', 'redis', 'etcd', 'fenbu']
 export const REGISTRIES = [...LOCK_ENGINES, 'consul']
 
 /** One row for each engine. `gate` has the conditions of the gate by engine. */

@@ -29,7 +29,7 @@ export async function openTransactions(engine = 'sqlite', options = {}) {
   const { connect, openSqlite } = await import('fenbu/transaction')
   const url = engine === 'sqlite' ? sqliteUrl() : given[engine]
   const db = engine === 'sqlite' ? closing(await openSqlite(url)) : await openPool(engine)
-  const log = engine === 'postgres' ? url : sqliteUrl()
+  const log = engine === 'sqlite' ? sqliteUrl() : url
   const transactions = closing(await connect({ log, databases: { db }, keys: { database: db }, ...options }))
   return { transactions, db, url, log }
 }

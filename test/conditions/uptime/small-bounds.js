@@ -3,6 +3,7 @@
 const BOUNDS = {
   'dal/engines/prepared-statements.js': { PREPARED_MAX: 5, SEEN_MAX: 3 },
   'dal/sharding/lookup-cache.js': { ENTRIES_MAX: 10 },
+  'lock/engines/mysql/mysql-rows.js': { COMPACTIONS_MAX: 5 },
   'mq/consuming/seen-messages.js': { REMEMBERED_MIN: 5 },
   'mq/failures/recent-attempts.js': { REMEMBERED_MIN: 5 },
   'mq/topology/topology.js': { DECLARATIONS_MAX: 10 },

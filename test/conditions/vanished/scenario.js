@@ -31,7 +31,7 @@ export function onEngines(rows) {
   return Object.fromEntries(Object.entries(rows).flatMap(variantsOf))
 }
 
-export async function openScenario({ engine, needsErrorListeners }, clientName) {
+export async function openScenario({ engine, log = 'postgres', needsErrorListeners }, clientName) {
   const network = new Network()
   const admin = await openPool(engine)
   const query = (text) => admin.query(text).then((result) => result.rows ?? result[0])
@@ -44,6 +44,7 @@ export async function openScenario({ engine, needsErrorListeners }, clientName) 
     const { client, raw, transaction } = await open(clientName, url, needsErrorListeners)
     return {
       url,
+      reachLog: () => reach(given[log]),
       reach,
       client,
       transaction,

@@ -1,16 +1,16 @@
 // The setups that the rows of the outbox, the inbox and the coordinator share.
 import assert from 'node:assert/strict'
-import { closing, given } from '../cell.js'
+import { closing } from '../cell.js'
 import { eventually, TIMEOUT_MS } from './scenario.js'
 
-/** The decision log is in PostgreSQL, also for a database of MySQL. */
+/** The decision log is in PostgreSQL, also for a database of MySQL, unless a row names another engine as its `log`. */
 export const WITH_LOG = ['postgres']
 
-export async function openCoordinator({ client, reach }, options) {
+export async function openCoordinator({ client, reachLog }, options) {
   const { connect } = await import('fenbu/transaction')
   return closing(
     await connect({
-      log: await reach(given.postgres),
+      log: await reachLog(),
       databases: { main: client },
       keys: { database: client },
       leaseMs: TIMEOUT_MS,

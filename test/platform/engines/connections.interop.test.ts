@@ -6,6 +6,7 @@ import { connect as connectIds } from '../../../src/id/index.ts'
 import { connect } from '../../../src/lock/index.ts'
 import { openConsul } from '../../../src/platform/engines/consul/index.ts'
 import { openEtcd } from '../../../src/platform/engines/etcd/index.ts'
+import { openMysql } from '../../../src/platform/engines/mysql/index.ts'
 import { openPostgres } from '../../../src/platform/engines/postgres/index.ts'
 import { openRedis, redisScript } from '../../../src/platform/engines/redis/index.ts'
 import { examine } from '../../../src/tools/cli/diagnosis/diagnosis.ts'
@@ -15,6 +16,7 @@ import { startRealRedis } from '../../interop/real-redis.ts'
 import {
   sharedConsul,
   sharedEtcd,
+  sharedMariaDb,
   sharedMariaDb,
   sharedPostgres,
   sharedRedis,
@@ -38,6 +40,7 @@ function listening() {
 it.each([
   ['Redis', sharedRedis, openRedis],
   ['PostgreSQL', sharedPostgres, openPostgres],
+  ['MariaDB', sharedMariaDb, (url) => openMysql(url, 1)],
   ['etcd', sharedEtcd, openEtcd],
   ['Consul', sharedConsul, openConsul],
   ['ZooKeeper', sharedZooKeeper, openCoordinationEngine],

@@ -2,6 +2,7 @@
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
+import { openMysql } from '../../../src/platform/engines/mysql/index.ts'
 import { openPostgres } from '../../../src/platform/engines/postgres/index.ts'
 import { openMysqlBackend } from '../../../src/session/backends/mysql.ts'
 import { openPostgresBackend } from '../../../src/session/backends/postgres.ts'
@@ -84,5 +85,28 @@ export function mysqlTimeouts(build?) {
     const writers = `select 1 from information_schema.processlist where db = database() and info like 'update%'`
     // Shorter than the server's default of 50 s for a row lock.
     await expect.poll(async () => (await admin.query(writers))[0], PATIENT).toEqual([])
+  }, 90_000)
+
+  it("ends an engine's statement that waits for a row, and never sends one that was aborted in the queue", async () => {
+    const { url } = await sharedMariaDb(build)
+    const admin = closing(await mysql.createConnection(url), 'end')
+    await admin.query('create table blocked (n int primary key)')
+    await admin.query('begin')
+    await admin.query('insert into blocked values (1)')
+    const engine = closing(await openMysql(url, 1))
+    const insert = (n, options) =>
+      engine
+        .write('insert into blocked values ($1)', [n], { timeoutMs: 30_000, ...options })
+        .catch((error) => error)
+
+    const controller = new AbortController()
+    const inserts = [insert(1), insert(2, { signal: controller.signal })]
+    controller.abort()
+    expect(await Promise.all(inserts)).toMatchObject([
+      { code: 'ENGINE_REFUSED', outcome: 'not-executed' },
+      { name: 'AbortError' },
+    ])
+    await admin.query('rollback')
+    expect(await engine.read('select n from blocked')).toEqual([])
   }, 90_000)
 }

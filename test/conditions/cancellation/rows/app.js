@@ -18,21 +18,32 @@ export const rows = {
     connecting((url) => url),
   ),
   ...onEach(
-    ['postgres', 'redis', 'etcd'],
+    ['postgres', 'mysql', 'redis', 'etcd'],
     'connect',
     connecting((url) => ({ registry: url, lock: url })),
   ),
+  ...onEach(['postgres', 'mysql'], 'the separate ids of an application', {
+    codes: ['ID_TIMEOUT'],
+    answers: [0, 2, 5],
+    async open({ url, name, own }) {
+      const ids = own(await connect({ ids: url })).idSources.strict(name)
+      return { call: (options) => ids.take(options), isLeft: async () => !(await ids.take()) }
+    },
+  }),
   ...onEach(
     ['amqp'],
     'connect',
     connecting((mq) => ({ mq })),
   ),
-  ...onEach(['postgres'], 'connect with a decision log', {
+  ...onEach(['postgres', 'mysql'], 'connect with a decision log', {
     conditions: ABORTS,
     answers: [0, 3],
     gate: { postgres: ['waiting'] },
     async open({ url, name }) {
-      const transactions = { log: url, databases: { [name]: await openPool('postgres') } }
+      const transactions = {
+        log: url,
+        databases: { [name]: await openPool(new URL(url).protocol === 'mysql:' ? 'mysql' : 'postgres') },
+      }
       return { call: (options) => connect({ registry: 'static:' }, { transactions, ...options }), undo }
     },
   }),

@@ -13,7 +13,7 @@ const taking = (scheme) => ({
 })
 
 export const rows = {
-  ...onEach([...LOCK_ENGINES, 'mysql'], 'strict ids', taking('strict')),
+  ...onEach(LOCK_ENGINES, 'strict ids', taking('strict')),
   ...onEach(['fenbu', 'mysql'], 'segment ids', taking('segment')),
   ...onEach(['fenbu'], 'snowflakes', { ...taking('snowflakes'), conditions: ['before'] }),
 }

@@ -65,7 +65,7 @@ export const rows = {
       return { call, blocked }
     },
   }),
-  ...onEach(['fenbu', 'postgres', 'etcd'], 'workerNumber', {
+  ...onEach(['fenbu', 'postgres', 'mysql', 'etcd'], 'workerNumber', {
     covers: optionsOf('lock WorkerOptions'),
     ...taking(workerNumber),
   }),

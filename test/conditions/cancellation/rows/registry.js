@@ -5,7 +5,7 @@ import { ABORTS, onEach, optionsOf, REGISTRIES } from '../setups.js'
 const codes = ['REGISTRY_UNREACHABLE']
 const OPTIONS = { sessionTimeoutMs: 60_000, coalesceMs: 1 }
 /** On these engines a removal can overtake a write on another connection, whose record then has to expire. */
-const UNORDERED = /(etcd|consul|postgres\w*):/
+const UNORDERED = /(etcd|consul|postgres\w*|mysql):/
 
 const instanceOf = (service) => ({ service, host: '127.0.0.1', port: 1 })
 

@@ -59,7 +59,7 @@ export const rows = {
     ...RUN,
     open: (attempt) => running(attempt, { hasStep: true }),
   }),
-  ...onEach(['postgres', 'fenbu'], 'run with its log', {
+  ...onEach(['postgres', 'mysql', 'fenbu'], 'run with its log', {
     ...RUN,
     needs: ['postgres'],
     open: (attempt) =>

@@ -10,11 +10,12 @@ const STEPS_MS = 4_500
 async function openEveryModule(url, reach, topics = []) {
   await prepareIds()
   const [fenbu, postgres, amqp] = await Promise.all([given.fenbu, given.postgres, given.amqp].map(reach))
+  const log = url.startsWith('mysql') ? url : postgres
   const app = await connect(
     { registry: url, lock: url, session: url, coordination: fenbu, kv: fenbu, limits: fenbu, mq: amqp },
     {
       registry: { cacheFolder: false },
-      transactions: { log: postgres, databases: { [NAME]: await applicationPool(postgres) }, topics },
+      transactions: { log, databases: { [NAME]: await applicationPool(postgres) }, topics },
     },
   )
   await app.provide(NAME, { ping: () => 1 })
@@ -34,12 +35,12 @@ async function openEveryModule(url, reach, topics = []) {
 const EVERY_MODULE = { needs: ['fenbu', 'postgres', 'amqp'], waitsMs: STEPS_MS }
 
 export const rows = {
-  ...onEach(['postgres', 'redis', 'fenbu'], 'every module, with locks, registry and sessions', {
+  ...onEach(['postgres', 'mysql', 'redis', 'fenbu'], 'every module, with locks, registry and sessions', {
     ...EVERY_MODULE,
     covers: ['app App.close', 'app App.drain', 'transaction Transactions.stopRecovery'],
     conditions: ['idle', 'busy', 'slow'],
     awaitsCall: true,
-    gate: { postgres: ['idle'], fenbu: ['idle'] },
+    gate: { postgres: ['idle'], mysql: ['idle'], fenbu: ['idle'] },
     open: (url, network) => openEveryModule(url, (other) => network.to(other)),
   }),
   ...onEach(['postgres'], 'every module and an outbox', {
@@ -49,7 +50,17 @@ export const rows = {
     waitsMs: STEPS_MS + 11_000,
     open: (url, network) => openEveryModule(url, (other) => network.to(other), [NAME]),
   }),
-  ...onEach(['postgres'], 'healthy engines beside the silent one', {
+  ...onEach(['postgres', 'mysql'], 'separate ids', {
+    async open(ids) {
+      const app = await connect({ ids })
+      await app.ids(NAME)
+      const strict = app.idSources.strict(NAME)
+      return { handle: app, use: () => strict.take() }
+    },
+    // A `take` keeps its ten seconds, which overlap the five of the deadline.
+    waitsMs: 5_000,
+  }),
+  ...onEach(['postgres', 'mysql'], 'healthy engines beside the silent one', {
     ...EVERY_MODULE,
     conditions: ['idle'],
     async open(url) {

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { connect } from 'fenbu/id'
 import { LOCK_ENGINES, NAME, onEach, prepareIds } from '../setups.js'
 
-const ENGINES = [...LOCK_ENGINES, 'mysql']
 /** Both worker ids stay reserved for longer than a cell runs, unless they are given back. */
 const OPTIONS = { layout: { workerBits: 1 }, reserveMs: 120_000 }
 
@@ -20,7 +19,7 @@ async function verify(url) {
 }
 
 export const rows = {
-  ...onEach(ENGINES, 'sources with snowflakes', {
+  ...onEach(LOCK_ENGINES, 'sources with snowflakes', {
     covers: ['id IdSources.close'],
     conditions: ['idle', 'slow'],
     gate: { mysql: ['idle'] },
@@ -37,7 +36,7 @@ export const rows = {
       return { handle: { close } }
     },
   }),
-  ...onEach(ENGINES, 'segment and strict ids', {
+  ...onEach(LOCK_ENGINES, 'segment and strict ids', {
     covers: ['platform AsyncClosable.close'],
     conditions: ['busy'],
     // A `take` keeps its ten seconds, which overlap the five of the deadline.

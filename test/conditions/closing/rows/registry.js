@@ -13,7 +13,7 @@ async function open(url) {
 
 export const rows = {
   ...onEach(REGISTRIES, 'a registry', { covers: ['registry Registry.close'], open }),
-  ...onEach(['postgres', 'fenbu'], 'a registration', {
+  ...onEach(['postgres', 'mysql', 'fenbu'], 'a registration', {
     covers: ['registry Registration.deregister'],
     conditions: ['idle'],
     rejects: 'REGISTRY_UNREACHABLE',

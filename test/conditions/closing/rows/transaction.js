@@ -8,6 +8,7 @@ import { applicationPool, ignore, NAME, onEach } from '../setups.js'
 const TIMEOUT_MS = 5_000
 /** The wait for a poll of the sagas, and for the steps that are being settled. */
 const SAGAS_MS = 2_000
+const IS_LEASED = { postgres: 'lease_ends > now()', mysql: 'lease_ends_ms > 1000 * unix_timestamp(now(3))' }
 
 async function relaying(topic, beneath) {
   const pool = await applicationPool(given.postgres)
@@ -28,10 +29,11 @@ async function logging(log) {
   const transactions = await connect({ log, databases, timeoutMs: TIMEOUT_MS })
   const step = transactions.step(NAME, { action: ignore, cancel: ignore })
   async function verify() {
-    const { rows } = await (await openPool('postgres')).query(
-      'select 1 from fenbu_coordinator where lease_ends > now()',
+    const engine = log.startsWith('mysql') ? 'mysql' : 'postgres'
+    const result = await (await openPool(engine)).query(
+      `select 1 from fenbu_coordinator where ${IS_LEASED[engine]}`,
     )
-    assert.deepEqual(rows, [])
+    assert.deepEqual(result.rows ?? result[0], [])
   }
   return { handle: transactions, use: () => transactions.run((tx) => tx.call(step, 1)), verify }
 }
@@ -52,13 +54,25 @@ export const rows = {
     waitsMs: SAGAS_MS,
     open: logging,
   }),
+  ...onEach(['mysql'], 'the log', {
+    needs: ['postgres'],
+    conditions: ['idle', 'slow'],
+    waitsMs: SAGAS_MS,
+    open: logging,
+  }),
+  ...onEach(['mysql'], "the log in the application's pool", {
+    needs: ['postgres'],
+    conditions: ['idle'],
+    waitsMs: SAGAS_MS,
+    open: async (url) => logging(await applicationPool(url)),
+  }),
   ...onEach(['fenbu'], 'the log', {
     needs: ['postgres'],
     conditions: ['idle'],
     waitsMs: SAGAS_MS,
     open: logging,
   }),
-  ...onEach(['postgres', 'fenbu'], 'the log of a running saga', {
+  ...onEach(['postgres', 'mysql', 'fenbu'], 'the log of a running saga', {
     needs: ['postgres'],
     conditions: ['busy'],
     awaitsCall: true,

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { syncBuiltinESMExports } from 'node:module'
 import { connect } from 'node:net'
 import { closing, defer, forEach, given, until } from '../../cell.js'
-import { openPool } from '../../setups/sql.js'
+import { openPool, sqliteUrl } from '../../setups/sql.js'
 
 const CONDITION = 'a host with two addresses'
 const ADDRESSES = [
@@ -51,7 +51,7 @@ async function selectOne(dialect) {
 const WAIT = { timeoutMs: 2_000 }
 
 export const rows = {
-  ...forEach(['etcd', 'consul', 'redis', 'postgres'], (scheme) => ({
+  ...forEach(['etcd', 'consul', 'redis', 'postgres', 'mysql'], (scheme) => ({
     [`status of a registry on ${scheme}`]: unreachable(
       scheme,
       async (url) => {
@@ -64,12 +64,12 @@ export const rows = {
       { covers: ['registry RegistryStatus.problem'] },
     ),
   })),
-  ...forEach(['zookeeper', 'etcd', 'consul', 'redis', 'postgres'], (scheme) => ({
+  ...forEach(['zookeeper', 'etcd', 'consul', 'redis', 'postgres', 'mysql'], (scheme) => ({
     [`connect to ${scheme}`]: unreachable(scheme, async (registry) =>
       (await import('fenbu')).connect({ registry }, { ...WAIT, registry: { cacheFolder: false } }),
     ),
   })),
-  ...forEach(['etcd', 'redis', 'postgres'], (scheme) => ({
+  ...forEach(['etcd', 'redis', 'postgres', 'mysql'], (scheme) => ({
     [`locks on ${scheme}`]: unreachable(
       scheme,
       async (url) => closing((await import('fenbu/lock')).connect(url)).lock('a'),
@@ -100,6 +100,15 @@ export const rows = {
           .strict('a')
           .take(),
       ),
+      [`separate ids of an application on ${scheme}`]: unreachable(scheme, async (ids) =>
+        closing(await (await import('fenbu')).connect({ ids }))
+          .idSources.strict('a')
+          .take(),
+      ),
+      [`decision log on ${scheme}`]: unreachable(scheme, async (log) => {
+        const { connect, openSqlite } = await import('fenbu/transaction')
+        return connect({ log, databases: { db: closing(await openSqlite(sqliteUrl())) } })
+      }),
       [`DAL on ${scheme}`]: unreachable(scheme, async (url) =>
         selectOne((await import('fenbu/dal')).dialect(url)),
       ),

@@ -34,16 +34,18 @@ export const rows = {
     read: async (fail) => (await stuckSaga(fail)).problem,
   },
   'log transaction.stuck': { read: (fail) => stuckSaga(fail).then(() => reportOf('transaction.stuck')) },
-  'fenbu tx list': {
-    covers: ['transaction InDoubt.problem'],
-    needs: ['postgres'],
-    gate: ['unprintable text'],
-    async read(fail) {
-      const { transactions, log, url } = await stuckSaga(fail, 'postgres')
-      await transactions.close()
-      return fenbu('tx', 'list', '--url', log, '--database', `db=${url}`)
+  ...forEach(SQL_SERVERS, (engine) => ({
+    [`fenbu tx list on ${engine}`]: {
+      covers: ['transaction InDoubt.problem'],
+      needs: [engine],
+      gate: engine === 'postgres' ? ['unprintable text'] : [],
+      async read(fail) {
+        const { transactions, log, url } = await stuckSaga(fail, engine)
+        await transactions.close()
+        return fenbu('tx', 'list', '--url', log, '--database', `db=${url}`)
+      },
     },
-  },
+  })),
   'problems of tx.publish': {
     async read(publish) {
       const topic = { name: 'paid', publish }

@@ -13,11 +13,17 @@ const rowOf = (targetsOf) => ({
 export const rows = {
   ...onEngines(
     'an application',
-    ['postgres', 'redis', 'fenbu'],
+    ['postgres', 'mysql', 'redis', 'fenbu'],
     rowOf((url) => url),
   ),
-  ...onEngines('its separate locks', ['postgres', 'redis', 'fenbu'], {
+  ...onEngines('its separate locks', ['postgres', 'mysql', 'redis', 'fenbu'], {
     ...rowOf((lock) => ({ lock, registry: 'static:' })),
     gate: { redis: ['a revoked login'] },
+  }),
+  ...onEngines('its separate ids', ['postgres', 'mysql'], {
+    async open(ids, options) {
+      const app = closing(await connect({ ids }, options))
+      return { use: () => app.idSources.strict(uniqueName()).take() }
+    },
   }),
 }

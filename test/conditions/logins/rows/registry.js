@@ -25,7 +25,7 @@ export const rows = {
       )
     },
   },
-  ...onEngines('a watch', ['postgres', 'redis', 'fenbu'], {
+  ...onEngines('a watch', ['postgres', 'mysql', 'redis', 'fenbu'], {
     covers: ['registry openRegistry'],
     gate: { postgres: ['a wrong database'], fenbu: ['an untrusted certificate'] },
     open: watching(openRegistry),

@@ -6,7 +6,7 @@ import { onEngines } from '../accounts.js'
 import { poolAt } from '../pools.js'
 
 export const rows = {
-  ...onEngines('the decision log', ['postgres'], {
+  ...onEngines('the decision log', ['postgres', 'mysql'], {
     covers: ['transaction connect'],
     async open(log) {
       const db = closing(await openSqlite(sqliteUrl()))

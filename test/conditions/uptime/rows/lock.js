@@ -5,11 +5,11 @@ import { openPool } from '../../setups/sql.js'
 import { onEach } from '../engines.js'
 import { ignore, members } from '../setups.js'
 
-const ENGINES = ['fenbu', 'redis', 'postgres', 'etcd']
+const ENGINES = ['fenbu', 'redis', 'postgres', 'mysql', 'etcd']
 
 /** An unused lock stays for a minute as a container znode, and for a day as a row. */
 const UNUSED = { keeps: { engineObjects: [1, 1] } }
-const RETAINING = { fenbu: UNUSED, postgres: UNUSED }
+const RETAINING = { fenbu: UNUSED, postgres: UNUSED, mysql: UNUSED }
 
 const locking = (run) => (url) => {
   const locks = closing(connect(url, { ttlMs: 40_000 }))
@@ -33,7 +33,7 @@ export const rows = {
     }),
   }),
   // Redis has no counters.
-  ...onEach(['fenbu', 'postgres', 'etcd'], 'permits and counters', {
+  ...onEach(['fenbu', 'postgres', 'mysql', 'etcd'], 'permits and counters', {
     on: RETAINING,
     covers: [...members('lock Locks', 'permit counter'), 'lock SharedCounter.add'],
     open: locking(async (locks, name, options) => {

@@ -5,7 +5,7 @@ import { closing, defer, uniqueName } from '../../cell.js'
 import { onEach } from '../engines.js'
 import { ignore } from '../setups.js'
 
-const ENGINES = ['fenbu', 'redis', 'postgres', 'etcd', 'consul']
+const ENGINES = ['fenbu', 'redis', 'postgres', 'mysql', 'etcd', 'consul']
 
 const registering = (open, hasNewServices) => async (url) => {
   const registry = closing(await open(url, { cacheFolder: false }))

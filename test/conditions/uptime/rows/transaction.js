@@ -13,17 +13,19 @@ import {
 import { onEach } from '../engines.js'
 import { Arrivals, decline, declined, ignore, members } from '../setups.js'
 
+const LOGS = [...SQL_SERVERS, 'fenbu', 'sqlite']
+
 const engineOf = (url) => (url.startsWith('postgres') ? 'postgres' : 'mysql')
 
 export const rows = {
-  ...onEach(['postgres', 'fenbu', 'sqlite'], 'XA and sagas with the log', {
+  ...onEach(LOGS, 'XA and sagas with the log', {
     covers: [
       'transaction Transactions.run',
       'transaction Transactions.flush',
       'transaction Transaction.use',
       'transaction Transaction.call',
     ],
-    on: Object.fromEntries(['postgres', 'fenbu', 'sqlite'].map((log) => [log, { needs: SQL_SERVERS }])),
+    on: Object.fromEntries(LOGS.map((log) => [log, { needs: SQL_SERVERS }])),
     async open(log) {
       const pools = await Promise.all(SQL_SERVERS.map(openPool))
       for (const pool of pools) await pool.query('create table notes (name varchar(40) primary key)')

@@ -11,7 +11,7 @@ const succeeds = (promise, code) =>
   )
 
 export const rows = {
-  ...forEach([undefined, 'redis', 'postgres'], (engine) => ({
+  ...forEach([undefined, 'redis', ...SQL_SERVERS], (engine) => ({
     [`name on ${engine ?? 'fenbu'}`]: keyed(
       async () => {
         const locks = engine ? closing(connect(given[engine])) : (await openApp()).locks

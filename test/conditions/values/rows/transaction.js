@@ -45,23 +45,6 @@ export const rows = {
     },
     { gate: [ERROR] },
   ),
-  'input of a step': carrier(
-    ['transaction Transaction.call(input)'],
-    JSON_TEXT,
-    async () => {
-      const { transactions } = await openTransactions('postgres')
-      const inputs = []
-      const record = async (input) => void inputs.push(input)
-      const step = transactions.step('take', { action: record, cancel: record })
-      return async (input) => {
-        await callAndRollBack(transactions, step, input)
-        await until('compensation', () => inputs.length === 2)
-        assert.deepEqual(inputs.pop(), inputs[0])
-        return inputs.pop()
-      }
-    },
-    { needs: ['postgres'] },
-  ),
   'remote participant': carrier(
     ['transaction ParticipantOf(values)'],
     BINARY,
@@ -72,6 +55,23 @@ export const rows = {
     const more = { needs: [engine] }
     const open = (topic) => openOutbox(topic, engine)
     return {
+      [`input of a step on ${engine}`]: carrier(
+        ['transaction Transaction.call(input)'],
+        JSON_TEXT,
+        async () => {
+          const { transactions } = await openTransactions(engine)
+          const inputs = []
+          const record = async (input) => void inputs.push(input)
+          const step = transactions.step('take', { action: record, cancel: record })
+          return async (input) => {
+            await callAndRollBack(transactions, step, input)
+            await until('compensation', () => inputs.length === 2)
+            assert.deepEqual(inputs.pop(), inputs[0])
+            return inputs.pop()
+          }
+        },
+        more,
+      ),
       [`outbox on ${engine}`]: carrier(
         ['transaction Outbox.publish(event)'],
         JSON_TEXT,

@@ -3,14 +3,13 @@ import { BY_URL } from '../clients.js'
 import { firstStart, onEngines, sameCall, TIMEOUT_MS } from '../scenario.js'
 
 const QUEUE = /(into|update) \S*fenbu_lock\b/
-const RECORD = /(into|update) \S*fenbu_lock_record/
+const RECORD = /(into|update) \S*fenbu_(id|lock_record)/
 
 const open = async ({ url }) => closing((await import('fenbu/lock')).connect(url, { ttlMs: TIMEOUT_MS }))
 const lockAndRelease = async (locks, name) => (await locks.lock(name)).close()
 
 const row = (names, run) => ({
   covers: names.map((name) => `lock ${name}`),
-  engines: ['postgres'],
   clients: BY_URL,
   run,
 })

@@ -19,7 +19,7 @@ const registered = (change) => async (scenario) => {
   return { unrelated: (name) => register(healthy, name), takeOver: () => register(healthy, 'lost') }
 }
 
-const row = (covers, run) => ({ covers, engines: ['postgres'], clients: BY_URL, run })
+const row = (covers, run) => ({ covers, clients: BY_URL, run })
 
 export const rows = onEngines({
   'first start': row(

@@ -4,6 +4,8 @@ import { firstStart, onEngines, PAYMENT } from '../scenario.js'
 import { compensates, openCoordinator, paysOnce, WITH_LOG } from '../transactions.js'
 
 const PREPARE = /prepare transaction|xa prepare/
+const DECISION = /insert into \S*fenbu_decision/
+const STEP = /insert into \S*fenbu_(saga|step)/
 
 const row = (names, run) => ({
   covers: names.map((name) => `transaction ${name}`),
@@ -12,6 +14,8 @@ const row = (names, run) => ({
   needsErrorListeners: true,
   run,
 })
+
+const withMysqlLog = (run) => ({ engines: ['mysql'], log: 'mysql', clients: ['driver'], run })
 
 async function openKeyedRun(process) {
   const coordinator = await openCoordinator(process)
@@ -109,14 +113,19 @@ export const rows = onEngines({
     return { unrelated: (key) => pay(key, 2), takeOver: () => pay('lost', 1) }
   }),
   'XA prepare': row([], twoPhase(PREPARE)),
-  'XA decision': row([], twoPhase(/insert into \S*fenbu_decision/)),
+  'XA decision': row([], twoPhase(DECISION)),
   'function of a participant': row(
     ['Transactions.participant', 'ParticipatingService.in'],
     participant(PAYMENT),
   ),
   'prepare of a participant': row(['Transactions.service', 'Participant.fenbuPart'], participant(PREPARE)),
-  'record of a step': row(['Transaction.call'], saga(/insert into \S*fenbu_(saga|step)/)),
+  'record of a step': row(['Transaction.call'], saga(STEP)),
   'guarded action': row(['Transactions.guarded', 'Transactions.step'], saga(PAYMENT)),
   'guarded compensation': row([], saga(/payments \+ -1/, { failsAfterStep: true })),
   pivot: row([], saga(/update account .* id = 3/)),
+  'first start with the log': withMysqlLog(firstStart(openCoordinator)),
+  'XA prepare with the log': withMysqlLog(twoPhase(PREPARE)),
+  'XA decision with the log': withMysqlLog(twoPhase(DECISION)),
+  'record of a step with the log': withMysqlLog(saga(STEP)),
+  'guarded compensation with the log': withMysqlLog(saga(/payments \+ -1/, { failsAfterStep: true })),
 })

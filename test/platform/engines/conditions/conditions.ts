@@ -51,7 +51,7 @@ export const CONDITIONS = {
 
   'read-only store': {
     run: (workload: Workload, setup, scenario) =>
-      refusal(workload, setup, scenario, (name) => !READS.includes(name)),
+      refusal(workload, setup, scenario, (name) => !READS.includes(name) || scenario.refused?.includes(name)),
   },
 
   'planned failover': {

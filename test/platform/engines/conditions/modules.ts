@@ -42,14 +42,15 @@ export const MODULES = {
   limits,
   'data sets': dataSets,
   transactions,
+  log,
   queues,
 }
 
 export type ModuleName = keyof typeof MODULES
 
-async function sessions(url, { timeoutMs, tls }) {
+async function sessions(url, { timeoutMs, tls, requirePrimary }) {
   // Every load also writes, and has to work if that write is refused.
-  const store = await connectSessions(url, { timeoutMs, tls, touchIntervalMs: 0 })
+  const store = await connectSessions(url, { timeoutMs, tls, requirePrimary, touchIntervalMs: 0 })
   const has = (id, data) => async (client) => expect((await client.store.load(id))?.data).toEqual(data)
   const logIn = async (data = { userId: randomUUID() }) => has((await store.create(data)).id, data)
   return {
@@ -132,10 +133,16 @@ async function ids(url, { ttlMs, tls }, history) {
   return { calls: { 'take id': async () => take }, close: () => sources.close() }
 }
 
-/** The log and `orders` are in the engine, and `stock` is on another server. */
+/** Only the decision log is in the engine. */
+async function log(url, options, history) {
+  history.ordersUrl ??= (await sharedPostgres()).url
+  return transactions(url, options, history)
+}
+
+/** The log and, by default, `orders` are in the engine. `stock` is on another server. */
 async function transactions(url, { timeoutMs }, history) {
   history.stockUrl ??= (await sharedPostgres()).url
-  const [orders, stock] = [url, history.stockUrl].map((connectionString) =>
+  const [orders, stock] = [history.ordersUrl ?? url, history.stockUrl].map((connectionString) =>
     new pg.Pool({ connectionString }).on('error', () => {}),
   )
   const create = 'create table if not exists sale (id text); grant select, insert on sale to public'
@@ -232,7 +239,13 @@ async function registry(url, { timeoutMs, ttlMs, verifyMs, tls }) {
         const { service, id } = (await register(`service-${text(8)}`)).instance
         return async (timeoutMs) => {
           const fresh = store.watch(service)
-          const { instances } = await fresh.ready({ timeoutMs }).finally(() => fresh.close())
+          // A watch keeps trying until its timeout. The engine's reason is in the status.
+          const withReason = (error) =>
+            Promise.reject(Object.assign(error, { problem: store.status().problem }))
+          const { instances } = await fresh
+            .ready({ timeoutMs })
+            .catch(withReason)
+            .finally(() => fresh.close())
           notYetUnless(instances[0]?.id === id, 'the instance is not listed')
         }
       },

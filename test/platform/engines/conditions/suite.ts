@@ -21,7 +21,9 @@ export interface Scenario {
   readonly without?: readonly ModuleName[]
   /** Modules that take part only in this scenario. */
   readonly also?: readonly ModuleName[]
-  /** The calls that a full store refuses. */
+  /** Further options of the clients. */
+  readonly options?: object
+  /** The calls that a full store refuses, or the reads that a read-only one refuses. */
   readonly refused?: readonly string[]
   /** The engine's error, which a refused call has to quote. */
   readonly reason?: RegExp
@@ -52,7 +54,7 @@ export function describeConditions(
           }
           const setup = await scenario.start(own)
           const condition = CONDITIONS[name]
-          const options = { ...OPTIONS, ...condition.options }
+          const options = { ...OPTIONS, ...condition.options, ...scenario.options }
           const workload = new Workload(options.timeoutMs)
           onTestFinished(() => workload.close())
           await workload.open(

@@ -1,8 +1,11 @@
 import { createConnection } from 'mysql2/promise'
-import { startRealMariaDb } from '../../../../interop/real-mariadb.ts'
+import { startReplicatedMySql } from '../../../../interop/mysql-failover.ts'
+import { isMySql, startRealMariaDb } from '../../../../interop/real-mariadb.ts'
 import { SERVER_FILES } from '../../certificates.ts'
 import { rightsOf } from '../rights.ts'
 import { commonConditions, type EngineTable } from '../suite.ts'
+
+const TABLES = 'fenbu_session, fenbu_id, fenbu_lock, fenbu_registry, fenbu_coordinator, fenbu_decision'
 
 async function start(own, flags = []) {
   const server = own(await startRealMariaDb(undefined, flags))
@@ -23,24 +26,35 @@ async function startWithUser(own) {
 
 export const MARIADB: EngineTable = {
   name: 'MariaDB',
-  modules: ['sessions', 'ids'],
+  modules: ['sessions', 'locks', 'ids', 'registry', 'log'],
   conditions: {
     ...commonConditions(start),
     'full store': 'Not tested. It has no quota, and a full disk needs a file system of its own.',
     'read-only store': {
       reason: /read-only/,
+      // It cannot be told from a replica, whose list may be out of date.
+      refused: ['look up'],
+      reports: ['registry'],
+      without: ['log'],
       async start(own) {
         const urls = await startWithUser(own)
         const setReadOnly = (value) => run(urls.adminUrl, `set global read_only = ${value}`)
         return { ...urls, begin: () => setReadOnly(1), end: () => setReadOnly(0) }
       },
     },
-    'lagging standby': 'Not tested. It needs a replica, and a proxy that switches.',
-    'planned failover': 'Not tested. It needs a replica, and a proxy that switches.',
+    'lagging standby': 'Not tested. It needs a replica that receives commits without applying them.',
+    // The old primary stays up and keeps its connections, so each client has to notice the demotion itself.
+    'planned failover': {
+      options: { requirePrimary: true },
+      async start(own) {
+        const { url, switchOver } = own(await startReplicatedMySql(isMySql ? 'MySQL 8.4' : 'MariaDB'))
+        return { url, failOver: switchOver }
+      },
+    },
     compaction: {
       async start(own) {
         const { url } = await start(own)
-        return { url, compact: () => run(url, 'optimize table fenbu_session, fenbu_id') }
+        return { url, compact: () => run(url, `optimize table ${TABLES}`) }
       },
     },
     'documented rights': {
