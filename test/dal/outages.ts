@@ -20,7 +20,7 @@ export function outagesContract(engine) {
         .values(ids.map((id) => ({ id })))
         .execute()
 
-    /** Three sources for the keys 0-9, 10-19 and 20-29, of which one is behind a relay. On PostgreSQL, the log is in `ds0`. */
+    /** Three sources for the keys 0-9, 10-19 and 20-29, of which one is behind a relay. The log is in `ds0`. */
     async function threeSources(relayed) {
       const direct = await made.sources(3)
       const first = made.sharded({ sources: direct, tables, crossSourceWrites: 'best-effort' })
@@ -30,8 +30,8 @@ export function outagesContract(engine) {
 
       const relay = await startRelay(made, direct[relayed])
       const sources = { ...direct, [relayed]: relay.url }
-      const log = engine === 'postgres' ? sources.ds0 : made.file()
-      const open = (options) => made.sharded({ sources, tables, transactions: { log }, ...options })
+      const open = (options) =>
+        made.sharded({ sources, tables, transactions: { log: sources.ds0 }, ...options })
       return { relay, direct, open }
     }
 
@@ -221,27 +221,6 @@ export function outagesContract(engine) {
       expect((await long).rows).toMatchObject([{ answer: 7 }])
     })
 
-    // A decision log cannot be in MySQL, and its driver closes a connection between the statements of a transaction.
-    if (engine !== 'postgres') return
-
-    it.for([
-      ['within connectTimeoutMs', undefined, 4_000, [5]],
-      ['too late, while it answers on an open one', 2_000, 60_000, [1, 1, 1, 1, 1]],
-    ])(
-      'destroy() waits for a transaction on a server that accepts new connections %s',
-      async ([, connectTimeoutMs, delayMs, seconds], { expect }) => {
-        const relay = await startRelay(made, await made.url())
-        const db = new Kysely({ dialect: dialect(relay.url, { connectTimeoutMs }) })
-        const tx = await db.startTransaction().execute()
-
-        relay.delay(delayMs)
-        const destroyed = db.destroy()
-        for (const each of seconds) await sql`select pg_sleep(${each})`.execute(tx)
-        await expect(tx.commit().execute()).resolves.toBeUndefined()
-        await destroyed
-      },
-    )
-
     it('without the source of the log, a new process runs the transactions that need only one source', async ({
       expect,
     }) => {
@@ -268,6 +247,27 @@ export function outagesContract(engine) {
         await db.transaction().execute((tx) => add(tx, 12))
         expect(await read(db, 12)).toEqual([{ id: 12 }])
         await db.destroy()
+      },
+    )
+
+    // The driver of MySQL closes a connection between the statements of a transaction.
+    if (engine !== 'postgres') return
+
+    it.for([
+      ['within connectTimeoutMs', undefined, 4_000, [5]],
+      ['too late, while it answers on an open one', 2_000, 60_000, [1, 1, 1, 1, 1]],
+    ])(
+      'destroy() waits for a transaction on a server that accepts new connections %s',
+      async ([, connectTimeoutMs, delayMs, seconds], { expect }) => {
+        const relay = await startRelay(made, await made.url())
+        const db = new Kysely({ dialect: dialect(relay.url, { connectTimeoutMs }) })
+        const tx = await db.startTransaction().execute()
+
+        relay.delay(delayMs)
+        const destroyed = db.destroy()
+        for (const each of seconds) await sql`select pg_sleep(${each})`.execute(tx)
+        await expect(tx.commit().execute()).resolves.toBeUndefined()
+        await destroyed
       },
     )
   })

@@ -141,6 +141,22 @@ export function transactionsAcrossShards(engine) {
       expect(await rowsWith(9)).toBe(4)
     })
 
+    if (engine !== 'sqlite')
+      it('keeps its decision log in one of the sources', async () => {
+        const own = await made.sources()
+        const logged = made.sharded({ sources: own, tables: TABLES, transactions: { log: own.ds0 } })
+        await createTables(logged)
+        await logged.transaction().execute((tx) => insert(tx, 1).execute())
+        const failed = logged.transaction().execute(async (tx) => {
+          await insert(tx, 2).execute()
+          throw new Error('sold out')
+        })
+        await expect(failed).rejects.toThrow('sold out')
+        expect([await rowsWith(1, logged), await rowsWith(2, logged)]).toEqual([4, 0])
+        const coordinators = await sql`select epoch from fenbu_coordinator`.execute(made.plain(own.ds0))
+        expect(coordinators.rows).toHaveLength(1)
+      })
+
     it('uses a coordinator that has the sources under their names, and refuses one that has them swapped', async () => {
       const pools = []
       for (const url of Object.values(sources)) {

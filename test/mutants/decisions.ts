@@ -4,6 +4,8 @@ const TREE = ['test/transaction/decisions.long.test.ts']
 const AGENT = ['test/transaction/last-agent.interop.test.ts']
 const FAILOVER = ['test/transaction/failover.interop.test.ts']
 const ROLES = ['test/transaction/roles.interop.test.ts']
+const ON_MYSQL = ['test/transaction/mysql-log/log.interop.test.ts']
+const MYSQL_FAILOVER = ['test/transaction/mysql-log/failover.interop.test.ts']
 
 export const DECISION_MUTANTS: readonly Mutant[] = [
   {
@@ -204,5 +206,50 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     why: 'The tenant has no privileges on the commit markers.',
     tests: ROLES,
     title: 'commits in two databases',
+  },
+  {
+    id: 'log on MySQL takes decisions of a fenced coordinator',
+    file: 'src/transaction/log/mysql/decision-log.ts',
+    find: ' lock in share mode',
+    replace: ' or name = $1',
+    why: 'One database would commit what another rolls back.',
+    tests: ON_MYSQL,
+    title: 'fences the previous one',
+  },
+  {
+    id: 'log on MySQL relies on a decision in a demoted primary',
+    file: 'src/transaction/log/mysql/decision-log.ts',
+    find: 'await this.#confirmOnPrimary(commits)',
+    replace: '',
+    why: 'Recovery on the new primary would roll back a committed transaction.',
+    tests: MYSQL_FAILOVER,
+    title: 'follows a switchover',
+  },
+  {
+    id: 'log on MySQL relies on a step in a demoted primary',
+    file: 'src/transaction/log/mysql/saga-table.ts',
+    find: 'if (isPrivileged) await',
+    replace: 'if (false) await',
+    why: 'Nobody would compensate the step.',
+    tests: MYSQL_FAILOVER,
+    title: 'follows a switchover',
+  },
+  {
+    id: 'log on MySQL inserts a batch of any size',
+    file: 'src/transaction/log/mysql/saga-table.ts',
+    find: 'length <= INSERT_LENGTH_MAX',
+    replace: 'true',
+    why: 'Concurrent sagas with large steps would all fail.',
+    tests: ON_MYSQL,
+    title: 'steps in Chinese',
+  },
+  {
+    id: 'single MySQL database is prepared without a check',
+    file: 'src/transaction/resource/mysql/checked-prepare.ts',
+    find: 'if (!isChecked) await',
+    replace: 'if (false) await',
+    why: 'MySQL 8.0 would take part in XA.',
+    tests: ON_MYSQL,
+    title: 'unfit for it',
   },
 ]

@@ -6,11 +6,12 @@ import pg from 'pg'
 import { connect } from '../../dist/transaction/index.js'
 
 const [leftUrl, rightUrl, plan] = process.argv.slice(2)
-const { dies, when, holds, signal = 'SIGKILL', by, lastAgent } = JSON.parse(plan)
+const { dies, when, holds, signal = 'SIGKILL', by, lastAgent, log = leftUrl, leaseMs } = JSON.parse(plan)
 /** However slow the machine is and however long this stands still, no time of its own runs out. */
 const LONG_TIMEOUTS = {
   timeoutMs: 600_000,
   commitTimeoutMs: 600_000,
+  leaseMs,
   // A renewal that is due after the freeze would report the lost lease before the database has answered the commit.
   ...(signal === 'SIGSTOP' && { leaseMs: 600_000 }),
 }
@@ -36,22 +37,15 @@ pg.Client.prototype.query = function (statement, ...rest) {
   return watched(statement.text ?? statement, () => query.call(this, statement, ...rest))
 }
 
-function poolOf(url) {
-  if (!url.startsWith('mysql:')) return new pg.Pool({ connectionString: url })
-  const pool = mysql.createPool(url)
-  const getConnection = pool.getConnection.bind(pool)
-  pool.getConnection = async () => {
-    const connection = await getConnection()
-    const send = connection.query.bind(connection)
-    return Object.assign(connection, {
-      query: (statement, ...rest) => watched(statement.sql ?? statement, () => send(statement, ...rest)),
-    })
-  }
-  return pool
+const mysqlQuery = mysql.PromiseConnection.prototype.query
+mysql.PromiseConnection.prototype.query = function (statement, ...rest) {
+  return watched(statement.sql ?? statement, () => mysqlQuery.call(this, statement, ...rest))
 }
 
+const poolOf = (url) =>
+  url.startsWith('mysql:') ? mysql.createPool(url) : new pg.Pool({ connectionString: url })
 const [left, right] = [leftUrl, rightUrl].map(poolOf)
-const transactions = await connect({ log: leftUrl, databases: { left, right }, lastAgent, ...LONG_TIMEOUTS })
+const transactions = await connect({ log, databases: { left, right }, lastAgent, ...LONG_TIMEOUTS })
 const adds = (pool, amount) =>
   transactions.guarded(pool, async (tx) => {
     await (await tx.use(pool)).query('update account set balance = balance + $1', [amount])

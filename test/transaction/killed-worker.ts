@@ -2,14 +2,14 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
 import { withSession } from '../../src/platform/sql/table-database.ts'
-import { connect, type DatabaseHandle, openSqlite, type Transaction } from '../../src/transaction/index.ts'
+import { connect, type DatabaseHandle, type Transaction } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
-import { openFileBank } from './file-bank.ts'
+import { type OpenLog, openFile } from './pivot-shop.ts'
 
 type Open = () => Promise<readonly [url: string, database: DatabaseHandle]>
 
 /** The contract for steps, events and messages in every dialect when `dying-worker.mjs` is killed. */
-export function itFinishesForAKilledWorker(open: Open): void {
+export function itFinishesForAKilledWorker(open: Open, openLog: OpenLog = openFile): void {
   const all = (end: string): string[] =>
     ['after', 'before', 'within'].flatMap((point) => [`${point}: action`, `${point}: ${end}`])
 
@@ -18,7 +18,7 @@ export function itFinishesForAKilledWorker(open: Open): void {
     ['confirm', all('confirm')],
     ['cancel', all('cancel')],
   ])('before, within and after the %s of a step: each is done once, or not at all', async (during, done) => {
-    const { transactions, database, note, effects, sagas } = await afterKill(open, during)
+    const { transactions, database, note, effects, sagas } = await afterKill(open, openLog, during)
     expect(await sagas()).toBe(3)
     const does = (operation: string) =>
       transactions.guarded(database, (tx, point: string) => note(tx, `${point}: ${operation}`))
@@ -28,7 +28,7 @@ export function itFinishesForAKilledWorker(open: Open): void {
   })
 
   it('between commit, sending and forgetting, and within a handler: no event is lost, none handled twice', async () => {
-    const { transactions, database, note, effects, sent } = await afterKill(open, 'messages')
+    const { transactions, database, note, effects, sent } = await afterKill(open, openLog, 'messages')
     await expect.poll(() => sent.length).toBe(3)
     const [first] = sent
     expect(sent.sort()).toEqual([['committed', expect.any(String)], first, first])
@@ -41,8 +41,8 @@ export function itFinishesForAKilledWorker(open: Open): void {
 }
 
 /** The next process, after the work leases of the dead one have expired. */
-async function afterKill(open: Open, during: string) {
-  const [[url, database], { log }] = [await open(), await openFileBank()]
+async function afterKill(open: Open, openLog: OpenLog, during: string) {
+  const [[url, database], [log, tables]] = [await open(), await openLog()]
   const ask = (text: string) =>
     withSession(databaseOf('database', database), (session) => session.query<{ what: string }>(text))
   await ask('create table effect (what text)')
@@ -51,10 +51,8 @@ async function afterKill(open: Open, during: string) {
   worker.on('message', (message) => sent.push(message))
   expect(await once(worker, 'close')).toEqual([null, 'SIGKILL'])
 
-  const file = await openSqlite(log)
-  onTestFinished(() => file.close())
-  await file.query('update fenbu_coordinator set lease_ends_ms = 0')
-  await file.query('update fenbu_saga set due_ms = 0 where decision is not null')
+  await tables.query('update fenbu_coordinator set lease_ends_ms = 0')
+  await tables.query('update fenbu_saga set due_ms = 0 where decision is not null')
   await ask('update fenbu_outbox set due_ms = 0')
   const publish = async (event: unknown, { messageId }: { messageId: string }) =>
     void sent.push([event, messageId])
@@ -74,6 +72,6 @@ async function afterKill(open: Open, during: string) {
       await client.query(`insert into effect values ('${text}')`)
     },
     effects: async () => (await ask('select what from effect')).map(({ what }) => what).sort(),
-    sagas: async () => (await file.query('select 1 from fenbu_saga')).rowCount,
+    sagas: async () => (await tables.query('select 1 from fenbu_saga')).rows.length,
   }
 }

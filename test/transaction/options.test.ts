@@ -11,7 +11,7 @@ it.each([
   ['a database that is missing', LOG, undefined, /databases\.orders is undefined/],
   ['a pool of mysql2 with callbacks', LOG, createPool('mysql://me:s3cret@127.0.0.1:1'), /mysql2\/promise/],
   ['a single client of pg', LOG, new pg.Client('postgres://me:s3cret@127.0.0.1:1'), /a Pool of pg/],
-  ['a log in MariaDB', 'mysql://me:s3cret@host/log', POOL, /log is "mysql:.* PostgreSQL/],
+  ['a log in Redis', 'redis://me:s3cret@host/0', POOL, /log is "redis:.* PostgreSQL, MySQL/],
   ['a log without a scheme', 'decisions.db', POOL, /log is "decisions\.db".* URL/],
 ])('connect refuses %s, says what it takes, and shows no password', async (_what, log, orders, said) => {
   const error = await connect({ log, databases: { orders } } as TransactionsOptions).catch((thrown) => thrown)

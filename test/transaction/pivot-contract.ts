@@ -1,7 +1,14 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { listInDoubt } from '../../src/transaction/index.ts'
 import { Branch } from '../../src/transaction/resource/branch.ts'
-import { aroundCommit, COMMITTED, COMPENSATED, type OpenDatabase, openPivotShop } from './pivot-shop.ts'
+import {
+  aroundCommit,
+  COMMITTED,
+  COMPENSATED,
+  type OpenDatabase,
+  type OpenLog,
+  openPivotShop,
+} from './pivot-shop.ts'
 
 export const FENCED = {
   code: 'TX_ABORTED',
@@ -9,9 +16,9 @@ export const FENCED = {
 }
 
 /** The contract of a pivot in every dialect. `openSingle` makes a pool of one connection. */
-export function itIsAPivot(open: OpenDatabase, openSingle = open): void {
+export function itIsAPivot(open: OpenDatabase, openSingle = open, openLog?: OpenLog): void {
   it('commits without a prepare, and with no decision in the log', async () => {
-    const shop = await openPivotShop(open)
+    const shop = await openPivotShop(open, openLog)
     const { buy, transactions } = await shop.start()
     const phases = [vi.spyOn(Branch.prototype, 'prepare'), vi.spyOn(Branch.prototype, 'commit')]
     for (const spy of phases) onTestFinished(() => spy.mockRestore())
@@ -32,14 +39,14 @@ export function itIsAPivot(open: OpenDatabase, openSingle = open): void {
   })
 
   it('cannot commit after another process has recovered the transaction', async () => {
-    const shop = await openPivotShop(open)
+    const shop = await openPivotShop(open, openLog)
     const { buy } = await shop.start()
     await expect(buy(shop.recover)).rejects.toMatchObject(FENCED)
     expect([shop.done, await shop.purchases()]).toEqual([COMPENSATED, 0])
   })
 
   it('is confirmed by a process that recovers it after its commit', async () => {
-    const shop = await openPivotShop(open)
+    const shop = await openPivotShop(open, openLog)
     const { buy } = await shop.start({ commitTimeoutMs: 600_000 })
     aroundCommit((commit) => commit().then(shop.recover))
     await buy()
@@ -51,7 +58,7 @@ export function itIsAPivot(open: OpenDatabase, openSingle = open): void {
     ['the commit', true, undefined, COMMITTED],
     ['a commit that never arrived', false, 'TX_ABORTED', COMPENSATED],
   ])('finds the outcome after the reply to %s was lost', async (_, arrives, code, done) => {
-    const shop = await openPivotShop(openSingle)
+    const shop = await openPivotShop(openSingle, openLog)
     const { buy } = await shop.start()
     aroundCommit(async (commit) => {
       if (arrives) await commit()
@@ -63,7 +70,7 @@ export function itIsAPivot(open: OpenDatabase, openSingle = open): void {
   })
 
   it('logs the decision if a confirm must be retried', async () => {
-    const shop = await openPivotShop(open)
+    const shop = await openPivotShop(open, openLog)
     const { buy } = await shop.start()
     shop.onCall = (call) => call === 'confirm reserve' && Promise.reject(new Error('service is down'))
     await buy()
@@ -73,12 +80,12 @@ export function itIsAPivot(open: OpenDatabase, openSingle = open): void {
 }
 
 /** The contract of a pivot whose process is killed. */
-export function itIsAPivotOfAKilledProcess(open: OpenDatabase): void {
+export function itIsAPivotOfAKilledProcess(open: OpenDatabase, openLog?: OpenLog): void {
   it.each([
     ['before', 'abandoned', COMPENSATED, 0],
     ['after', 'committed', COMMITTED, 1],
   ] as const)('is recovered after a kill just %s the commit', async (when, state, done, purchases) => {
-    const shop = await openPivotShop(open)
+    const shop = await openPivotShop(open, openLog)
     await shop.crash(when)
     await shop.expireLeases()
     expect(await listInDoubt(shop.targets)).toMatchObject([{ state, databases: [] }])

@@ -8,8 +8,11 @@ import * as current from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { PivotAgent } from '../../src/transaction/saga/pivot.ts'
 import { CURRENT } from '../release/released-build.js'
+import type { TestLog } from './test-log.ts'
 
 export type OpenDatabase = () => Promise<readonly [url: string, database: current.DatabaseHandle]>
+/** A log whose tables have the columns of SQLite's and MySQL's. */
+export type OpenLog = () => Promise<readonly [url: string, tables: Pick<TestLog, 'query'>]>
 export type PivotShop = Awaited<ReturnType<typeof openPivotShop>>
 
 export const COMMITTED = ['reserve', 'charge', 'confirm reserve']
@@ -24,9 +27,9 @@ export const openFile: OpenDatabase = async () => {
   return [url, file]
 }
 
-/** The database `orders` and an SQLite log. A purchase has a TCC step, a saga step and an insert. */
-export async function openPivotShop(open: OpenDatabase = openFile) {
-  const [[url, orders], [log, logHandle]] = [await open(), await openFile()]
+/** The database `orders` and a log, by default in SQLite. A purchase has a TCC step, a saga step and an insert. */
+export async function openPivotShop(open: OpenDatabase = openFile, openLog: OpenLog = openFile) {
+  const [[url, orders], [log, logHandle]] = [await open(), await openLog()]
   const logFile = logHandle as current.SqliteDatabase
   const ask = (text: string) =>
     withSession(databaseOf('orders', orders), (session) => session.query<Record<string, unknown>>(text))

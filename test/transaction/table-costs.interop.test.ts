@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { LocalDatabase } from '../../src/platform/sql/local/local-database.ts'
 import { SESSION_TABLES } from '../../src/session/backends/tables.ts'
 import { connect as connectSessions } from '../../src/session/index.ts'
+import { MysqlDecisionLog } from '../../src/transaction/log/mysql/decision-log.ts'
 import { PostgresDecisionLog } from '../../src/transaction/log/postgres/decision-log.ts'
 import { SqliteDecisionLog } from '../../src/transaction/log/sqlite/decision-log.ts'
 import { INBOX_TABLES, LOG_TABLES } from '../../src/transaction/resource/definitions.ts'
@@ -174,6 +175,7 @@ describe.each(STATISTICS)('with statistics: %s', (statistics) => {
 
   it.each([
     ['postgres', PostgresDecisionLog],
+    ['mysql', MysqlDecisionLog],
     ['sqlite', SqliteDecisionLog],
   ])('sagas are polled, checked and deleted on %s', async (dialect, Log) => {
     const steps = (name) => `'[{"number":1,"name":"${name}","input":"1"}]'`
@@ -191,12 +193,17 @@ describe.each(STATISTICS)('with statistics: %s', (statistics) => {
       expect([await sagas.existing(gids), await sagas.undecided()]).toEqual([[], []])
       expect(await sagas.gids(1_000)).toHaveLength(1_000)
     }
-    expect(await rowsRead((url) => Log.open(url, [], 10_000), work)).toBeLessThan(3_000)
+    // MySQL also counts the reads of its temporary tables. A single scan would exceed its bound.
+    expect(await rowsRead((url) => Log.open(url, [], 10_000), work)).toBeLessThan(
+      dialect === 'mysql' ? ROWS : 3_000,
+    )
   })
 
-  it('completed decisions are deleted on postgres', async () => {
-    const row = `n, 'other', '{a}', now()`
-    const rowsRead = await openTable('postgres', statistics, LOG_TABLES, {
+  it.each([
+    ['postgres', PostgresDecisionLog, `n, 'other', '{a}', now()`],
+    ['mysql', MysqlDecisionLog, `n, 'other', '["a"]', 0, 1`],
+  ])('completed decisions are deleted on %s', async (dialect, Log, row) => {
+    const rowsRead = await openTable(dialect, statistics, LOG_TABLES, {
       table: 'fenbu_decision',
       backlog: row,
       healthy: row,
@@ -211,8 +218,9 @@ describe.each(STATISTICS)('with statistics: %s', (statistics) => {
       await lease.release(true)
     }
     // A process reads the table once, when it acquires its lease.
-    const read = (await rowsRead((url) => PostgresDecisionLog.open(url, [], 10_000), work)) - ROWS
+    const read = (await rowsRead((url) => Log.open(url, [], 10_000), work)) - ROWS
     expect(read).toBeGreaterThanOrEqual(1_000)
-    expect(read).toBeLessThan(2_500)
+    // MySQL also counts the reads of its temporary tables.
+    expect(read).toBeLessThan(dialect === 'mysql' ? 6_000 : 2_500)
   })
 })

@@ -1,0 +1,170 @@
+import { randomUUID } from 'node:crypto'
+import pg from 'pg'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { connect, listInDoubt } from '../../../src/transaction/index.ts'
+import { openDecisionLog } from '../../../src/transaction/log/open.ts'
+import { mysqlDialect } from '../../../src/transaction/resource/mysql/dialect.ts'
+import { startProxySql } from '../../interop/proxy-sql.ts'
+import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
+import { closing } from '../../platform/orm/databases.ts'
+import { commitOf, join, viewOf } from '../decisions-contract.ts'
+import { openFileBank } from '../file-bank.ts'
+import { COMMITTED, openPivotShop } from '../pivot-shop.ts'
+import { mysqlLogOf, spyOnMysql } from '../test-log.ts'
+import { expectNoFallbackToXa, itIsALog, itRunsSagas, openersOf, stepOf } from './contracts.ts'
+
+const newUrl = async () => (await sharedMariaDb()).url
+
+/** MariaDB grants every account all privileges on the databases named `test_…`, such as those of `sharedMariaDb`. */
+async function newPrivateUrl(): Promise<string> {
+  const url = await newUrl()
+  const { query } = mysqlLogOf(url)
+  const name = `log_${randomUUID().slice(0, 8)}`
+  await query(`create database ${name}`)
+  onTestFinished(() => query(`drop database ${name}`))
+  return url.replace(/[^/]*$/, name)
+}
+
+/** The URL with a new account that may only read and write rows. */
+async function withRowAccount(url: string): Promise<string> {
+  const { query } = mysqlLogOf(url)
+  const username = `log_${randomUUID().slice(0, 8)}`
+  const accounts = `${username}@'%', ${username}@localhost`
+  await query(`create user ${accounts}`)
+  onTestFinished(() => query(`drop user ${accounts}`))
+  await query(`grant select, insert, update, delete on ${url.split('/').at(-1)}.* to ${accounts}`)
+  return Object.assign(new URL(url), { username }).href
+}
+
+describe('the log on MariaDB', () => {
+  describe('with an account that may only read and write rows', () => {
+    itIsALog(newPrivateUrl, async (url) => {
+      await (await join(url)).close()
+      return withRowAccount(url)
+    })
+  })
+  itRunsSagas(newUrl)
+
+  it('reports missing tables to an account without CREATE, and with createTables: false', async () => {
+    const url = await newPrivateUrl()
+    const { left } = await openFileBank()
+    const missing = {
+      code: 'ENGINE_TABLE_MISSING',
+      message: expect.stringMatching(/fenbu schema .*--for log/),
+    }
+    await expect(connect({ log: await withRowAccount(url), databases: { left } })).rejects.toMatchObject(
+      missing,
+    )
+    const options = { log: url, databases: { left }, createTables: false }
+    await expect(connect(options)).rejects.toMatchObject(missing)
+    expect((await mysqlLogOf(url).query('show tables')).rows).toEqual([])
+
+    await (await connect({ ...options, createTables: true })).close()
+    expect((await closing(connect(options))).problems).toEqual([])
+  })
+
+  it('stores steps in Chinese, also a batch that exceeds max_allowed_packet', async () => {
+    const url = await newUrl()
+    const { sagas } = await join(url)
+    // A character takes six bytes of a statement, so 60 of these exceed MariaDB's 16 MiB. The last saga is inserted alone.
+    const inputs = [...Array(60).fill(60_000), 1_000_000].map((length) => JSON.stringify('茶'.repeat(length)))
+    const added = await Promise.all(inputs.map((input, at) => sagas.add(`a/1/${at}`, [stepOf(1, input)])))
+    expect(added).not.toContain(false)
+    for (const at of [0, 59, 60])
+      expect((await sagas.decide(`a/1/${at}`, 'cancel')).steps[0].input === inputs[at]).toBe(true)
+  })
+
+  it('sends as many statements as the log on PostgreSQL for the polls of an idle process', async () => {
+    const [toMysql, toPostgres] = [spyOnMysql(), vi.spyOn(pg.Client.prototype, 'query')]
+    onTestFinished(() => toPostgres.mockRestore())
+    const count = async (url: string, spy): Promise<number> => {
+      const log = await join(url)
+      const lease = await log.acquire()
+      // The check of replication follows the acquisition.
+      if (spy === toMysql) await vi.waitUntil(() => JSON.stringify(spy.mock.calls).includes('semi_sync'))
+      const poll = async (): Promise<void> => {
+        await lease.renew()
+        await log.acquireExpired([], [lease.name])
+        await log.sagas.undecided()
+        await log.sagas.leaseDue(['take'])
+      }
+      await poll()
+      spy.mockClear()
+      await poll()
+      return spy.mock.calls.length
+    }
+    const counts = [
+      await count(await newUrl(), toMysql),
+      await count((await sharedPostgres()).url, toPostgres),
+    ]
+    expect(counts).toEqual([4, 4])
+  })
+
+  it('keeps a transaction prepared while it refuses the decision', async () => {
+    const [log, { left, right, balances }] = [mysqlLogOf(await newUrl()), await openFileBank()]
+    const transactions = await closing(
+      connect({ log: log.url, databases: { left, right }, commitTimeoutMs: 600_000 }),
+    )
+    await log.query(
+      `create trigger is_full before insert on fenbu_decision for each row signal sqlstate '45000' set message_text = 'no space left'`,
+    )
+    const moving = transactions.run(async (tx) => {
+      await (await tx.use(left)).query('update account set balance = 90')
+      await (await tx.use(right)).query('update account set balance = 110')
+    })
+    await expect.poll(() => transactions.problems).toEqual([expect.stringContaining('no space left')])
+    expect(await balances()).toEqual([100, 100])
+    await log.query('drop trigger is_full')
+    await moving
+    await expect.poll(balances).toEqual([90, 110])
+  })
+
+  it('is refused as a copy under another name, and refuses a last agent', async () => {
+    const [url, copy, { left }] = [await newUrl(), mysqlLogOf(await newUrl()), await openFileBank()]
+    await closing(connect({ log: url, databases: { left } }))
+    await (await openDecisionLog(copy.url, [], 1)).close()
+    await copy.query(`insert into fenbu_coordinator select * from ${url.split('/').at(-1)}.fenbu_coordinator`)
+    await expect(connect({ log: copy.url, databases: { left } })).rejects.toMatchObject({
+      code: 'TX_LOG_COPIED',
+    })
+    await expect(connect({ log: url, databases: { left }, lastAgent: 'left' })).rejects.toMatchObject({
+      code: 'OPTION_INVALID',
+    })
+  })
+
+  it('does not fall back from a pivot to XA on a server that is unfit for it', async () => {
+    const unfit = vi.spyOn(mysqlDialect, 'whyCannotPrepare').mockResolvedValue('it is version 8.0.33')
+    onTestFinished(() => unfit.mockRestore())
+    await expectNoFallbackToXa(newUrl)
+  })
+
+  it('falls back from a pivot to XA on a server that is fit for it', async () => {
+    const shop = await openPivotShop(...openersOf(newUrl))
+    const { buy } = await shop.start()
+    await expect(buy(() => shop.ask('drop table fenbu_barrier'))).rejects.toMatchObject({
+      code: 'TX_ABORTED',
+    })
+    await expect.poll(shop.sagas).toEqual([])
+    await buy()
+    expect([shop.done.slice(-3), await shop.purchases()]).toEqual([COMMITTED, 1])
+  })
+
+  it('sends no read to the replica of a proxy', async () => {
+    const proxy = await startProxySql(await newUrl())
+    const log = await join(proxy.url)
+    const lease = await log.acquire()
+    const commit = commitOf(lease, 1)
+    expect([await lease.write([commit]), await lease.renew()]).toEqual([true, true])
+    expect(await (await viewOf(proxy.url)).decided(lease.name)).toEqual([commit])
+    await log.sagas.add(commit.transaction, [stepOf(1)])
+    await log.sagas.postpone(
+      await log.sagas.decide(commit.transaction, 'cancel'),
+      [stepOf(1)],
+      0,
+      'it is down',
+    )
+    expect(await log.sagas.leaseDue(['take'])).toHaveLength(1)
+    expect(await listInDoubt({ log: proxy.url, databases: {} })).toMatchObject([{ gid: commit.transaction }])
+    expect(proxy.replicaReads).toEqual([])
+  })
+})
