@@ -11,7 +11,13 @@ import {
 import { nodeTimers } from '../../platform/host/index.ts'
 import { inspectError } from './errors.ts'
 import { type InspectSettings, tlsFor, urlsOf } from './settings.ts'
-import { hasTable, isReplicatedLog, openDatabases, type Targets } from './transactions/index.ts'
+import {
+  checkLogTables,
+  hasTable,
+  isReplicatedLog,
+  openDatabases,
+  type Targets,
+} from './transactions/index.ts'
 
 interface Closable {
   close(): unknown
@@ -120,6 +126,7 @@ export function openBroker(settings: InspectSettings): MqClient {
 export async function openTargets(settings: InspectSettings): Promise<Targets & Closable> {
   const [url] = urlsOf(settings, 'log')
   await checkUsedFile(url, 'fenbu_coordinator', 'decision log')
+  await checkLogTables(url)
   for (const each of Object.values(settings.databases))
     await checkUsedFile(each, 'fenbu_prepared', 'database')
   const tree = isReplicatedLog(url) ? await openTree(settings, url) : undefined

@@ -184,7 +184,7 @@ it('reports a role that may not create tables, without its password', async () =
 it.each([
   [['sql', 'redis://me:s3cret@127.0.0.1'], /"redis" is not a database/],
   [['sql', 'postgres', '--for', 'outbx'], /allowed: outbox/],
-  [['sql', 'mysql', '--for', 'log'], /does not run on mysql/],
+  [['sql', 'sqlite', '--for', 'lock'], /does not run on sqlite/],
   [['sql', 'postgres', '--schema', 'a"b'], /--schema is/],
   [['status', 'postgres'], /is no URL/],
 ])('refuses %j', async (args, message) => {

@@ -1,5 +1,11 @@
 import { describe } from 'vitest'
-import { sharedEtcd, sharedPostgres, sharedRedis, sharedZooKeeper } from '../../interop/shared-engines.ts'
+import {
+  sharedEtcd,
+  sharedMariaDb,
+  sharedPostgres,
+  sharedRedis,
+  sharedZooKeeper,
+} from '../../interop/shared-engines.ts'
 import { consoleContract } from './contract.ts'
 import { locksContract } from './locks-contract.ts'
 
@@ -9,5 +15,6 @@ describe.each([
   ['ZooKeeper', sharedZooKeeper],
   ['etcd', sharedEtcd],
   ['PostgreSQL', sharedPostgres],
+  ['MariaDB', sharedMariaDb],
   ['Redis', sharedRedis],
 ])('on %s', (_, engine) => locksContract(async () => (await engine()).url))

@@ -1,4 +1,4 @@
-// The parts that `fenbu outbox` and `fenbu workflow` share.
+// The parts that `fenbu outbox`, `fenbu workflow` and `fenbu tx` share.
 
 import { isFenbuError, shown, shownError } from '../../../platform/base/index.ts'
 import { engineError, isSocketError, isSqlRefusal } from '../../../platform/engines/index.ts'

@@ -26,11 +26,7 @@ export function engineUrls(
   const named = isGiven
     ? targetsOfEnvironment(Object.fromEntries(given))
     : `fenbu://127.0.0.1:${FENBU_PORT_DEFAULT}`
-  // `connect` refuses a lock engine alone.
-  const isLockOnly = typeof named === 'object' && Object.keys(named).join() === 'lock'
-  const { coordination, registries, lock, mq, rules } = resolveTargets(
-    isLockOnly ? { ...named, registry: NO_REGISTRY } : named,
-  )
+  const { coordination, registries, lock, mq, rules } = resolveTargets(named)
   const listOf = (url: unknown): readonly string[] => (typeof url === 'string' ? [url] : [])
   const urls = {
     coordination: listOf(coordination),

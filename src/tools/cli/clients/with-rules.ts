@@ -3,6 +3,7 @@ import type { RuleDocument, RuleStore } from '../../../governance/index.ts'
 import { readInput } from '../../../platform/config/index.ts'
 import { cliError } from '../errors.ts'
 import { readTls } from '../input/tls.ts'
+import { isDatabaseServer } from './database-tls.ts'
 import { type CoordinationFlags, withCoordination, withCoordinationFlags } from './with-coordination.ts'
 
 export interface RulesFlags extends CoordinationFlags {
@@ -27,7 +28,7 @@ export async function withRules(flags: RulesFlags, use: (store: RuleStore) => Pr
     throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')
   const url = registryUrls(flags.url)[0]!
   const root = flags.root === undefined ? {} : { root: flags.root }
-  if (!/^\s*(?:rediss?|valkeys?|etcd|consul|postgres(?:ql)?):/i.test(url))
+  if (!/^\s*(?:rediss?|valkeys?|etcd|consul):/i.test(url) && !isDatabaseServer(url))
     return await withCoordination({ ...flags, url }, (client) => use(ruleStore(client, root)))
   if (flags.credentialsFile !== undefined)
     throw cliError(

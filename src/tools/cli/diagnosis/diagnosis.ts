@@ -15,7 +15,6 @@ import {
   engineUrl,
   type Finding,
   findAccessProblem,
-  mysqlFindings,
   mysqlRows,
   postgresFindings,
   unlessTlsRefused,
@@ -26,8 +25,6 @@ import {
   consulVersion,
   etcdRightsFindings,
   mysqlQuery,
-  mysqlRightsFindings,
-  mysqlTimeZoneFindings,
   openConsul,
   openEtcd,
   openMysqlPool,
@@ -42,6 +39,7 @@ import {
   sqliteOf,
 } from '../../../platform/engines/internal.ts'
 import { causesOf, type TlsOptions } from '../../../platform/host/index.ts'
+import { allMysqlFindings } from './mysql-findings.ts'
 
 /** The version of an engine and the problems of its configuration, as `fenbu doctor` shows them. */
 export interface Diagnosis {
@@ -252,14 +250,7 @@ async function examineMysql(url: string, { timeoutMs = 5_000 }: DiagnosisOptions
     const [{ version }] = (await ask<{ version: string }>('select version() as version')) as [
       { version: string },
     ]
-    return {
-      version,
-      findings: [
-        ...(await mysqlFindings(ask)),
-        ...(await mysqlRightsFindings(ask)),
-        ...(await mysqlTimeZoneFindings(ask)),
-      ],
-    }
+    return { version, findings: await allMysqlFindings(ask) }
   } finally {
     await pool.end()
   }

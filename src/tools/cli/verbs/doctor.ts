@@ -33,14 +33,14 @@ Examples:
   fenbu doctor amqp://rabbit --management http://user:password@rabbit:15672
   fenbu doctor --config shop.json    check every engine URL in the file, such as {"mq": "amqp://rabbit"}
 
-The exit code is 1 if an engine is unreachable, UNFIT (fenbu cannot work with it) or UNSAFE (it can lose data).`
+The exit code is 1 if an engine is unreachable, UNFIT (a feature of fenbu cannot work with it) or UNSAFE (it can lose data).`
 
 export function doctorCommand(): Command {
   const verb = new Command('doctor')
     .description('Check the configuration of engines, and print each problem with its fix.')
     .argument(
       '[urls...]',
-      'engine URLs: PostgreSQL, MariaDB, SQLite, Redis, etcd, Consul, ZooKeeper, RabbitMQ, fenbu',
+      'engine URLs: PostgreSQL, MySQL, MariaDB, SQLite, Redis, etcd, Consul, ZooKeeper, RabbitMQ, fenbu',
     )
     .option(
       '--url <url>',

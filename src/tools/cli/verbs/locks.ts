@@ -26,7 +26,7 @@ export function locksCommand(): Command {
     .argument('[text]', 'list only the locks whose name contains this text')
     .option('--json', 'print JSON')
   const about =
-    'lock engine: fenbu://, zookeeper://, etcd://, postgres:// or redis://; default: as for fenbu console'
+    'lock engine: fenbu://, zookeeper://, etcd://, postgres://, mysql:// or redis://; default: as for fenbu console'
   return withCoordinationFlags(withPageFlags(verb), about, ['lock'])
     .addHelpText('after', EXAMPLES)
     .action(list)
@@ -44,7 +44,7 @@ async function list(text: string | undefined, flags: LocksFlags): Promise<void> 
   if (access.tls && !lock.some((url) => tlsFor(inspector.settings, url).tls))
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      '--tls-… is for fenbu:, zookeeper:, etcd: and rediss:; PostgreSQL has its TLS parameters in the URL',
+      '--tls-… is for fenbu:, zookeeper:, etcd: and rediss:; PostgreSQL, MySQL and MariaDB have their TLS parameters in the URL',
     )
   const targets = lock.map((url) => ({ url, tls: access.tls }))
   const all = await unlessTlsRefused(targets, 'ENGINE_UNREACHABLE', inspector.locks()).finally(() =>

@@ -3,17 +3,20 @@ import { normalizeUrl } from '../../../platform/base/index.ts'
 import type { InDoubt } from '../../../transaction/index.ts'
 import {
   checkLogFile,
+  checkLogTables,
   checkLogUrl,
   isReplicatedLog,
   LOST_BRANCH_ADVICE,
   openDatabases,
   parseDatabases,
+  parseDatabaseTarget,
   recover,
   resolveManually,
   stateOf,
   type Targets,
   waitsForSteps,
 } from '../../inspect/transactions/index.ts'
+import { withEngineCode } from '../clients/database-targets.ts'
 import { withDatabaseTls } from '../clients/database-tls.ts'
 import { type AccessFlags, withAccessFlags, withCoordination } from '../clients/with-coordination.ts'
 import { cliError } from '../errors.ts'
@@ -271,7 +274,13 @@ async function withPools(flags: Flags, action: (targets: Targets) => Promise<voi
     checkLogUrl(url)
     const log = withDatabaseTls(url, flags)
     await checkLogFile(log)
+    await checkLogTables(log)
     await use(log)
+  } catch (error) {
+    throw withEngineCode(
+      error,
+      flags.database.map((each) => parseDatabaseTarget('--database', each)),
+    )
   } finally {
     await close()
   }

@@ -11,6 +11,7 @@ export {
   BUSY_MS,
   checkFile,
   checkLogFile,
+  checkLogTables,
   checkLogUrl,
   type DatabaseTarget,
   hasTable,

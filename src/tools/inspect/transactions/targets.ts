@@ -2,7 +2,8 @@
 import { existsSync } from 'node:fs'
 import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
-import type { SqlDialect } from '../../../platform/engines/index.ts'
+import { commandHint } from '../../../platform/base/internal.ts'
+import { classifySqlError, engineError, isMysql, type SqlDialect } from '../../../platform/engines/index.ts'
 import type { DatabaseHandle } from '../../../transaction/index.ts'
 import { cliError } from '../cli-errors.ts'
 
@@ -81,10 +82,10 @@ export function isReplicatedLog(url: string): boolean {
 
 /** The PostgreSQL driver accepts any string and would connect to its default host. */
 export function checkLogUrl(url: string): void {
-  if (!isReplicatedLog(url) && !/^(postgres|postgresql|sqlite):/.test(url))
+  if (!isReplicatedLog(url) && !/^(postgres|postgresql|mysql|mariadb|sqlite):/.test(url))
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      'the decision log: expected postgres://HOST/DATABASE, sqlite:FILE, fenbu://HOSTS/PATH or zookeeper://HOSTS/PATH',
+      'the decision log: expected postgres://HOST/DATABASE, mysql://HOST/DATABASE, sqlite:FILE, fenbu://HOSTS/PATH or zookeeper://HOSTS/PATH',
     )
 }
 
@@ -147,4 +148,21 @@ export async function checkLogFile(url: string): Promise<void> {
       'CLI_ARGUMENT_INVALID',
       `${file.path} is not a decision log (it has the table ${other.name} and no decisions); use the file that is passed to connect() as log`,
     )
+}
+
+/** Rejects a MySQL database without the tables of a log with `ENGINE_TABLE_MISSING`. Most likely, the URL names the wrong database. */
+export async function checkLogTables(url: string): Promise<void> {
+  if (!isMysql(url)) return
+  const { openMysql } = await import('../../../platform/engines/mysql/index.ts')
+  const engine = await openMysql(url, 1)
+  try {
+    await engine.read('select 1 as one from fenbu_coordinator, fenbu_decision, fenbu_saga limit 0')
+  } catch (cause) {
+    if (classifySqlError('mysql', Object(cause).cause) !== 'missing-table') throw cause
+    const command = commandHint('fenbu schema migrate URL', [], { for: 'log' })
+    const text = `${engine.url} lacks the tables of a decision log; use the URL that is passed to connect() as log. To replace a lost log, run: ${command}`
+    throw engineError('ENGINE_TABLE_MISSING', text, { cause })
+  } finally {
+    await engine.close()
+  }
 }

@@ -1,0 +1,69 @@
+import {
+  type Finding,
+  isSqlRefusal,
+  mysqlFindings,
+  mysqlReplicationFindings,
+} from '../../../platform/engines/index.ts'
+import {
+  mysqlRightsFindings,
+  mysqlTimeZoneFindings,
+  type RunQuery,
+} from '../../../platform/engines/internal.ts'
+
+/** Matches the findings about an old version and about XA_RECOVER_ADMIN. */
+const ABOUT_XA = /with other databases|XA RECOVER/
+const WORKS_WITHOUT_XA =
+  'Only XA needs this; locks, the registry, ids, sessions, sagas and the decision log do not'
+
+const PRIVILEGES = ['SELECT', 'INSERT', 'UPDATE', 'DELETE']
+/** A line of `show grants`: its privileges, its database unless that is `*`, and its table unless that is `*`. */
+const GRANT = /^GRANT (.+?) ON (?:\*|[`"](.+?)[`"])\.(?:\*|[`"](.+?)[`"]) TO /
+
+/** Everything that `fenbu doctor` reports about a MySQL or MariaDB server and the user of its URL. */
+export async function allMysqlFindings(ask: RunQuery): Promise<readonly Finding[]> {
+  return [
+    ...(await mysqlFindings(ask)).map(withScope),
+    ...(await mysqlReplicationFindings(ask).catch(noneIfRefused)),
+    ...(await mysqlRightsFindings(ask)),
+    ...(await tableRightsFindings(ask)),
+    ...(await mysqlTimeZoneFindings(ask)),
+  ]
+}
+
+function withScope(finding: Finding): Finding {
+  return ABOUT_XA.test(finding.what) ? { ...finding, todo: `${finding.todo}. ${WORKS_WITHOUT_XA}` } : finding
+}
+
+/** A proxy may refuse `show global`, and advice must not make the check fail. */
+function noneIfRefused(error: unknown): readonly Finding[] {
+  if (!isSqlRefusal('mysql', error)) throw error
+  return []
+}
+
+/**
+ * Finds the privileges that the user has on some tables, but lacks on one of fenbu's. `mysqlRightsFindings` reports those that it
+ * has on none. The server hides a table on which the user has no privilege.
+ */
+async function tableRightsFindings(ask: RunQuery): Promise<readonly Finding[]> {
+  const { name } = (await ask<{ name: string | null }>('select database() as name'))[0]!
+  const grants = (await ask<object>('show grants')).flatMap((row) => {
+    const [, list, database, table] = GRANT.exec(String(Object.values(row)[0])) ?? []
+    // A grant on a whole database names a pattern. Each is taken to match, so that the advice is never wrong.
+    const applies = table === undefined || database === name
+    if (list === undefined || !applies) return []
+    return [{ table, privileges: list === 'ALL PRIVILEGES' ? PRIVILEGES : list.split(', ') }]
+  })
+
+  const has = (privilege: string, on: string): boolean =>
+    grants.some(({ table = on, privileges }) => table === on && privileges.includes(privilege))
+  const used = PRIVILEGES.filter((each) => grants.some(({ privileges }) => privileges.includes(each)))
+  const tables = new Set(grants.flatMap(({ table }) => (table?.startsWith('fenbu_') ? [table] : [])))
+  const missing = [...tables].sort().flatMap((table) => {
+    const lacking = used.filter((privilege) => !has(privilege, table))
+    return lacking.length === 0 ? [] : [`${lacking.join(', ')} on ${table}`]
+  })
+  if (missing.length === 0) return []
+
+  const todo = 'grant select, insert, update and delete on the tables of the modules that you use'
+  return [{ severity: 'advice', what: `the user lacks ${missing.join('; ')}`, todo }]
+}
