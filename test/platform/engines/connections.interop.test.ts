@@ -17,7 +17,6 @@ import {
   sharedConsul,
   sharedEtcd,
   sharedMariaDb,
-  sharedMariaDb,
   sharedPostgres,
   sharedRedis,
   sharedZooKeeper,
