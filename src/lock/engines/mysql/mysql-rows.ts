@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { isFenbuError, shownError } from '../../../platform/base/index.ts'
 import {
   classifySqlError,
@@ -12,7 +11,8 @@ import { MYSQL_NOW_US, NOW_MS, type TableDefinition } from '../../../platform/sq
 import { lockError, refusesTryLock } from '../../core/index.ts'
 import type { OwnEntry } from '../../session/lock-session.ts'
 import type { ChangedRow, LockRows, RowChange, StoredEntry } from '../sql/lock-rows.ts'
-import { changeLineSql, needsLine, replay, stateLine, unexpired } from './journal.ts'
+import { Compactions } from './compactions.ts'
+import { changeLineSql, needsLine, replay, unexpired } from './journal.ts'
 
 /** Version 1 of the tables. A queue has a prefix and up to 200 characters. `delete_ms` is the time from which its row is unused. */
 export const MYSQL_LOCK_TABLES: readonly TableDefinition[] = [
@@ -53,12 +53,18 @@ on duplicate key update journal = concat(if(${isUnchanged}, ${compacted}, journa
 const DOMAIN = 'select domain from fenbu_lock_domain where slot = 1'
 const COLUMNS = `queue, journal, ${NOW_MS.mysql} as now_ms, (${DOMAIN}) as domain`
 const IS_UNUSED = `delete_ms < ${NOW_MS.mysql}`
+const HAS_TABLES = 'select 1 as one from fenbu_lock, fenbu_lock_domain limit 0'
+
+/** Parameter: queues. Returns those whose rows another transaction has locked. */
+const LOCKED = `select queue from fenbu_lock
+left join (select queue as free from fenbu_lock force index (primary) where queue in $1
+  limit ${Number.MAX_SAFE_INTEGER} for update skip locked) as unlocked
+on free = queue where queue in $1 and free is null`
 
 const ROWS_PER_STATEMENT = 500
 const STATEMENTS_PER_SWEEP = 10
-/** Most compactions that wait for the next write of their queue. A journal whose compaction was dropped only grows by a line. */
+/** Most compactions that wait for the next write of their queue. */
 const COMPACTIONS_MAX = 2_000
-const LINES_MAX = 8
 
 interface Row {
   readonly queue: string
@@ -72,19 +78,13 @@ interface ReadRow extends Required<ChangedRow> {
   readonly nowMs: number
 }
 
-/** The start of a journal, and the line that can replace it. */
-type Compaction = { readonly bytes: number; readonly digest: string; readonly state: string }
-
-const NO_COMPACTION: Compaction = { bytes: 0, digest: '', state: '' }
-
 /** The lock tables of a MySQL or MariaDB database. A change takes two round trips: one appends it, and one reads the result. */
 export class MysqlRows implements LockRows {
   readonly url: string
   readonly dialect = 'mysql'
   readonly #commands: MysqlEngine
   readonly #renewals: MysqlEngine
-  /** By queue, the oldest first. */
-  readonly #compactions = new Map<string, Compaction>()
+  readonly #compactions = new Compactions(COMPACTIONS_MAX)
   /** Settles after the last read on the connections for commands. */
   #lastRead: Promise<unknown> = Promise.resolve()
 
@@ -95,10 +95,10 @@ export class MysqlRows implements LockRows {
   }
 
   async change(
-    changes: ReadonlyMap<string, RowChange>,
+    wanted: ReadonlyMap<string, RowChange>,
     hasWaiters: (queue: string) => boolean,
   ): Promise<ReadonlyMap<string, ChangedRow>> {
-    await this.#append(this.#commands, changes).catch(rethrowDenial)
+    const changes = await this.#appendToUnlocked(this.#commands, wanted).catch(rethrowDenial)
 
     // A release for which nobody in this process waits saves its second round trip.
     const needsResult = ([queue, { add, renew }]: [string, RowChange]): boolean =>
@@ -142,15 +142,17 @@ export class MysqlRows implements LockRows {
       changes.set(queue, change)
     }
 
-    try {
-      await this.#append(this.#renewals, changes, limit)
-    } catch (error) {
-      // An upsert cannot skip a locked row, and the error does not name it.
-      if (classifySqlError('mysql', Object(error).cause) !== 'lock-timeout') throw error
-      return new Map([...changes.keys()].map((queue) => [queue, null]))
-    }
-    const found = await this.#read(this.#renewals, [...changes.keys()], limit)
-    return new Map([...found].map(([queue, row]) => [queue, row.entries]))
+    const appended = await this.#appendToUnlocked(this.#renewals, changes, limit).catch((error: unknown) => {
+      if (!isLockTimeout(error)) throw error
+      return new Map<string, RowChange>()
+    })
+    const renewed = new Map<string, readonly StoredEntry[] | null>()
+    for (const queue of changes.keys()) if (!appended.has(queue)) renewed.set(queue, null)
+    if (appended.size === 0) return renewed
+
+    const found = await this.#read(this.#renewals, [...appended.keys()], limit)
+    for (const [queue, row] of found) renewed.set(queue, row.entries)
+    return renewed
   }
 
   async serverMs(limit: EngineCallOptions): Promise<number> {
@@ -162,8 +164,9 @@ export class MysqlRows implements LockRows {
     return Number(clock!.now_ms)
   }
 
+  /** It fails if a table was dropped. The session then expires, and the next one creates the table again. */
   async ready(limit: EngineCallOptions): Promise<void> {
-    await Promise.all([this.#renewals.ready(limit), this.#commands.ready(limit)])
+    await Promise.all([this.#renewals.read(HAS_TABLES, [], limit), this.#commands.ready(limit)])
   }
 
   /** A deletion by the index would lock its gaps, in which other statements insert. So the rows are found first. */
@@ -186,6 +189,32 @@ export class MysqlRows implements LockRows {
     await this.#commands.write('insert ignore into fenbu_lock_domain (slot, domain) values (1, $1)', [id])
   }
 
+  /**
+   * Returns the changes that were appended. An upsert cannot skip a locked row, and its error does not name the row. So after a
+   * lock timeout the locked rows are looked up, and the statement is repeated without them.
+   */
+  async #appendToUnlocked(
+    engine: MysqlEngine,
+    changes: ReadonlyMap<string, RowChange>,
+    limit?: EngineCallOptions,
+  ): Promise<ReadonlyMap<string, RowChange>> {
+    try {
+      await this.#append(engine, changes, limit)
+      return changes
+    } catch (error) {
+      if (changes.size === 1 || !isLockTimeout(error)) throw error
+
+      // MariaDB before 10.6 lacks `skip locked`. The batcher then finds the row by halving the statement.
+      const locked = await engine.read<Pick<Row, 'queue'>>(LOCKED, [[...changes.keys()]], limit).catch(() => {
+        throw error
+      })
+      const others = new Map(changes)
+      for (const { queue } of locked) others.delete(queue)
+      await this.#append(engine, others, limit)
+      return others
+    }
+  }
+
   /** All statements lock their rows in the same order, which avoids deadlocks. */
   async #append(
     engine: MysqlEngine,
@@ -196,10 +225,8 @@ export class MysqlRows implements LockRows {
       .filter(([, change]) => needsLine(change))
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([name, change]) => {
-        const compaction = this.#compactions.get(name) ?? NO_COMPACTION
-        this.#compactions.delete(name)
         const ttlMs = Math.max(0, ...Object.values(change.renew), ...change.add.map((added) => added.ttlMs))
-        return { name, line: JSON.stringify(change), ttl_ms: ttlMs, ...compaction }
+        return { name, line: JSON.stringify(change), ttl_ms: ttlMs, ...this.#compactions.take(name) }
       })
 
     // Only a renewal has more rows than one statement takes.
@@ -228,21 +255,10 @@ export class MysqlRows implements LockRows {
     return new Map(
       rows.map(({ queue, journal, now_ms: nowMs, domain }) => {
         const state = replay(journal)
-        this.#planCompaction(queue, journal, stateLine(state))
+        this.#compactions.plan(queue, journal, state)
         return [queue, { entries: state.entries, nowMs: Number(nowMs), domain }]
       }),
     )
-  }
-
-  /** A long queue is not sent back with each change. A compaction must halve the journal, or save the replay of many lines. */
-  #planCompaction(queue: string, journal: string, state: string): void {
-    this.#compactions.delete(queue)
-    if (journal.length < 2 * state.length && journal.split('\n').length <= LINES_MAX) return
-
-    const digest = createHash('sha256').update(journal).digest('hex')
-    this.#compactions.set(queue, { bytes: Buffer.byteLength(journal), digest, state })
-    const [oldest] = this.#compactions.keys()
-    if (oldest !== undefined && this.#compactions.size > COMPACTIONS_MAX) this.#compactions.delete(oldest)
   }
 }
 
@@ -262,6 +278,10 @@ export async function listMysqlQueues(
     after = rows[ROWS_PER_STATEMENT - 1]?.queue
   }
   return queues
+}
+
+function isLockTimeout(error: unknown): boolean {
+  return classifySqlError('mysql', Object(error).cause) === 'lock-timeout'
 }
 
 /** No retry cures a missing privilege. */

@@ -24,6 +24,7 @@ export const TABLE: TableDefinition = {
 }
 
 const IS_LIVE = `expires_ms > ${NOW_MS.mysql}`
+const IS_EXPIRED = `expires_ms <= ${NOW_MS.mysql}`
 /** `$1` and `$2` are the keys, and `$3` is the digest. It is text, which a comparison would round to a floating-point number. */
 const IS_INSTANCE = 'service_key = $1 and id_key = $2'
 const DIGEST = 'cast($3 as signed)'
@@ -38,14 +39,15 @@ const REMOVE = `delete from fenbu_registry where ${IS_INSTANCE}`
 const SERVICES = `select service from fenbu_registry where root = $1 and ${IS_LIVE}`
 
 /** Parameter: keys of services. */
-const SUMMARIES = `select service_key, cast(sum(if(${IS_LIVE}, digest, 0)) as char) as fingerprint, sum(not ${IS_LIVE}) as expired
+const SUMMARIES = `select service_key, cast(sum(if(${IS_LIVE}, digest, 0)) as char) as fingerprint, sum(${IS_EXPIRED}) as expired
 from fenbu_registry where service_key in $1 group by service_key`
 const RECORDS = `select id, to_base64(record) as record, cast(digest as char) as digest from fenbu_registry
-where service_key = $1 and ${IS_LIVE}`
+where service_key = $1`
+const LIVE_RECORDS = `${RECORDS} and ${IS_LIVE}`
 
-const EXPIRED = `select distinct service_key from fenbu_registry where not ${IS_LIVE} limit ${SWEEP_ROWS}`
+const EXPIRED = `select distinct service_key from fenbu_registry where ${IS_EXPIRED} limit ${SWEEP_ROWS}`
 /** Parameter: keys of services. The order makes the limit safe for `binlog_format = STATEMENT`. */
-const DELETE_EXPIRED = `delete from fenbu_registry where service_key in $1 and not ${IS_LIVE}
+const DELETE_EXPIRED = `delete from fenbu_registry where service_key in $1 and ${IS_EXPIRED}
 order by service_key, id_key limit ${SWEEP_ROWS}`
 
 /** Connections for reads: the probe, which decides the state of the connection, does not wait behind a large list. */
@@ -55,6 +57,12 @@ interface Summary {
   readonly service_key: string
   readonly fingerprint: string
   readonly expired: number | string
+}
+
+interface StoredRecord {
+  readonly id: string
+  readonly record: string
+  readonly digest: string
 }
 
 export async function openMysqlRows(
@@ -119,10 +127,13 @@ export async function openMysqlRows(
       const [summary] = await read<Summary>(reads, SUMMARIES, [[key]], call)
       const fingerprint = summary?.fingerprint ?? EMPTY_FINGERPRINT
       if (summary === undefined || fingerprint === known) return { fingerprint, records: new Map() }
-      if (Number(summary.expired) > 0) await confirmExpiry(key, call)
+
+      // Without a confirmation, a row that has expired since the summary still counts. The next poll notices it.
+      const hasExpired = Number(summary.expired) > 0
+      if (hasExpired) await confirmExpiry(key, call)
+      const rows = await read<StoredRecord>(reads, hasExpired ? LIVE_RECORDS : RECORDS, [key], call)
 
       // The rows may have changed since the summary, so their fingerprint is computed again.
-      const rows = await read<{ id: string; record: string; digest: string }>(reads, RECORDS, [key], call)
       const sum = String(rows.reduce((total, { digest }) => total + BigInt(digest), 0n))
       return {
         fingerprint: sum,
