@@ -2,7 +2,7 @@ import { fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { setImmediate as nextTick } from 'node:timers/promises'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { openEngine } from '../../src/lock/connect.ts'
 import { entryOf } from '../../src/lock/core/index.ts'
 import { connect, type FencedLease, type Lease, type Locks, type LocksOptions } from '../../src/lock/index.ts'
@@ -66,8 +66,12 @@ export function describeLocks(
       server = await start()
     })
 
+    // The clients of all tests together would exceed the connections of a shared MySQL.
+    afterEach(async () => {
+      await Promise.all(opened.splice(0).map((locks) => locks.close()))
+    })
+
     afterAll(async () => {
-      await Promise.all(opened.map((locks) => locks.close()))
       for (const client of clients) client.disconnect()
       await server?.stop()
     })

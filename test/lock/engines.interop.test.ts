@@ -1,10 +1,17 @@
-import { sharedEtcd, sharedPostgres, sharedRedis, sharedZooKeeper } from '../interop/shared-engines.ts'
+import {
+  sharedEtcd,
+  sharedMariaDb,
+  sharedPostgres,
+  sharedRedis,
+  sharedZooKeeper,
+} from '../interop/shared-engines.ts'
 import { describeLocks } from './contract.ts'
 
 const ENGINES = {
   ZooKeeper: sharedZooKeeper,
   etcd: sharedEtcd,
   PostgreSQL: sharedPostgres,
+  MariaDB: sharedMariaDb,
   Redis: sharedRedis,
 }
 

@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { openEngine } from '../../src/lock/connect.ts'
 import { connect } from '../../src/lock/index.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
-import { sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
+import { sharedMariaDb, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
 
 const TTL_MS = 3_600_000
 const own = (queue, id = queue) => ({ queue, entry: { id, kind: 'exclusive' } })
@@ -31,6 +31,7 @@ async function clientOf(url) {
 it.each([
   ['Redis', sharedRedis],
   ['PostgreSQL', sharedPostgres],
+  ['MariaDB', sharedMariaDb],
 ])('a renewal on %s reports each entry that is gone, and only those', async (_, start) => {
   const entries = [own('a'), own('a', 'removed'), own('b'), own('never')]
   const session = await sessionWith((await start()).url, entries.slice(0, 3))
@@ -119,6 +120,7 @@ it('a renewal on PostgreSQL that finds its row locked goes ahead of a backlog of
 it.each([
   ['Redis', sharedRedis],
   ['PostgreSQL', sharedPostgres],
+  ['MariaDB', sharedMariaDb],
 ])('an enqueue on %s reports the time until its entry expires', async (_, start) => {
   const session = await sessionWith((await start()).url, [])
   for (const id of ['first', 'second']) {

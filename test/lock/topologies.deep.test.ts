@@ -137,6 +137,7 @@ it.each([
 
 it.each([
   ['PostgreSQL', sharedPostgres],
+  ['MariaDB', sharedMariaDb],
   ['Redis', sharedRedis],
   ['etcd', sharedEtcd],
 ])('a process that only waits for a lock on %s stays alive while it reconnects', async (_, start) => {

@@ -11,6 +11,8 @@ type AppLeaseOf<Target extends Parameters<typeof connectApp>[0]> =
 it('an exclusive lock has a token in its type exactly where its engine surely gives one', () => {
   expectTypeOf<LeaseOf<'zookeeper://zk1'>>().toEqualTypeOf<FencedLease>()
   expectTypeOf<LeaseOf<'postgres://host/shop'>>().toEqualTypeOf<FencedLease>()
+  expectTypeOf<LeaseOf<'mysql://host/shop'>>().toEqualTypeOf<FencedLease>()
+  expectTypeOf<LeaseOf<'mariadb://host/shop'>>().toEqualTypeOf<FencedLease>()
   expectTypeOf<LeaseOf<'redis://cache'>>().toEqualTypeOf<Lease>()
   expectTypeOf<LeaseOf<string>>().toEqualTypeOf<Lease>()
 })
@@ -19,6 +21,7 @@ it('an application has the same, and tokens where its locks are those of its coo
   expectTypeOf<AppLeaseOf<string>>().toEqualTypeOf<FencedLease>()
   expectTypeOf<AppLeaseOf<{ coordination: string }>>().toEqualTypeOf<FencedLease>()
   expectTypeOf<AppLeaseOf<{ coordination: string; lock: 'etcd://e1' }>>().toEqualTypeOf<FencedLease>()
+  expectTypeOf<AppLeaseOf<{ lock: 'mysql://host/shop' }>>().toEqualTypeOf<FencedLease>()
   expectTypeOf<AppLeaseOf<{ coordination: string; lock: 'redis://cache' }>>().toEqualTypeOf<Lease>()
   expectTypeOf<AppLeaseOf<{ coordination: string; lock: string }>>().toEqualTypeOf<Lease>()
   expectTypeOf<AppLeaseOf<{ coordination: string; lock?: string }>>().toEqualTypeOf<Lease>()

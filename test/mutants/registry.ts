@@ -101,4 +101,13 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
     tests: ['test/registry/merged.test.ts'],
     title: 'prefers live records',
   },
+  {
+    id: 'registry: a consumer on MySQL believes an expiry while commits stall',
+    file: 'src/registry/leased/mysql/mysql-rows.ts',
+    find: 'if (hasExpired) await confirmExpiry(key, call)',
+    replace: '',
+    why: 'A stalled semi-synchronous replica would empty the lists of all consumers.',
+    tests: ['test/registry/mysql-failover.crash.test.ts'],
+    title: 'keeps its list',
+  },
 ]

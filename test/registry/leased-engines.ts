@@ -1,5 +1,6 @@
 // Private servers of the engines that keep registrations under leases, with raw access to their records.
 
+import { createHash } from 'node:crypto'
 import { openConsul } from '../../src/platform/engines/consul/index.ts'
 import { etcdKey, openEtcd } from '../../src/platform/engines/etcd/index.ts'
 import { openPostgres } from '../../src/platform/engines/postgres/index.ts'
@@ -9,6 +10,7 @@ import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
+import { queryOnce } from '../lock/mysql-servers.ts'
 
 async function startRedis() {
   const server = await startRealRedis(['--appendonly', 'yes'])
@@ -86,6 +88,22 @@ function postgresRecords(url) {
     plant: (service, name, data) => query(upsert, service, name, Buffer.from(data)),
     erase: (service, id) => query(`delete from ${row}`, service, id),
     has: async (service, id) => (await query(`select from ${row}`, service, id)).length > 0,
+  }
+}
+
+/** Adds raw access to the records of a MySQL or MariaDB database. */
+export function withMysqlRecords(server) {
+  const sha256 = (text) => createHash('sha256').update(text).digest('hex')
+  const query = (text, service, id, ...values) =>
+    queryOnce(server.url, text, [sha256(`fenbu/${encodeURIComponent(service)}`), sha256(id), ...values])
+  const row = 'fenbu_registry where service_key = ? and id_key = ?'
+  const replace = `replace into fenbu_registry values (?, ?, 'fenbu', ?, ?, ?, rand() * 1e15, 9e15)`
+  return {
+    ...server,
+    plant: (service, name, data) =>
+      query(replace, service, name, encodeURIComponent(service), name, Buffer.from(data)),
+    erase: (service, id) => query(`delete from ${row}`, service, id),
+    has: async (service, id) => (await query(`select 1 from ${row}`, service, id)).length > 0,
   }
 }
 

@@ -1,0 +1,3 @@
+import { itSurvivesFailovers } from './mysql-failover-cases.ts'
+
+itSurvivesFailovers('MariaDB')

@@ -1,0 +1,3 @@
+import { itKeepsListsWhileCommitsStall } from './mysql-failover-cases.ts'
+
+itKeepsListsWhileCommitsStall('MariaDB')
