@@ -40,6 +40,7 @@ export const reasons = {
     'transaction kafkaBatchProducer(kafka).producer',
     'transaction KafkaProducer.isIdempotent',
     'transaction KyselyInstance.*',
+    'transaction MysqlConnection.*',
     'transaction MysqlPool.*',
     'transaction PostgresPool.*',
     'transaction SqliteClient.*',
