@@ -1,11 +1,11 @@
 // The contracts and crash points of the log on MySQL 8.4 and 8.0, behind a proxy, and on the application's clients.
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/transaction/index.ts'
 import { MYSQL_LTS_VERSION } from '../../interop/conda.ts'
 import { startProxySql } from '../../interop/proxy-sql.ts'
 import { type RealMariaDb, startRealMariaDb } from '../../interop/real-mariadb.ts'
 import { sharedMariaDb } from '../../interop/shared-engines.ts'
-import { sharedBankServer } from '../bank.ts'
+import { sharedBankServer, startBankServer } from '../bank.ts'
 import {
   itFencesAFrozenCoordinator,
   itRecoversAKilledCoordinator,
@@ -80,7 +80,12 @@ describe('the log behind a proxy', () => {
 
 describe('the log on the shared server', () => {
   itFinishesStepsOfAKilledWorker(sharedUrl)
-  itRecoversManyTransactions(bankOpener(sharedUrl))
+  itRecoversManyTransactions(async () => {
+    // The shared PostgreSQL allows too few prepared transactions.
+    const server = await startBankServer()
+    onTestFinished(() => server.stop())
+    return { ...(await server.open()), log: mysqlLogOf(await sharedUrl()) }
+  })
 })
 
 describe.each(CLIENTS)('the log on %s', (_, logFor) => itIsALog(sharedUrl, logFor))
