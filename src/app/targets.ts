@@ -1,6 +1,12 @@
 import type { FencedLease, Lease, LeaseOf, LocksTarget } from '../lock/index.ts'
-import { checkKnownOptions, invalidOption, normalizeUrl, optionError } from '../platform/base/index.ts'
-import { canServeAs, schemeOf } from '../platform/engines/index.ts'
+import {
+  checkKnownOptions,
+  type FenbuError,
+  invalidOption,
+  normalizeUrl,
+  optionError,
+} from '../platform/base/index.ts'
+import { canServeAs, type EngineErrorCode, engineError, schemeOf } from '../platform/engines/index.ts'
 import { registryUrls } from '../registry/internal.ts'
 import type { SessionsTarget } from '../session/index.ts'
 import { dataSetsTarget } from './data-sets.ts'
@@ -137,7 +143,7 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
       : normalizeUrl<LocksTarget>(given.lock)
   if (typeof lock === 'string') schemeOf(lock, 'lock')
   const ids = given.ids === undefined ? lock : normalizeUrl<LocksTarget>(given.ids)
-  if (typeof ids !== 'object' && ids !== lock && !/^sqlite:/i.test(String(ids))) schemeOf(ids, 'lock')
+  if (ids !== lock) checkIdsTarget(ids)
   if (mq !== undefined) schemeOf(mq, 'mq')
   return {
     coordination,
@@ -151,6 +157,17 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
     awaitsMq: mq !== undefined,
     kv: dataSetsTarget(given.kv, [coordination, registry, lock]),
     session: sessionsTarget(given.session, [given.kv, coordination, registry]),
+  }
+}
+
+/** A client is checked when the sources of ids are created. */
+function checkIdsTarget(ids: unknown): void {
+  if (ids instanceof Object || /^sqlite:/i.test(String(ids))) return
+  try {
+    schemeOf(ids, 'lock')
+  } catch (cause) {
+    const { code, message } = cause as FenbuError<EngineErrorCode>
+    throw engineError(code, `connect: ids takes sqlite:./ids.db or an engine of lock: ${message}`)
   }
 }
 

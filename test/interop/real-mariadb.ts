@@ -38,10 +38,11 @@ export async function startRealMariaDb(
   const where = ['--no-defaults', `--datadir=${join(folder, 'data')}`, `--user=${userInfo().username}`]
   // A server that starts removes the temporary tables that it finds, also those of another one.
   where.push(`--tmpdir=${folder}`)
-  const [installer, withoutPassword] = mysqld
+  // With its database `test`, MariaDB grants every account all privileges on the databases named `test_…`.
+  const [installer, ...setup] = mysqld
     ? [mysqld, '--initialize-insecure']
-    : ['/usr/bin/mariadb-install-db', '--auth-root-authentication-method=normal']
-  await promisify(execFile)(installer, [...where, withoutPassword])
+    : ['/usr/bin/mariadb-install-db', '--auth-root-authentication-method=normal', '--skip-test-db']
+  await promisify(execFile)(installer, [...where, ...setup])
   const network = [`--port=${port}`, '--bind-address=127.0.0.1', `--socket=${join(folder, 'socket')}`]
   if (mysqld) network.push('--mysqlx=off')
   const isReady = (output: string): boolean => output.includes('ready for connections')

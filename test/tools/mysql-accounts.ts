@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { createConnection } from 'mysql2/promise'
 import { onTestFinished } from 'vitest'
-import { sharedMariaDb } from '../interop/shared-engines.ts'
 import { rightsOf } from '../platform/engines/conditions/rights.ts'
 
 /** Runs statements on a connection of their own, and returns the rows of the last. */
@@ -14,15 +13,6 @@ export async function runMysql(url: string, ...statements: string[]) {
   } finally {
     await connection.end()
   }
-}
-
-/** The URL of a new database on the shared server. MariaDB gives every account all privileges on those named `test_…`. */
-export async function guardedDatabaseUrl(): Promise<string> {
-  const { url } = await sharedMariaDb()
-  const name = `shop_${randomUUID().slice(0, 8)}`
-  await runMysql(url, `create database ${name}`)
-  onTestFinished(async () => void (await runMysql(url, `drop database ${name}`)))
-  return Object.assign(new URL(url), { pathname: name }).href
 }
 
 /** The URL of a new account with only these rights, such as `select on fenbu_id`. The account is dropped after the test. */

@@ -13,7 +13,7 @@ import { sharedMariaDb } from '../../interop/shared-engines.ts'
 import { closing } from '../../platform/orm/databases.ts'
 import { openFileBank } from '../../transaction/file-bank.ts'
 import { startConsole } from '../console/client.ts'
-import { accountUrl, guardedDatabaseUrl, listedRights, runMysql } from '../mysql-accounts.ts'
+import { accountUrl, listedRights, runMysql } from '../mysql-accounts.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
 const XA_RIGHTS = isMySql ? ['xa_recover_admin on *.*'] : []
@@ -22,7 +22,7 @@ const RELEASED_MODULES = 'outbox,inbox,transaction,fence,id,session,dal'
 const STACK_FRAME = /^\s+at /m
 
 async function migratedUrl(modules: string): Promise<string> {
-  const url = await guardedDatabaseUrl()
+  const url = (await sharedMariaDb()).url
   expect(await fenbu('schema', 'migrate', url, '--for', modules)).toMatchObject({ exitCode: EXIT.OK })
   return url
 }

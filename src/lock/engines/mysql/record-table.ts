@@ -1,5 +1,10 @@
 // The table `fenbu_id`, which holds all counters and worker ids of a MySQL database: those of `fenbu/id` and those of the locks.
-import { classifySqlError, mysqlDiskFindings, mysqlRows } from '../../../platform/engines/index.ts'
+import {
+  classifySqlError,
+  MYSQL_FAILS_IF_READ_ONLY,
+  mysqlDiskFindings,
+  mysqlRows,
+} from '../../../platform/engines/index.ts'
 import { openTimedMysqlPool } from '../../../platform/engines/mysql/index.ts'
 import { missingTable, type TableDefinition } from '../../../platform/sql/index.ts'
 
@@ -47,8 +52,17 @@ export async function openRecordTable(
   // A proxy that splits reads sends a query to the primary if it has one line, and ends in `for update`.
   const ask = async <Row>(text: string, ...values: string[]) =>
     mysqlRows<Row>(await run(`${text.replace(/\n */g, ' ')} for update`, ...values))
+  // A privileged account could go on counting on a demoted primary. The failure makes the pool replace its connections. If the
+  // address still leads to a read-only server, the call continues there, as it has in every release.
+  const askLeavingReadOnly = <Row>(text: string): Promise<readonly Row[]> =>
+    ask<Row>(`select ${MYSQL_FAILS_IF_READ_ONLY} as is_writable, state.* from (${text}) as state`).catch(
+      (error) => {
+        if (classifySqlError('mysql', error) !== 'subquery-rows') throw error
+        return ask<Row>(text)
+      },
+    )
   const check = async (): Promise<void> => {
-    const [found] = await mysqlDiskFindings(ask)
+    const [found] = await mysqlDiskFindings(askLeavingReadOnly)
     if (found) throw unsafe(`${found.what}; ${found.todo}`)
   }
   return {

@@ -31,7 +31,12 @@ export interface MysqlTransport extends Pick<TimedPool, 'end' | 'problem'> {
  */
 export async function openMysql(url: string, size: number, lockWaitSeconds = 1): Promise<MysqlEngine> {
   const setup = `set autocommit = 1, innodb_lock_wait_timeout = ${lockWaitSeconds}, lock_wait_timeout = ${lockWaitSeconds}`
-  const pool = await openTimedMysqlPool(url, CALL_TIMEOUT_MS, 'connection', size, setup)
+
+  // The URL may be meant for the application's pool too. Its limit must not enlarge this one, whose size can keep statements in order.
+  const bounded = url.replace(/(?<=[?&]connectionLimit=)\d+/, (limit) =>
+    String(Math.min(Number(limit) || size, size)),
+  )
+  const pool = await openTimedMysqlPool(bounded, CALL_TIMEOUT_MS, 'connection', size, setup)
   return new MysqlEngine(withoutCredentials(url), pool)
 }
 

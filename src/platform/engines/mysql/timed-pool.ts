@@ -49,19 +49,22 @@ export async function openTimedMysqlPool(
   const log = new ConnectionLog('mysql', withoutCredentials(url))
   pool.on('connection', () => log.connected())
   const health = new PoolHealth('mysql')
+  const poolSize = pool.pool.config.connectionLimit || Number.POSITIVE_INFINITY
+  let running = 0
   const connect = async (limitMs: number): Promise<MysqlConnection> => {
     for (;;) {
       const waiting = pool.getConnection()
       const pooled = await withTimeout(peerTimers, limitMs, waiting, () => {
         waiting.then((late) => late.release()).catch(() => {})
-        throw new Error(`no connection within ${limitMs} ms`)
+        const reason = running >= poolSize ? `, because fenbu's pool (size ${poolSize}) was busy` : ''
+        throw new Error(`no connection within ${limitMs} ms${reason}`)
       })
       if (!health.isRetired(pooled.connection)) return pooled
       pooled.destroy()
     }
   }
   return {
-    size: pool.pool.config.connectionLimit || Number.POSITIVE_INFINITY,
+    size: poolSize,
     get problem() {
       return log.problem
     },
@@ -80,6 +83,7 @@ export async function openTimedMysqlPool(
       // Not the driver's timeout, whose timer outlasts a destroyed connection and keeps the process alive.
       const run = (sql: string) =>
         withinTime(pooled.query(mysqlQuery(sql, 0)), { timeoutMs: limitMs, signal: undefined })
+      running++
       try {
         if (setup === 'statement') await run(setupSql)
         const [result] = await run(mysqlStatement(text, values))
@@ -89,6 +93,8 @@ export async function openTimedMysqlPool(
         if (health.survives(pooled.connection, error)) pooled.release()
         else pooled.destroy()
         throw error
+      } finally {
+        running--
       }
     },
     bytesRead: () => sockets.bytesRead,
