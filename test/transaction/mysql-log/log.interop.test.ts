@@ -15,16 +15,6 @@ import { expectNoFallbackToXa, itIsALog, itRunsSagas, openersOf, stepOf } from '
 
 const newUrl = async () => (await sharedMariaDb()).url
 
-/** MariaDB grants every account all privileges on the databases named `test_…`, such as those of `sharedMariaDb`. */
-async function newPrivateUrl(): Promise<string> {
-  const url = await newUrl()
-  const { query } = mysqlLogOf(url)
-  const name = `log_${randomUUID().slice(0, 8)}`
-  await query(`create database ${name}`)
-  onTestFinished(() => query(`drop database ${name}`))
-  return url.replace(/[^/]*$/, name)
-}
-
 /** The URL with a new account that may only read and write rows. */
 async function withRowAccount(url: string): Promise<string> {
   const { query } = mysqlLogOf(url)
@@ -38,7 +28,7 @@ async function withRowAccount(url: string): Promise<string> {
 
 describe('the log on MariaDB', () => {
   describe('with an account that may only read and write rows', () => {
-    itIsALog(newPrivateUrl, async (url) => {
+    itIsALog(newUrl, async (url) => {
       await (await join(url)).close()
       return withRowAccount(url)
     })
@@ -46,7 +36,7 @@ describe('the log on MariaDB', () => {
   itRunsSagas(newUrl)
 
   it('reports missing tables to an account without CREATE, and with createTables: false', async () => {
-    const url = await newPrivateUrl()
+    const url = await newUrl()
     const { left } = await openFileBank()
     const missing = {
       code: 'ENGINE_TABLE_MISSING',
