@@ -12,7 +12,7 @@ import { firstValue } from '../interop/postgres-failover.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
-import { sharedConsul, sharedEtcd, sharedZooKeeper } from '../interop/shared-engines.ts'
+import { sharedConsul, sharedEtcd, sharedMariaDb, sharedZooKeeper } from '../interop/shared-engines.ts'
 import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { until } from './outage.ts'
 
@@ -49,6 +49,10 @@ const ENGINES = {
     stops.push(stop)
     await firstValue(url, 'create schema one; create schema other')
     return (namespace) => `${url}?fenbu_schema=${namespace}`
+  },
+  async MySQL() {
+    const urls = { one: (await sharedMariaDb()).url, other: (await sharedMariaDb()).url }
+    return (namespace) => urls[namespace]
   },
 }
 
@@ -93,7 +97,7 @@ const CAPABILITIES = [
       onTestFinished(() => other.close())
       expect((await other.registry.watch('private').ready()).instances).toEqual([])
       expect(await other.registry.services()).toEqual([])
-      if (name === 'PostgreSQL') return
+      if (name === 'PostgreSQL' || name === 'MySQL') return
       const rules = await openRuleStore(otherUrl)
       onTestFinished(() => rules.close())
       expect(await rules.versions()).toEqual([])
@@ -105,7 +109,7 @@ const CAPABILITIES = [
     async check({ url, name }) {
       const { exitCode, stdout } = await fenbu('doctor', url, '--json', ...SLOW)
       expect(JSON.parse(stdout)[0].version).toMatch(
-        name === 'ZooKeeper' ? /3\./ : new RegExp(`${name}|Valkey`),
+        name === 'ZooKeeper' ? /3\./ : new RegExp(`${name}|Valkey|MariaDB`),
       )
       expect(exitCode).toBe(EXIT.OK)
     },
@@ -164,7 +168,7 @@ const CAPABILITIES = [
 ]
 
 /** The errors that state a missing capability. Any other is a failure. */
-const REFUSALS = ['APP_NOT_CONNECTED', 'ENGINE_WRONG_ROLE', 'LOCK_NOT_FENCED', 'REGISTRY_REFUSED']
+const REFUSALS = ['APP_NOT_CONNECTED', 'ENGINE_NOT_AVAILABLE', 'ENGINE_WRONG_ROLE', 'LOCK_NOT_FENCED', 'REGISTRY_REFUSED']
 const PAGES = {
   en: { path: 'docs/reference/registry.md', head: 'capability', yes: 'yes' },
   zh: { path: 'docs/zh-CN/reference/registry.md', head: '能力', yes: '支持' },
