@@ -50,7 +50,7 @@ const WRITES = {
   'waking finish': { ...PER_PARENT, parent: 2 },
   'outcomes of children': PER_PARENT,
 }
-/** On MySQL, the other writes have a transaction too, except for the insert, which commits by itself. */
+/** On MySQL, the claim has a transaction too. The other writes commit by themselves. */
 const IN_TRANSACTION = [
   'transaction',
   'compensating transaction',
@@ -65,7 +65,7 @@ const IN_TRANSACTION = [
 export function tasksOf(fault: Fault, dialect: Database['dialect']): Task[] {
   const random = seededRandom(`${firstSeed}/${fault}`)
   return Object.entries(WRITES).flatMap(([write, counts]) => {
-    const hasCommit = (dialect === 'mysql' && write !== 'insert') || IN_TRANSACTION.includes(write)
+    const hasCommit = (dialect === 'mysql' && write === 'claim') || IN_TRANSACTION.includes(write)
     return ['before', ...(hasCommit ? ['during'] : []), 'after'].map((phase) => {
       const [ending, count] = pick(random, Object.entries(counts))
       const skips = below(random, count)
