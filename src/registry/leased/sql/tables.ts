@@ -1,5 +1,5 @@
 import type { ModuleTables } from '../../../platform/sql/index.ts'
-import { TABLE as MYSQL } from '../mysql/mysql-rows.ts'
+import { TABLE as MYSQL } from '../mysql/table.ts'
 import { TABLE as POSTGRES } from '../postgres/table.ts'
 
 export const REGISTRY_TABLES: ModuleTables = { postgres: [POSTGRES], mysql: [MYSQL] }
