@@ -74,16 +74,20 @@ async function waitOnCurrentPrimary(url) {
 }
 
 export function itSurvivesFailovers(engine) {
-  it(`tokens on ${engine} rise through a switchover and a crash, and a demoted primary grants no lock`, async () => {
+  it(`tokens on ${engine} rise through a switchover and a crash, and a demoted primary grants no lock or number`, async () => {
     const servers = await startReplicatedMySql(engine, { replicas: 2 })
     onTestFinished(() => servers.close())
     const outcomeOfWaiter = await waitOnCurrentPrimary(servers.url)
     const load = startLoad(servers.url)
     await load.advance()
+    // `read_only` does not restrict root, whose connection stays open after the switchover.
+    const counterOfRoot = open(servers.url.replace('shop@', 'root@')).counter('invoice')
+    expect(await counterOfRoot.add(1)).toBe(1)
 
     await servers.switchOver()
     await load.advance()
     expect(await outcomeOfWaiter()).toBe('not granted')
+    expect([await open(servers.url).counter('invoice').add(1), await counterOfRoot.add(1)]).toEqual([2, 3])
 
     await servers.crashAndPromote()
     await load.advance()
