@@ -9,7 +9,7 @@ import { runPrograms } from './run-programs.ts'
 it("the README's first program runs with only its URL changed to MySQL", async () => {
   const { url } = await sharedMariaDb()
   const { code } = codeBlocks('README.md').find(({ language }) => language === 'ts')
-  const changed = code.replace("'embedded:'", `'${url.replace(/^mariadb:/, 'mysql:')}'`)
+  const changed = code.replace("'embedded:'", `'${url.replace(/^mariadb:/, 'mysql:')}?ssl-mode=PREFERRED'`)
   expect(changed).toContain("connect('mysql://")
 
   // Inside the repository, so that `fenbu` resolves to the package as its users import it.

@@ -8,6 +8,7 @@ import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
 import { MysqlEngine } from '../../src/platform/engines/mysql/engine.ts'
 import { FaultProxy } from '../../src/testing/fault-proxy.ts'
+import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { startProxySql } from '../interop/proxy-sql.ts'
 import { failure } from './contract.ts'
 import { accountOn, operatorOf, queryOnce } from './mysql-servers.ts'
@@ -159,6 +160,18 @@ export function describeMysqlLocks(engineName, newDatabase) {
       afterNextAppend(() => held.close())
       expect((await locks.lock('sku', NOW)).token.value).toBeGreaterThan(held.token.value)
       expect(await failure(open(url).lock('sku', NOW))).toMatchObject({ code: 'LOCK_TIMEOUT' })
+    })
+
+    it('is not kept by a waiter that gives up while the try-lock beside it is repeated', async () => {
+      const { url } = await newDatabase()
+      const [held, locks] = [await open(url).lock('sku'), open(url, { ttlMs: 600_000 })]
+      await locks.ready()
+      const request = new AbortController()
+      afterNextAppend(() => held.close().then(() => request.abort()))
+      const waiting = failure(locks.lockShared('sku', { signal: request.signal }))
+      await (await locks.lockShared('sku', NOW)).close()
+      expect(await waiting).toBe(request.signal.reason)
+      expect((await open(url).lock('sku')).isHeld()).toBe(true)
     })
 
     it('is requested again if its row is lost before the result is read', async () => {
@@ -330,6 +343,16 @@ export function describeMysqlLocks(engineName, newDatabase) {
   })
 
   describe(`counters and worker ids of locks on ${engineName}`, () => {
+    it('name the remedy if the account may not create fenbu_id', async () => {
+      const { url, rootUrl, grant } = await accountOn(await newDatabase())
+      await open(rootUrl).ready()
+      await grant('select, insert, update, delete on *')
+      expect(await failure(open(url).workerNumber('order'))).toMatchObject({
+        code: 'LOCK_TABLE_UNUSABLE',
+        message: expect.stringContaining('fenbu schema migrate'),
+      })
+    })
+
     it('are in fenbu_id, and never collide with those of fenbu/id', async () => {
       const { url, sql } = await database()
       const [locks, sources] = [open(url), connectIds(url)]
@@ -389,6 +412,18 @@ export function describeMysqlSettings(engineName, newDatabase) {
       await watch.ready()
       const { instance } = await app.registry.register({ service: 'order', host: '127.0.0.1', port: 7001 })
       await expect.poll(() => watch.current.instances).toEqual([instance])
+    })
+
+    it('with sql_safe_updates deletes finished sagas', async () => {
+      const { url } = await newDatabase()
+      await setGlobal(url, 'sql_safe_updates', 1)
+      const log = await openDecisionLog(url, [], 10_000)
+      onTestFinished(() => log.close())
+      const gids = ['a/1/1', 'a/1/2', 'a/1/3']
+      for (const gid of gids)
+        await log.sagas.add(gid, [{ number: 1, name: 'take', input: '1', hasConfirm: false }])
+      await Promise.all(gids.map((gid) => log.sagas.forget(gid)))
+      expect(await log.sagas.gids(10)).toEqual([])
     })
 
     it('that is read-only grants no lock, even to an administrator, and an election waits for it', async () => {

@@ -26,7 +26,7 @@ export async function operatorOf(url) {
 }
 
 /**
- * Creates an account without privileges, and a database for it: MariaDB lets everyone use a database whose name begins with `test_`.
+ * Creates an account without privileges, and a database for it.
  * `grant` takes the part of the statement between `grant` and `to`.
  */
 export async function accountOn(server) {

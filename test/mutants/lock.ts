@@ -346,8 +346,8 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     id: 'lock believes an enqueue on MySQL whose entry is missing',
     file: 'src/lock/engines/mysql/mysql-rows.ts',
-    find: 'if (isAnswered) changed',
-    replace: 'changed',
+    find: 'if (isAnswered) results',
+    replace: 'if (true) results',
     why: 'A try-lock would fail although its lock is free.',
     tests: ['test/lock/mysql.interop.test.ts'],
     title: 'refused just before the release',

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, listInDoubt } from '../../../src/transaction/index.ts'
@@ -16,11 +17,11 @@ import { expectNoFallbackToXa, itIsALog, itRunsSagas, openersOf, stepOf } from '
 const newUrl = async () => (await sharedMariaDb()).url
 
 /** The URL with a new account that may only read and write rows. */
-async function withRowAccount(url: string): Promise<string> {
+async function withRowAccount(url: string, limits = ''): Promise<string> {
   const { query } = mysqlLogOf(url)
   const username = `log_${randomUUID().slice(0, 8)}`
   const accounts = `${username}@'%', ${username}@localhost`
-  await query(`create user ${accounts}`)
+  await query(`create user ${accounts} ${limits}`)
   onTestFinished(() => query(`drop user ${accounts}`))
   await query(`grant select, insert, update, delete on ${url.split('/').at(-1)}.* to ${accounts}`)
   return Object.assign(new URL(url), { username }).href
@@ -51,6 +52,23 @@ describe('the log on MariaDB', () => {
 
     await (await connect({ ...options, createTables: true })).close()
     expect((await closing(connect(options))).problems).toEqual([])
+  })
+
+  it('waits for one of its connections if the account may open no more', async () => {
+    const url = await newUrl()
+    await (await join(url)).close()
+    const { sagas } = await join(await withRowAccount(url, 'with max_user_connections 5'))
+    const gids = Array.from({ length: 40 }, (_, at) => `a/1/${at}`)
+    await Promise.all(gids.map((gid) => sagas.add(gid, [stepOf(1)])))
+    const decided = await Promise.all(gids.map((gid) => sagas.decide(gid, 'cancel')))
+    expect(decided.map(({ gid }) => gid)).toEqual(gids)
+  })
+
+  it('refuses a client with sql_safe_updates, which would keep finished sagas', async () => {
+    const connection = await mysql.createConnection(await newUrl())
+    onTestFinished(() => connection.end())
+    await connection.query('set sql_safe_updates = 1')
+    await expect(openDecisionLog(connection, [], 10_000)).rejects.toMatchObject({ code: 'OPTION_INVALID' })
   })
 
   it('stores steps in Chinese, also a batch that exceeds max_allowed_packet', async () => {

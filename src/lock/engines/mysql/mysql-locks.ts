@@ -5,7 +5,12 @@ import {
   shownError,
   withoutCredentials,
 } from '../../../platform/base/index.ts'
-import { classifySqlError, engineError, type MysqlEngine } from '../../../platform/engines/index.ts'
+import {
+  classifySqlError,
+  engineError,
+  isDeniedObject,
+  type MysqlEngine,
+} from '../../../platform/engines/index.ts'
 import { openMysql } from '../../../platform/engines/mysql/index.ts'
 import { findOrCreateMysqlTables } from '../../../platform/sql/index.ts'
 import { lockError, type RecordStore } from '../../core/index.ts'
@@ -79,6 +84,11 @@ export class MysqlLocks implements LockDriver {
 function recordsIn(table: RecordTable, url: string): RecordStore {
   const rethrow = (cause: unknown): never => {
     if (isFenbuError(cause)) throw cause
+    if (isDeniedObject(cause)) {
+      const advice =
+        'run fenbu schema migrate --for lock as the owner, and grant SELECT, INSERT and UPDATE on fenbu_id'
+      throw lockError('LOCK_TABLE_UNUSABLE', `${url}: ${shownError(cause)}; ${advice}`, { cause })
+    }
     throw engineError('ENGINE_UNREACHABLE', `${url}: ${shownError(cause)}`, { cause, outcome: 'unknown' })
   }
   return {

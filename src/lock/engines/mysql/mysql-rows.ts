@@ -61,6 +61,8 @@ left join (select queue as free from fenbu_lock force index (primary) where queu
   limit ${Number.MAX_SAFE_INTEGER} for update skip locked) as unlocked
 on free = queue where queue in $1 and free is null`
 
+/** Most repetitions of a change whose entry is missing from its row. The caller then repeats the request. */
+const REPEATS_MAX = 3
 const ROWS_PER_STATEMENT = 500
 const STATEMENTS_PER_SWEEP = 10
 /** Most compactions that wait for the next write of their queue. */
@@ -106,23 +108,11 @@ export class MysqlRows implements LockRows {
     if (![...changes].some(needsResult))
       return new Map([...changes.keys()].map((queue) => [queue, { domain: null }]))
 
-    const found = await this.#readInOrder([...changes.keys()]).catch((cause: unknown) => {
+    // The changes have committed, so every later failure has an unknown outcome, and the callers remove their entries.
+    return await this.#resultsOf(changes, REPEATS_MAX).catch((cause: unknown) => {
       const text = `${this.url}: a change of locks could not be read back: ${shownError(cause)}`
       throw engineError('ENGINE_UNREACHABLE', text, { cause, outcome: 'unknown' })
     })
-
-    // An entry is missing if a failover has lost it, or if it is a try-lock whose lock was released after the refusal. Its row is
-    // left out, so that the batcher sends the change again.
-    const changed = new Map<string, ChangedRow>()
-    for (const [queue, { add }] of changes) {
-      const row = found.get(queue) ?? { entries: [], domain: null }
-      const isAnswered = add.every(
-        ({ entry, isTry }) =>
-          row.entries.some(({ id }) => id === entry.id) || (isTry && refusesTryLock(row.entries, entry)),
-      )
-      if (isAnswered) changed.set(queue, row)
-    }
-    return changed
   }
 
   async read(queues: readonly string[]): Promise<ReadonlyMap<string, readonly StoredEntry[]>> {
@@ -187,6 +177,33 @@ export class MysqlRows implements LockRows {
 
   async createDomain(id: string): Promise<void> {
     await this.#commands.write('insert ignore into fenbu_lock_domain (slot, domain) values (1, $1)', [id])
+  }
+
+  /**
+   * Reads the rows of changes that were appended. An entry is missing if a failover has lost it, or if it is a try-lock whose lock
+   * was released after the refusal. Its change is then appended again.
+   */
+  async #resultsOf(
+    changes: ReadonlyMap<string, RowChange>,
+    repeatsLeft: number,
+  ): Promise<Map<string, ChangedRow>> {
+    const found = await this.#readInOrder([...changes.keys()])
+    const results = new Map<string, ChangedRow>()
+    const unanswered = new Map<string, RowChange>()
+    for (const [queue, change] of changes) {
+      const row = found.get(queue) ?? { entries: [], domain: null }
+      const isAnswered = change.add.every(
+        ({ entry, isTry }) =>
+          row.entries.some(({ id }) => id === entry.id) || (isTry && refusesTryLock(row.entries, entry)),
+      )
+      if (isAnswered) results.set(queue, row)
+      else unanswered.set(queue, change)
+    }
+    if (unanswered.size === 0) return results
+
+    if (repeatsLeft === 0) throw new Error(`an entry of ${[...unanswered.keys()][0]} keeps disappearing`)
+    await this.#append(this.#commands, unanswered)
+    return new Map([...results, ...(await this.#resultsOf(unanswered, repeatsLeft - 1))])
   }
 
   /**

@@ -40,7 +40,7 @@ export interface RowDatabase {
  */
 export interface LockRows extends RowDatabase {
   /**
-   * Changes each row atomically. A row that is left out of the result, such as a locked one among several, must be sent again.
+   * Changes each row atomically. Among several rows, it may leave the locked ones unchanged and out of its result.
    * The entries of a queue may be missing from its result if it only lost entries, and `hasWaiters` is false for it.
    */
   change(

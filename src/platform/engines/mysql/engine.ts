@@ -5,6 +5,7 @@ import type { EngineCallOptions } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
 import {
   classifySqlError,
+  isConnectionLimit,
   isDeniedObject,
   isSqlRefusal,
   mysqlReadOnlyError,
@@ -30,7 +31,7 @@ export interface MysqlTransport extends Pick<TimedPool, 'end' | 'problem'> {
  * in this process does not stay in the server for long.
  */
 export async function openMysql(url: string, size: number, lockWaitSeconds = 1): Promise<MysqlEngine> {
-  const setup = `set autocommit = 1, innodb_lock_wait_timeout = ${lockWaitSeconds}, lock_wait_timeout = ${lockWaitSeconds}`
+  const setup = `set autocommit = 1, sql_safe_updates = 0, innodb_lock_wait_timeout = ${lockWaitSeconds}, lock_wait_timeout = ${lockWaitSeconds}`
 
   // The URL may be meant for the application's pool too. Its limit must not enlarge this one, whose size can keep statements in order.
   const bounded = url.replace(/(?<=[?&]connectionLimit=)\d+/, (limit) =>
@@ -105,11 +106,14 @@ export class MysqlEngine {
     const send = (): Promise<unknown> => this.#send(text, values, timeoutMs, signal)
 
     const backOff = (error: unknown, retries: number): Promise<void> | undefined => {
-      const kind = classifySqlError('mysql', Object(error).cause)
+      const { cause } = Object(error)
+      const kind = classifySqlError('mysql', cause)
       // After a failover a new connection leads to the new primary.
       if (kind === 'read-only' && retries === 0) return Promise.resolve()
       const isConflict = kind === 'serialization' || kind === 'deadlock'
-      if (!isConflict || performance.now() >= deadlineMs) return undefined
+      // The pool could not grow, but a connection that it has may become free.
+      const isAtLimit = isConnectionLimit(cause) && this.answers > 0
+      if (!(isConflict || isAtLimit) || performance.now() >= deadlineMs) return undefined
       return sleep(nodeTimers, Math.random() * Math.min(2 ** (retries + 1), CONFLICT_BACKOFF_MS_MAX))
     }
 

@@ -10,8 +10,8 @@ import {
   type RunQuery,
 } from '../../../platform/engines/internal.ts'
 
-/** Matches the findings about an old version and about XA_RECOVER_ADMIN. */
-const ABOUT_XA = /with other databases|XA RECOVER/
+/** Matches the finding about an old version. */
+const ABOUT_XA = /with other databases/
 const WORKS_WITHOUT_XA =
   'Only XA needs this; locks, the registry, ids, sessions, sagas and the decision log do not'
 

@@ -8,7 +8,7 @@ import type { SagaLog } from '../saga-log.ts'
 import { type LeaseRows, SqlLease } from '../sql-lease.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
 import { confirmOnPrimary, ignoresReadOnly } from './demoted-primary.ts'
-import { openLogEngine } from './engine.ts'
+import { checkMayDelete, openLogEngine } from './engine.ts'
 import { MysqlLogView, type StoredCoordinator } from './log-view.ts'
 import { ReplicationWarning } from './replication-warning.ts'
 import { mysqlSagaTable } from './saga-table.ts'
@@ -93,6 +93,7 @@ export class MysqlDecisionLog implements DecisionLog {
     const engine = await openLogEngine(to, LEASE_CONNECTIONS)
     try {
       await findOrCreateMysqlTables(engine, { module: 'log', tables: LOG_TABLES, createsTables })
+      if (typeof to !== 'string') await checkMayDelete(engine)
       const isPrivileged = await ignoresReadOnly(engine)
       const sagaEngine = typeof to === 'string' ? await openLogEngine(to, SAGA_CONNECTIONS) : engine
       return new MysqlDecisionLog(engine, sagaEngine, databases, leaseMs, isPrivileged)

@@ -1,3 +1,4 @@
+import { optionError } from '../../../platform/base/index.ts'
 import {
   classifySqlError,
   isSqlRefusal,
@@ -29,6 +30,14 @@ interface Lent {
 export async function openLogEngine(to: string | MysqlClient, size: number): Promise<MysqlEngine> {
   if (typeof to === 'string') return await openMysql(to, size, LOCK_WAIT_SECONDS)
   return new MysqlEngine('mysql: a client that was handed in', transportOf(to))
+}
+
+/** Fails with `OPTION_INVALID` if the application's client would refuse the deletion of finished sagas, which then run again. */
+export async function checkMayDelete(engine: MysqlEngine): Promise<void> {
+  if ((await engine.read('select 1 as one from dual where @@sql_safe_updates')).length === 0) return
+  const text =
+    'the client of the log has sql_safe_updates on, which refuses some of its deletions; pass a URL as log'
+  throw optionError('OPTION_INVALID', `transaction connect: ${text}`)
 }
 
 /** The application's connections may have any settings. Each statement therefore gets a transaction with fenbu's own. */
