@@ -25,13 +25,15 @@ export class Environment {
     return this.#postgres.urlOf(name)
   }
 
-  /** Starts MariaDB, and returns the direct URL of an empty database. */
+  /** Starts MariaDB, and returns the direct URL of an empty database, for an account without administrative privileges. */
   async mysqlDatabase() {
     const server = await startMariaDb()
     this.defer(() => server.stop())
     const admin = await mysql.createConnection(server.urlOf('mysql'))
-    await admin.query('create database distance').finally(() => admin.end())
-    return server.urlOf('distance')
+    await admin.query('create database distance')
+    await admin.query('create user distance@localhost')
+    await admin.query('grant all on distance.* to distance@localhost').finally(() => admin.end())
+    return Object.assign(new URL(server.urlOf('distance')), { username: 'distance' }).href
   }
 
   /** Starts a proxy for any engine on 127.0.0.1, and returns the URL that leads through it. */

@@ -18,7 +18,7 @@ export async function startMariaDb() {
     `--tmpdir=${folder}`,
     `--user=${userInfo().username}`,
   ]
-  execFileSync('mariadb-install-db', [...where, '--auth-root-authentication-method=normal'], {
+  execFileSync('/usr/bin/mariadb-install-db', [...where, '--auth-root-authentication-method=normal'], {
     stdio: 'pipe',
   })
 

@@ -17,7 +17,7 @@ export async function open(url, options = {}) {
   return registry
 }
 
-export async function portsIn(registry, service = 'order') {
+async function portsIn(registry, service = 'order') {
   const { instances } = await registry.watch(service).ready(PATIENT)
   return instances.map(({ port }) => port).toSorted()
 }
