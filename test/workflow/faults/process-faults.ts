@@ -94,7 +94,10 @@ export async function expectRecovery(
     const { fault, point, order } = task
     const worker = idleProcesses.pop() ?? startProcess()
     worker.begin(task)
-    const hit = await worker.next(`the fault of "${order.id}"`)
+    const hit = await worker.next(`the fault of "${order.id}"`).catch(async (error) => {
+      const rows = await checker.query(`select * from fenbu_workflow where name = '${order.id}'`)
+      throw new Error(`${error.message}; its runs at ${Date.now()}: ${JSON.stringify(rows)}`)
+    })
     expect(hit, order.id).toMatchObject(point)
     if (fault === 'disconnected') return { ...task, worker }
 
