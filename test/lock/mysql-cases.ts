@@ -10,6 +10,7 @@ import { MysqlEngine } from '../../src/platform/engines/mysql/engine.ts'
 import { FaultProxy } from '../../src/testing/fault-proxy.ts'
 import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { startProxySql } from '../interop/proxy-sql.ts'
+import { startRelay } from '../platform/engines/relay.ts'
 import { failure } from './contract.ts'
 import { accountOn, operatorOf, queryOnce } from './mysql-servers.ts'
 
@@ -172,6 +173,16 @@ export function describeMysqlLocks(engineName, newDatabase) {
       await (await locks.lockShared('sku', NOW)).close()
       expect(await waiting).toBe(request.signal.reason)
       expect((await open(url).lock('sku')).isHeld()).toBe(true)
+    })
+
+    it('is granted with ssl-mode=PREFERRED after an outage at the start', async () => {
+      const relay = await startRelay((await newDatabase()).url)
+      onTestFinished(() => relay.close())
+      relay.refuseConnections()
+      const locks = open(`${relay.url}?ssl-mode=PREFERRED`)
+      expect(await failure(locks.lock('sku'))).toMatchObject({ code: 'LOCK_UNREACHABLE' })
+      relay.acceptConnections()
+      expect((await locks.lock('sku')).isHeld()).toBe(true)
     })
 
     it('is requested again if its row is lost before the result is read', async () => {
@@ -343,6 +354,20 @@ export function describeMysqlLocks(engineName, newDatabase) {
   })
 
   describe(`counters and worker ids of locks on ${engineName}`, () => {
+    it('wait for a connection of their pool if the account may open no more', async () => {
+      const { url, rootUrl, grant } = await accountOn(await newDatabase())
+      await grant('all on *')
+      const { username } = new URL(url)
+      await queryOnce(
+        rootUrl,
+        `alter user ${username}@'%', ${username}@localhost with max_user_connections 5`,
+      )
+      const locks = open(url)
+      await locks.counter('first').add(1)
+      const sums = await Promise.all(Array.from({ length: 20 }, (_, at) => locks.counter(`${at}`).add(1)))
+      expect(sums).toEqual(Array(20).fill(1))
+    })
+
     it('name the remedy if the account may not create fenbu_id', async () => {
       const { url, rootUrl, grant } = await accountOn(await newDatabase())
       await open(rootUrl).ready()

@@ -48,7 +48,8 @@ export async function openRecordTable(
   unsafe: (why: string) => Error,
 ): Promise<RecordTable> {
   const pool = await openTimedMysqlPool(url, CALL_MS, 'statement')
-  const run = (text: string, ...values: string[]): Promise<unknown> => pool.query(text, values)
+  const run = (text: string, ...values: unknown[]): Promise<unknown> =>
+    pool.query(text, values, { waitsAtLimit: true })
   // A proxy that splits reads sends a query to the primary if it has one line, and ends in `for update`.
   const ask = async <Row>(text: string, ...values: string[]) =>
     mysqlRows<Row>(await run(`${text.replace(/\n */g, ' ')} for update`, ...values))
@@ -93,7 +94,7 @@ export async function openRecordTable(
     async add(key, by) {
       await check()
       try {
-        const reply = (await pool.query(ADD, [key, by])) as {
+        const reply = (await run(ADD, key, by)) as {
           affectedRows: number
           insertId: number | string
         }

@@ -5,7 +5,6 @@ import type { EngineCallOptions } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
 import {
   classifySqlError,
-  isConnectionLimit,
   isDeniedObject,
   isSqlRefusal,
   mysqlReadOnlyError,
@@ -106,14 +105,11 @@ export class MysqlEngine {
     const send = (): Promise<unknown> => this.#send(text, values, timeoutMs, signal)
 
     const backOff = (error: unknown, retries: number): Promise<void> | undefined => {
-      const { cause } = Object(error)
-      const kind = classifySqlError('mysql', cause)
+      const kind = classifySqlError('mysql', Object(error).cause)
       // After a failover a new connection leads to the new primary.
       if (kind === 'read-only' && retries === 0) return Promise.resolve()
       const isConflict = kind === 'serialization' || kind === 'deadlock'
-      // The pool could not grow, but a connection that it has may become free.
-      const isAtLimit = isConnectionLimit(cause) && this.answers > 0
-      if (!(isConflict || isAtLimit) || performance.now() >= deadlineMs) return undefined
+      if (!isConflict || performance.now() >= deadlineMs) return undefined
       return sleep(nodeTimers, Math.random() * Math.min(2 ** (retries + 1), CONFLICT_BACKOFF_MS_MAX))
     }
 
@@ -140,7 +136,7 @@ export class MysqlEngine {
       wasSent = true
     }
     try {
-      const result = await this.#transport.query(text, values, { timeoutMs, beforeSend })
+      const result = await this.#transport.query(text, values, { timeoutMs, waitsAtLimit: true, beforeSend })
       this.#unansweredSinceMs = undefined
       this.answers++
       return result

@@ -13,7 +13,7 @@ export interface MysqlConnection {
   destroy(): void
 }
 
-interface MysqlPool {
+export interface MysqlPool {
   readonly pool: { readonly config: { readonly connectionLimit?: number } }
   on(event: 'connection', listener: () => void): unknown
   getConnection(): Promise<MysqlConnection>

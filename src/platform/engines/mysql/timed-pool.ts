@@ -1,15 +1,25 @@
-import { withoutCredentials, withTimeout } from '../../base/index.ts'
-import { peerTimers } from '../../host/index.ts'
+import { backoffMs, sleep, withoutCredentials, withTimeout } from '../../base/index.ts'
+import { nodeTimers, peerTimers } from '../../host/index.ts'
 import { ConnectionLog } from '../connection-log.ts'
 import { OwnedSockets } from '../owned-sockets.ts'
 import { PoolHealth } from '../pool-health.ts'
+import { isConnectionLimit, retryConflicts, sqlLoginFaultOf } from '../sql-errors.ts'
 import { withinTime } from '../time-limit.ts'
-import { type MysqlConnection, mysqlQuery, mysqlSetup, openMysqlPool } from './mysql.ts'
+import { type MysqlConnection, type MysqlPool, mysqlQuery, mysqlSetup, openMysqlPool } from './mysql.ts'
 import { mysqlStatement } from './statements.ts'
+import { parseMysqlUrl } from './url.ts'
+
+/** Backoff while the server or the account has no free connection, in ms. */
+const LIMIT_BACKOFF_MS = 20
+const LIMIT_BACKOFF_MS_MAX = 500
+/** Retries at that limit of a pool that has never had a connection. */
+const FIRST_RETRIES = 3
 
 export interface QueryLimits {
   /** Replaces the pool's time limit in this process, but not in the server. */
   readonly timeoutMs?: number
+  /** True to wait for a connection of the pool if the server refuses a further one. */
+  readonly waitsAtLimit?: boolean
   /** Called once there is a connection. If it throws, the statement is not sent. */
   beforeSend?(): void
 }
@@ -40,20 +50,47 @@ export async function openTimedMysqlPool(
   const sockets = new OwnedSockets()
   // The driver ignores a parameter of the URL if it is also given as an option.
   const limit = /[?&]connectionLimit=/.test(url) ? {} : { connectionLimit: size }
-  const pool = await openMysqlPool(
-    url,
-    { connectTimeout: timeoutMs, ...limit },
-    setup === 'connection' ? setupSql : undefined,
-    sockets,
-  )
   const log = new ConnectionLog('mysql', withoutCredentials(url))
-  pool.on('connection', () => log.connected())
+  let hasConnected = false
+  const open = async (): Promise<MysqlPool> => {
+    const settings = { connectTimeout: timeoutMs, ...limit }
+    const opened = await openMysqlPool(url, settings, setup === 'connection' ? setupSql : undefined, sockets)
+    opened.on('connection', () => {
+      hasConnected = true
+      log.connected()
+    })
+    return opened
+  }
+  let pool = await open()
+  let reopening: Promise<void> | undefined
+  let isEnded = false
   const health = new PoolHealth('mysql')
   const poolSize = pool.pool.config.connectionLimit || Number.POSITIVE_INFINITY
   let running = 0
+
+  /** With `ssl-mode=PREFERRED`, a pool that was opened during an outage insists on TLS, which the server may then lack. */
+  const getConnection = async (): Promise<MysqlConnection> => {
+    const tried = pool
+    try {
+      return await tried.getConnection()
+    } catch (error) {
+      if (isEnded || sqlLoginFaultOf(error) !== 'tls-unsupported' || !parseMysqlUrl(url).isTlsOptional)
+        throw error
+      if (tried === pool)
+        reopening ??= open()
+          .then((opened) => {
+            pool = opened
+            return tried.end().catch(() => {})
+          })
+          .finally(() => (reopening = undefined))
+      await reopening
+      return await pool.getConnection()
+    }
+  }
+
   const connect = async (limitMs: number): Promise<MysqlConnection> => {
     for (;;) {
-      const waiting = pool.getConnection()
+      const waiting = getConnection()
       const pooled = await withTimeout(peerTimers, limitMs, waiting, () => {
         waiting.then((late) => late.release()).catch(() => {})
         const reason = running >= poolSize ? `, because fenbu's pool (size ${poolSize}) was busy` : ''
@@ -63,13 +100,28 @@ export async function openTimedMysqlPool(
       pooled.destroy()
     }
   }
+
+  /** The pool cannot grow at the limit, but one of its connections may become free, or may still be opening. */
+  const connectAtLimit = (limitMs: number): Promise<MysqlConnection> => {
+    const deadlineMs = performance.now() + limitMs
+    return retryConflicts(
+      () => connect(limitMs),
+      (error, retries) => {
+        const mayGetOne = hasConnected || retries < FIRST_RETRIES
+        if (!isConnectionLimit(error) || !mayGetOne || performance.now() >= deadlineMs) return undefined
+        return sleep(nodeTimers, backoffMs(LIMIT_BACKOFF_MS, LIMIT_BACKOFF_MS_MAX, retries, Math.random()))
+      },
+    )
+  }
+
   return {
     size: poolSize,
     get problem() {
       return log.problem
     },
-    async query(text, values = [], { timeoutMs: limitMs = timeoutMs, beforeSend } = {}) {
-      const pooled = await connect(Math.min(limitMs, timeoutMs)).catch((error: unknown) => {
+    async query(text, values = [], { timeoutMs: limitMs = timeoutMs, waitsAtLimit, beforeSend } = {}) {
+      const connecting = (waitsAtLimit ? connectAtLimit : connect)(Math.min(limitMs, timeoutMs))
+      const pooled = await connecting.catch((error: unknown) => {
         log.failed(error)
         throw error
       })
@@ -98,6 +150,9 @@ export async function openTimedMysqlPool(
       }
     },
     bytesRead: () => sockets.bytesRead,
-    end: (silentMs) => sockets.close(pool.end(), silentMs),
+    end(silentMs) {
+      isEnded = true
+      return sockets.close(reopening ? reopening.then(() => pool.end()) : pool.end(), silentMs)
+    },
   }
 }
