@@ -153,9 +153,11 @@ function writeRecognizer() {
   }
 }
 
-/** The escape strings of PostgreSQL, and the hexadecimal strings of the other databases. */
+/** The escape strings of PostgreSQL, in which fenbu writes a backslash as a number, and the hexadecimal strings of the other databases. */
 function literalsOf(text: string): string[] {
   return [...text.matchAll(/\b([Ex])'((?:[^'\\]|\\.|'')*)'/g)].map(([, prefix, body]) =>
-    prefix === 'x' ? Buffer.from(body, 'hex').toString() : body.replace(/['\\](.)/g, '$1'),
+    prefix === 'x'
+      ? Buffer.from(body, 'hex').toString()
+      : body.replaceAll("''", "'").replaceAll('\\134', '\\'),
   )
 }
