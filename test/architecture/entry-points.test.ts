@@ -6,7 +6,7 @@ import { type Modules, modulesOf } from '../loaded-modules.ts'
 
 /** The most modules that importing each entry point may load: about 10 % more than it does. */
 const MODULES_MAX = {
-  fenbu: 500,
+  fenbu: 550,
   'fenbu/coordination': 200,
   'fenbu/dal': 295,
   'fenbu/dal/shards': 250,

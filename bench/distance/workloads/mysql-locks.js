@@ -3,7 +3,7 @@ import mysql from 'mysql2/promise'
 import { lockSide } from '../lock-side.js'
 
 export const unit = 'locks on MariaDB per second'
-export const other = 'GET_LOCK'
+export const other = 'bare GET_LOCK'
 export const note =
   '`GET_LOCK` is a limit in the same way, on a `mysql2` pool of ten connections. fenbu needs two round trips to acquire a lock, and one to release it.'
 

@@ -53,7 +53,7 @@ it.each([
   ['services', '--registry', 'fenbu://a', '--registy=fenbu://shop:hunter2@a'],
   ['postgres://shop:hunter2@db'],
   ['mq', 'queues', '--management', 'redis://shop:hunter2@cache'],
-  ['services', '--registry', 'mysql://db/shop?password=hunter2'],
+  ['services', '--registry', 'mssql://db/shop?password=hunter2'],
 ])('does not repeat the password of a wrong command line: %s %s %s', async (...args) => {
   const { exitCode, stderr } = await fenbu(...args)
   expect(exitCode).toBe(EXIT.USAGE)
