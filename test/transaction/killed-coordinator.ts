@@ -32,10 +32,11 @@ export interface CrashPoint {
 
 export const DECIDE = 'insert into fenbu_decision'
 /** The statements that each database receives, in its dialect. */
-export const [PREPARE, COMMIT] = [
-  { left: 'prepare transaction.*left', right: 'prepare transaction.*right|^xa prepare' },
-  { left: '^commit prepared.*left', right: '^commit prepared.*right|^xa commit (?!.*one phase)' },
-]
+const PREPARE = { left: 'prepare transaction.*left', right: 'prepare transaction.*right|^xa prepare' }
+export const COMMIT = {
+  left: '^commit prepared.*left',
+  right: '^commit prepared.*right|^xa commit (?!.*one phase)',
+}
 const BOTH = ['left', 'right'] as const
 
 const POINTS: readonly CrashPoint[] = [
