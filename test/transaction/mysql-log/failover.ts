@@ -26,6 +26,7 @@ export async function startReplicatedBank(engine: ReplicatedEngine, options?: Re
   const ask = async (text: string) => (await mysqlLogOf(asRoot(servers.url)).query(text)).rows
   await ask('create database stock')
   await ask(`grant all on stock.* to shop@'%', shop@localhost`)
+  if (engine !== 'MariaDB') await ask(`grant xa_recover_admin on *.* to shop@'%', shop@localhost`)
   for (const name of ['shop', 'stock']) {
     await ask(`create table ${name}.account (id int primary key, balance int not null)`)
     await ask(`insert into ${name}.account values (1, 100)`)
