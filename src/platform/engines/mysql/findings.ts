@@ -1,5 +1,6 @@
 import { type Finding, found, type RunQuery } from '../finding.ts'
 import { classifySqlError } from '../sql-errors.ts'
+import { type MysqlGrant, mysqlGrants } from './grants.ts'
 
 /** Numbers arrive as strings under the driver's option `bigNumberStrings`. */
 interface State {
@@ -78,12 +79,9 @@ export async function mysqlReplicationFindings(ask: RunQuery): Promise<readonly 
   ])
 }
 
-/**
- * Finds the privileges that the user has on no table of the URL's database. They are only advice: the user may be meant for reading. `show grants`
- * includes the active roles, which the tables of `information_schema` do not.
- */
+/** Finds the privileges that the user has on no table of the URL's database. They are only advice: the user may be meant for reading. */
 export async function mysqlRightsFindings(ask: RunQuery): Promise<readonly Finding[]> {
-  const grants = (await ask<object>('show grants')).map((row) => String(Object.values(row)[0]))
+  const grants = await mysqlGrants(ask)
   const { name } = (await ask<{ name: string | null }>('select database() as name'))[0]!
   if (name === null) return []
   const granted = grants.flatMap((grant) => privilegesIn(name, grant))
@@ -110,17 +108,13 @@ export async function mysqlRightsFindings(ask: RunQuery): Promise<readonly Findi
   ])
 }
 
-/** The privileges that a line of `show grants` gives on the database or on one of its tables. */
-function privilegesIn(database: string, grant: string): readonly string[] {
-  const [, privileges, pattern] = /^GRANT (.+?) ON (?:\*|[`"](.+?)[`"])\./.exec(grant) ?? []
-  if (privileges === undefined) return []
-
-  // The database of a grant is a pattern of `like`.
+/** The privileges that a grant gives on the database or on one of its tables. */
+function privilegesIn(database: string, { privileges, database: pattern }: MysqlGrant): readonly string[] {
   const source = (pattern ?? '%').replace(/\\?./g, (part) => {
     if (part === '%') return '.*'
     return part === '_' ? '.' : part.at(-1)!.replace(/\W/, '\\$&')
   })
-  return new RegExp(`^${source}$`, 'i').test(database) ? privileges.split(', ') : []
+  return new RegExp(`^${source}$`, 'i').test(database) ? privileges : []
 }
 
 async function mayRecover(ask: RunQuery): Promise<boolean> {

@@ -2,6 +2,7 @@ import {
   type Finding,
   isSqlRefusal,
   mysqlFindings,
+  mysqlGrants,
   mysqlReplicationFindings,
 } from '../../../platform/engines/index.ts'
 import {
@@ -16,8 +17,6 @@ const WORKS_WITHOUT_XA =
   'Only XA needs this; locks, the registry, ids, sessions, sagas and the decision log do not'
 
 const PRIVILEGES = ['SELECT', 'INSERT', 'UPDATE', 'DELETE']
-/** A line of `show grants`: its privileges, its database unless that is `*`, and its table unless that is `*`. */
-const GRANT = /^GRANT (.+?) ON (?:\*|[`"](.+?)[`"])\.(?:\*|[`"](.+?)[`"]) TO /
 
 /** Everything that `fenbu doctor` reports about a MySQL or MariaDB server and the user of its URL. */
 export async function allMysqlFindings(ask: RunQuery): Promise<readonly Finding[]> {
@@ -46,12 +45,11 @@ function noneIfRefused(error: unknown): readonly Finding[] {
  */
 async function tableRightsFindings(ask: RunQuery): Promise<readonly Finding[]> {
   const { name } = (await ask<{ name: string | null }>('select database() as name'))[0]!
-  const grants = (await ask<object>('show grants')).flatMap((row) => {
-    const [, list, database, table] = GRANT.exec(String(Object.values(row)[0])) ?? []
+  const grants = (await mysqlGrants(ask)).flatMap(({ privileges, database, table }) => {
     // A grant on a whole database names a pattern. Each is taken to match, so that the advice is never wrong.
     const applies = table === undefined || database === name
-    if (list === undefined || !applies) return []
-    return [{ table, privileges: list === 'ALL PRIVILEGES' ? PRIVILEGES : list.split(', ') }]
+    if (!applies) return []
+    return [{ table, privileges: privileges.includes('ALL PRIVILEGES') ? PRIVILEGES : privileges }]
   })
 
   const has = (privilege: string, on: string): boolean =>
