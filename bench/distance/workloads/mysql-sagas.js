@@ -8,7 +8,9 @@ export const unit = 'sagas per second, on MariaDB'
 export const other = 'fenbu on PostgreSQL'
 export const note =
   'Each saga calls two steps that do nothing. The decision log and the pool of ten connections are in the same database.\n' +
-  'In the rows "and a local write", the saga also inserts one row, whose commit decides it.'
+  'In the rows "and a local write", the saga also inserts one row, whose commit decides it.\n' +
+  'On MariaDB that transaction takes nine round trips: `mysql2` sends one statement at a time, and four of them set and restore the timeouts\n' +
+  'and the named lock of an XA branch. The log inserts new sagas in batches, but records each further step with a statement of its own.'
 
 export const workloads = [
   { name: 'mysql-saga', title: 'two steps', open: sides(false) },
