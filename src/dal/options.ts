@@ -11,7 +11,7 @@ import type { BaseEngine, Engine, Engines, UtcOffset } from './engines/engine.ts
 import type { Decode } from './engines/raw-result.ts'
 import { type ColumnType, decoderOf, timeDecoder } from './engines/values.ts'
 
-/** A primary with read replicas. PostgreSQL only. */
+/** A primary with read replicas. For PostgreSQL, and for MySQL and MariaDB with GTIDs. */
 export interface ReplicatedSource {
   /** URL of the primary, which gets all writes. */
   readonly primary: string | URL
@@ -92,7 +92,7 @@ export function resolveOptions<Kind extends BaseEngine>(
         where,
         `replicas of ${name}`,
         replicas,
-        'none: only PostgreSQL replicas are supported',
+        'none: only replicas of PostgreSQL, MySQL and MariaDB are supported',
       )
   }
 

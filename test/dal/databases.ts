@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { Kysely } from 'kysely'
 import { createConnection } from 'mysql2/promise'
 import pg from 'pg'
-import { afterAll } from 'vitest'
+import { afterAll, onTestFinished, vi } from 'vitest'
 import { dialect, sharded } from '../../src/dal/index.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
@@ -91,4 +91,11 @@ export async function streamed(query, chunkSize = 3) {
   const rows = []
   for await (const row of query.stream(chunkSize)) rows.push(row)
   return rows
+}
+
+/** Silences the process warnings of the current test, and returns a getter of the texts of one type. */
+export function warningsOf(type) {
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => spy.mockRestore())
+  return () => spy.mock.calls.flatMap(([text, options]) => (options?.type === type ? [text] : []))
 }

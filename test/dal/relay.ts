@@ -15,6 +15,7 @@ export async function startRelay(made, url: string) {
   let port = Number(new URL(url).port)
   let onDropped = () => {}
   let delayMs = 0
+  let hold: { pattern: RegExp; action(): unknown } | undefined
 
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (near) => {
     if (state === 'refusing') return near.resetAndDestroy()
@@ -24,7 +25,17 @@ export async function startRelay(made, url: string) {
       [far, near],
     ]) {
       sockets.add(from.on('error', () => {}))
-      from.on('data', (bytes) => (state === 'silent' ? onDropped(bytes) : to.write(bytes)))
+      from.on('data', async (bytes) => {
+        if (from === near && hold?.pattern.test(String(bytes))) {
+          const { action } = hold
+          hold = undefined
+          from.pause()
+          await action()
+          from.resume()
+        }
+        if (state === 'silent') onDropped(bytes)
+        else to.write(bytes)
+      })
       for (const event of ['end', 'close']) from.on(event, () => state === 'silent' || to.end())
     }
     if (delayMs > 0) setTimeout(() => far.resume(), delayMs, far.pause()).unref()
@@ -49,6 +60,10 @@ export async function startRelay(made, url: string) {
     },
     delay(ms: number) {
       delayMs = ms
+    },
+    /** Holds the next matching request back until `action` has ended, as a frozen process or a stalled network would. */
+    before(pattern: RegExp, action: () => unknown) {
+      hold = { pattern, action }
     },
     /** Resolves when a request with this text was not carried. */
     dropped: (text: string) =>

@@ -56,10 +56,16 @@ export function retiredPeriods(engine) {
         .execute()
       expect(await all.where('at', '>=', at(4)).execute()).toHaveLength(4)
       expect(await all.where('at', '=', at(9)).execute()).toEqual([])
-      for (const query of [all, all.where('at', '=', at(1)), () => streamed(all), db.deleteFrom('events')])
+      for (const query of [
+        all,
+        all.where('at', '>=', '2026-05-01 00:00'),
+        all.where('at', '=', at(1)),
+        () => streamed(all),
+        db.deleteFrom('events'),
+      ])
         expect(await failure(query)).toMatchObject({
           code: 'DAL_TABLE_MISSING',
-          message: expect.stringMatching(/needs events_20260[123]/),
+          message: expect.stringMatching(/needs events_20260[123].*pass it as a Date/),
         })
       expect(
         (await db.introspection.getTables()).filter(({ name }) => name.startsWith('events')),

@@ -72,10 +72,10 @@ export interface ReplicationOptions {
  * the current primary, and leaves the old ones open.
  */
 export async function startReplicatedMySql(
-  name: ReplicatedEngine,
+  name: ReplicatedEngine | 'MySQL 8.0',
   { replication = 'semi-synchronous', semiSyncTimeoutMs = DAY_MS, replicas = 1 }: ReplicationOptions = {},
 ) {
-  const engine = ENGINES[name]
+  const engine = name === 'MySQL 8.0' ? { ...ENGINES['MySQL 8.4'], version: '8.0' } : ENGINES[name]
   const starts = await Promise.allSettled(
     Array.from({ length: 1 + replicas }, (_, index) => startServer(engine, index + 1)),
   )
@@ -142,6 +142,8 @@ export async function startReplicatedMySql(
 
   return {
     url: `mysql://${APPLICATION}@127.0.0.1:${endpoint.port}/${APPLICATION}`,
+    servers,
+    catchUp,
     /** True if the primary waits for its replica before it acknowledges a commit. */
     isSemiSynchronous: async () => (await semiSyncStatus('status')) === 'ON',
     /** The replica applies what has committed so far, and receives nothing more. */
@@ -176,6 +178,7 @@ async function startServer({ build, flags, version }, id: number) {
   const query = async (text: string, values?: unknown[]) => (await root.query(text, values))[0]
   return {
     url: server.url,
+    applicationUrl: `mysql://${APPLICATION}@${new URL(server.url).host}/${APPLICATION}`,
     query,
     value: async (text: string, values?: unknown[]) => Object.values((await query(text, values))[0])[0],
     kill: server.kill,

@@ -94,6 +94,8 @@ export interface EngineRules {
   readonly keepsTypesInUnion: boolean
   /** `do $$ begin … end $$` runs statements that are written in a string. */
   readonly hasDoBlocks: boolean
+  /** `select from_unixtime(0), find_in_set('a', 'a')` calls built-in functions, and none of the application's that could write. */
+  readonly hasMysqlFunctions: boolean
 
   // Sessions and transactions
 

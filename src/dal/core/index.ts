@@ -39,6 +39,7 @@ export {
 } from './ddl-effect.ts'
 export type { EngineName, EngineRules } from './engine-rules.ts'
 export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
+export { isPagedByRelevance } from './full-text.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type IntegerRange, integerChangeOf, integerRangeOf } from './integer-types.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'

@@ -3,6 +3,7 @@
 import type { RawNode } from 'kysely'
 import { mapSql } from '../../platform/base/index.ts'
 import { type ColumnRef, columnOf, is, isWrite, type Node, nodesOf, operatorOf, unwrapRaw } from './ast.ts'
+import type { EngineRules } from './engine-rules.ts'
 
 /** Deterministic functions of one row. Any other name may be an aggregate, a set-returning function or a write. */
 const SCALAR_FUNCTIONS = new Set(
@@ -43,6 +44,8 @@ const SESSION_VALUE = /\b(?:current_(?:user|role|schema|catalog)|session_user|ne
 /** The words of an expression that are no columns: date fields, the types of casts, function names and keywords. */
 const NOT_COLUMNS =
   /\bextract\s*\(\s*\w+\s+from\b|\btimestamp(?:add|diff)\s*\(\s*\w+\s*,|\binterval\s+(?:-?\d+|\?)\s+(?:second|minute|hour|day|week|month|quarter|year)\b|(?:::|\bas\s)\s*\w+(?: precision| integer)?|\w+\s*\(|\b(?:and|between|case|else|end|false|is|like|not|null|or|then|true|when)\b/gi
+/** A variable, a lock, a write, a sequence of MariaDB, or a count that stays in the session. */
+const NOT_PLAIN = /@(?![>@])|\b(?:update|share|insert|delete|value\s+for|sql_calc_found_rows)\b/i
 const READ_ONLY_AGGREGATES = /^(?:count|sum|avg|min|max|\w+_agg|json_arrayagg|json_group_array|group_concat)$/
 
 /** The text of a fragment without string literals and comments, with `?` for each parameter. */
@@ -185,14 +188,17 @@ export function isVolatileDefault(text: string): boolean {
   )
 }
 
-/** True for a SELECT that surely neither writes nor locks nor uses session state, so that a replica can answer it. */
-export function isPlainRead(statement: Node): boolean {
+/** True for a SELECT that surely neither writes nor locks nor uses session state, so that a replica can answer it. `rules` add the engine's own functions. */
+export function isPlainRead(statement: Node, rules?: EngineRules): boolean {
   const isPlainCall = (name: string): boolean =>
-    SCALAR_FUNCTIONS.has(name) || VOLATILE_FUNCTIONS.has(name) || READ_ONLY_AGGREGATES.test(name)
+    SCALAR_FUNCTIONS.has(name) ||
+    VOLATILE_FUNCTIONS.has(name) ||
+    READ_ONLY_AGGREGATES.test(name) ||
+    (rules?.hasMysqlFunctions === true && READ_FUNCTIONS.has(name))
   const isPlain = (node: Node): boolean =>
     !isWrite(node) &&
     !(is(node, 'SelectQueryNode') && node.endModifiers?.length) &&
-    !(is(node, 'RawNode') && /@(?![>@])|\b(?:update|share|insert|delete)\b/i.test(codeOf(node))) &&
+    !(is(node, 'RawNode') && NOT_PLAIN.test(codeOf(node))) &&
     callsOf(node).every(isPlainCall)
   return is(statement, 'SelectQueryNode') && nodesOf(statement).every(isPlain)
 }

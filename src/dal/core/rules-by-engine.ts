@@ -42,6 +42,7 @@ const DEFAULTS: EngineRules = {
   lacksNullsOrder: false,
   keepsTypesInUnion: false,
   hasDoBlocks: false,
+  hasMysqlFunctions: false,
   usesDollarParameters: false,
 
   // Sessions and transactions
@@ -136,6 +137,7 @@ const MYSQL: EngineRules = {
   usesParenthesizedArms: true,
   hasOnlyAnonymousParameters: true,
   lacksNullsOrder: true,
+  hasMysqlFunctions: true,
 
   // Sessions and transactions
   releaseKeywords: 'release savepoint',

@@ -31,6 +31,8 @@ export interface Pool {
   acquire(): Promise<Session>
   /** The driver's pool, if `fenbu/transaction` can take its connections from it too. */
   readonly handle?: DatabaseHandle
+  /** Makes `acquire` replace the connections that exist now. Only for an engine whose demoted primary keeps them open. */
+  renew?(): void
   close(): Promise<void>
 }
 
@@ -90,6 +92,8 @@ export interface ShardingSupport {
 }
 
 export interface ReplicationSupport {
+  /** Fails with `DAL_UNSUPPORTED` if the settings of a primary give it no position. */
+  checkPrimary?(session: Session): Promise<void>
   /** Reads, on the primary, a position that includes every committed write. */
   positionOf(session: Session): Promise<string>
   /** Reads how far a replica has applied the log. Undefined if the server is no replica. */
@@ -100,10 +104,12 @@ export interface ReplicationSupport {
 
 /** The progress of a replica. */
 export interface Replay {
-  /** The history that the replica follows, as `historyOf` names it. */
-  readonly history: string
-  /** Age of the last commit that it has applied, in ms. It compares the clocks of two machines. Undefined without a commit. */
+  /** The history that the replica follows, as `historyOf` names it. Undefined if it cannot tell, and has `isAheadOf` instead. */
+  readonly history: string | undefined
+  /** Age of the last commit that it has applied, in ms. It compares the clocks of two machines. Undefined if it is unknown. */
   readonly commitAgeMs: number | undefined
   /** True if it has the writes up to this position that its history has kept. False for a text that is no position. */
   hasReached(position: string): boolean
+  /** Given a position that was read later, true if the replica had writes that the primary lacks. */
+  isAheadOf?(position: string): boolean
 }

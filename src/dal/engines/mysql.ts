@@ -1,6 +1,5 @@
 import type { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
-import type { Readable } from 'node:stream'
 import { abortable, Semaphore } from '../../platform/base/index.ts'
 import {
   MYSQL_RESTORE_IDLE_LIMIT,
@@ -24,6 +23,8 @@ import {
 import type { BaseEngine, PoolOptions, UtcOffset } from './engine.ts'
 import { acquireOrWarn, type ReentrantLock } from './lock-wait.ts'
 import { KYSELY_LOCK, namedLock } from './mysql-locks.ts'
+import { mysqlReplication } from './mysql-replication.ts'
+import { type CallbackConnection, MysqlRows } from './mysql-rows.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { type SchemaLock, Session } from './session.ts'
 import { decodeJson, decodeTime, localTimeText, scalarParameter, timeDecoder } from './values.ts'
@@ -57,8 +58,7 @@ type ByteRow = readonly (Buffer | null)[]
 
 interface Connection {
   readonly threadId: number
-  /** The callback API below the promise API; only it can stream. */
-  readonly connection: { query(options: object): { stream(options: object): Readable } }
+  readonly connection: CallbackConnection
   query(options: object): Promise<[unknown, unknown]>
   release(): void
   destroy(): void
@@ -83,6 +83,8 @@ const UNSIGNED_FLAG = 32
 const ZEROFILL_FLAG = 64
 /** An integer of this many digits is exact as a `number`. */
 const SAFE_DIGITS = 15
+/** The largest value of the server's timeouts, in seconds. */
+const YEAR_SECONDS = 31_536_000
 
 /** MySQL rounds a time to whole seconds before it stores the date; MariaDB truncates. */
 const COLUMNS = `select column_name, column_type, data_type, collation_name,
@@ -125,25 +127,50 @@ class MysqlSession extends Session {
   protected async *runStream(statement: Statement, size: number): AsyncGenerator<RawResult> {
     // Also fails if the connection was lent by a transaction that has ended, which the callback API would not notice.
     const described = await this.run(statement.describe ?? statementOf('do 0'))
-    const query = this.#connection.connection.query(optionsOf(statement, this.#zone))
-    const stream = query.stream({ highWaterMark: size })
-    let fields: Field[] = []
-    stream.once('fields', (given: Field[]) => (fields = given))
-    const iterator = stream[Symbol.asyncIterator]()
-    let next = await iterator.next()
+    const reader = new MysqlRows<Field, ByteRow>(
+      this.#connection.connection,
+      optionsOf(statement, this.#zone),
+      size,
+    )
     try {
-      const columns = this.#columnsOf(fields, statement.describe && described.columns)
-      const convert = converterOf(fields)
-      do {
-        const rows: RawRow[] = []
-        for (; !next.done && rows.length < size; next = await iterator.next()) rows.push(convert(next.value))
-        yield { columns, rows }
-      } while (!next.done)
+      const first = await reader.take()
+      const columns = this.#columnsOf(reader.fields, statement.describe && described.columns)
+      const convert = converterOf(reader.fields)
+      yield { columns, rows: first.map(convert) }
+      while (!reader.isDone) yield { columns, rows: (await reader.take()).map(convert) }
     } finally {
-      // The server sends the whole result; the only other way to stop it is to close the connection.
-      if (this.isInTransaction) while (!next.done) next = await iterator.next()
-      else if (!next.done && !stream.errored) this.isLost = true
+      await this.#endStream(reader).finally(() => reader.close())
     }
+  }
+
+  /** The server sends the whole result; the only other way to stop it is to close the connection. */
+  async #endStream(reader: MysqlRows<Field, ByteRow>): Promise<void> {
+    if (this.isInTransaction) while (reader.isRunning) await reader.take()
+    else if (reader.isRunning) this.disconnect()
+  }
+
+  /**
+   * The server closes a connection that takes no rows for `net_write_timeout`, or after `wait_timeout` if the whole result fits
+   * into its buffers. In a transaction the latter is the idle limit, which must stay.
+   */
+  override async *streamBesideOthers(statement: Statement, rows: number): AsyncGenerator<RawResult> {
+    const names = this.isInTransaction ? ['net_write_timeout'] : ['net_write_timeout', 'wait_timeout']
+    const set = (values: readonly unknown[]): Promise<unknown> =>
+      this.query(statementOf(`set ${names.map((name, at) => `${name} = ${Number(values[at])}`)}`))
+
+    const before = await this.query(statementOf(`select ${names.map((name) => `@@${name}`)}`))
+    await set(names.map(() => YEAR_SECONDS))
+    try {
+      yield* this.stream(statement, rows)
+    } finally {
+      if (!this.isLost) await set(before.rows[0]!).catch(() => (this.isLost = true))
+    }
+  }
+
+  /** The driver's `destroy` closes only its half of the socket, so the server would go on waiting for it to read. */
+  override disconnect(): void {
+    this.isLost = true
+    this.#connection.connection.stream.destroy()
   }
 
   /** Fails if a schema change has come between the statement that describes the result and the one that returns it. */
@@ -176,7 +203,7 @@ class MysqlSession extends Session {
 
     if (await acquireOrWarn(this.label, named)) return
     // A wait that is killed, or ended by a time limit of the server, gives NULL.
-    if ((await this.scalar(`select get_lock(${name}, 31536000)`)) !== '1')
+    if ((await this.scalar(`select get_lock(${name}, ${YEAR_SECONDS})`)) !== '1')
       throw dalError(
         'DAL_TIMEOUT',
         `${this.label}: the wait for the migration lock was interrupted; try again`,
@@ -336,6 +363,18 @@ async function openDriverPool(
   return pool
 }
 
+/** Tells which connections of the driver's pool were made before the last call of `renew`. */
+function renewalOf(pool: EventEmitter): { renew(): void; isOutdated(connection: Connection): boolean } {
+  let madeSince: WeakSet<object> | undefined
+  pool.on('connection', (connection: object) => madeSince?.add(connection))
+  return {
+    renew() {
+      madeSince = new WeakSet()
+    },
+    isOutdated: ({ connection }) => madeSince?.has(connection) === false,
+  }
+}
+
 export const UTC: UtcOffset = { text: '+00:00', ms: 0 }
 export const mysql: BaseEngine = mysqlAt(UTC)
 
@@ -345,18 +384,24 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
     name: 'mysql',
     utcOffset,
     atOffset: mysqlAt,
+    replication: mysqlReplication,
 
     async openPool(url, options) {
       const pool = await openDriverPool(url, options, zone)
       // The pool of mysql2 lets a caller wait for a free connection without limit.
       const slots = new Semaphore(nodeTimers, options.size)
+      const renewal = renewalOf(pool.pool as unknown as EventEmitter)
       return {
+        renew: renewal.renew,
         async acquire() {
           if (!(await slots.acquire(options.connectTimeoutMs)))
             throw new Error('timeout while all connections are in use')
           try {
-            const connection = (await pool.getConnection()) as unknown as Connection
-            return new MysqlSession(connection, options.label, zone, () => slots.release())
+            for (;;) {
+              const connection = (await pool.getConnection()) as unknown as Connection
+              if (renewal.isOutdated(connection)) connection.destroy()
+              else return new MysqlSession(connection, options.label, zone, () => slots.release())
+            }
           } catch (error) {
             slots.release()
             throw error

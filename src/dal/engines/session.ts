@@ -116,6 +116,11 @@ export abstract class Session {
     }
   }
 
+  /** Like `stream`, for one that stays unread for as long as the streams of other sources take. */
+  streamBesideOthers(statement: Statement, rows: number): AsyncGenerator<RawResult> {
+    return this.stream(statement, rows)
+  }
+
   /** The first column of the first row. */
   async scalar(sql: string, ...parameters: readonly unknown[]): Promise<RawValue | undefined> {
     return (await this.query({ sql, parameters })).rows[0]?.[0]

@@ -22,6 +22,7 @@ export class DalDriver implements Driver {
   async init(): Promise<void> {
     this.#cluster.addDriver()
     try {
+      await Promise.all(this.#cluster.replicas.map((replicas) => replicas?.checkPrimary()))
       await this.#router.open()
     } catch (error) {
       // Kysely does not destroy a driver that has failed to start.

@@ -3,7 +3,7 @@ import { nodeTaskWorld } from '../../platform/engines/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { Replay, ReplicationSupport } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
-import { CHECK_STATEMENTS_MS, type ServerHealth } from './server-health.ts'
+import { CHECK_STATEMENTS_MS, isOutage, type ServerHealth } from './server-health.ts'
 import type { LazyPool, Source } from './source.ts'
 
 /** The state of one replica, as its last check found it. */
@@ -53,6 +53,10 @@ interface Replica extends ReplicaServer {
   pending: Sample[]
   /** Monotonic time of the last commit that it has applied, in ms. */
   lastCommitAtMs?: number | undefined
+  /** The result of its last successful check. */
+  replay?: Replay | undefined
+  /** The result of `Replay.isAheadOf` for the newest sample. Undefined until a sample has followed a check. */
+  isAhead?: boolean | undefined
   check?: BackgroundTask
   /** Set if a read has got no connection, or the last check has found no position of the primary. */
   problem?: string | undefined
@@ -142,6 +146,16 @@ export class Replicas {
     })
   }
 
+  /** Refuses a primary that has no position. If it is down or overdue, the samples report that later. */
+  async checkPrimary(): Promise<void> {
+    const { checkPrimary } = this.#replication
+    if (!checkPrimary) return
+
+    await this.#source.health.unlessOverdue(this.#source.check(checkPrimary)).catch((error) => {
+      if (!isOutage(error)) throw error
+    })
+  }
+
   position(signal?: AbortSignal): Promise<string> {
     return this.#source.check((session) => this.#replication.positionOf(session), signal)
   }
@@ -227,15 +241,21 @@ export class Replicas {
 
   async #sample(signal: AbortSignal): Promise<void> {
     const before = { atMs: this.#world.clock.monotonicMs(), writes: this.#source.writes }
+    const replays = this.#replicas.map(({ replay }) => replay)
     const newest = { ...before, position: await this.position(signal) }
 
     // After a failover, the earlier samples may stand for writes that the new primary never had.
     const history = this.#replication.historyOf(newest.position)
     const isNewHistory = history !== this.#history
+    if (isNewHistory && this.#history !== undefined) {
+      this.#source.pool.renew()
+      this.#source.control.renew()
+    }
     this.#history = history
 
-    for (const replica of this.#replicas) {
-      if (isNewHistory) replica.applied = undefined
+    for (const [at, replica] of this.#replicas.entries()) {
+      replica.isAhead = replays[at]?.isAheadOf?.(newest.position)
+      if (isNewHistory || replica.isAhead) replica.applied = undefined
       const kept = replica.pending.filter(({ atMs }) => !isNewHistory && newest.atMs - atMs <= this.#maxLagMs)
       replica.pending = [...kept, newest]
       replica.check!.schedule(0)
@@ -253,15 +273,18 @@ export class Replicas {
       })
 
     replica.lastCommitAtMs = replay?.commitAgeMs === undefined ? undefined : startMs - replay.commitAgeMs
-    const isOnHistory = replay !== undefined && replay.history === this.#history
+    replica.replay = replay
+    const isOnHistory =
+      replay !== undefined &&
+      (replay.isAheadOf ? replica.isAhead === false : replay.history === this.#history)
     const reached = isOnHistory && replica.pending.findLast(({ position }) => replay.hasReached(position))
     if (reached) {
       replica.applied = reached
       replica.pending = replica.pending.filter(({ atMs }) => atMs > reached.atMs)
     }
 
-    const isKnown = replica.applied !== undefined || this.#history === undefined
-    replica.problem = isKnown ? undefined : this.#whyBehind(replay)
+    const awaitsSample = this.#history === undefined || (replay?.isAheadOf && replica.isAhead === undefined)
+    replica.problem = replica.applied || awaitsSample ? undefined : this.#whyUnused(replica)
   }
 
   /**
@@ -273,8 +296,10 @@ export class Replicas {
     replica.health.suspect(waitedMs)
   }
 
-  #whyBehind(replay: Replay | undefined): string {
-    if (replay === undefined || replay.history === this.#history)
+  #whyUnused({ replay, isAhead }: Replica): string {
+    if (isAhead)
+      return 'it has transactions that the primary lacks; check that it replicates that, and rebuild it if a failover has lost them'
+    if (replay?.history === undefined || replay.history === this.#history)
       return 'it has not reached any position of the primary; check that it replicates that'
     return `it is on ${replay.history}, and the primary on ${this.#history}; check that it replicates that. Without pg_read_all_stats, the role sees a new timeline only after the replica's next restartpoint`
   }

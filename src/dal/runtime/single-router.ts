@@ -1,5 +1,5 @@
 import { invalidOption } from '../../platform/base/index.ts'
-import { type ColumnInfo, isPlainRead } from '../core/index.ts'
+import { type ColumnInfo, isPlainRead, rulesOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
@@ -49,7 +49,8 @@ export class SingleRouter implements Router {
     const hint = query[COMPILED]?.hint
     if (hint?.source !== undefined)
       throw invalidOption('route', 'source', hint.source, 'none: dialect() has one source')
-    if (this.#cluster.replicas[0] && isPlainRead(query.query)) return { freshness: freshnessOf(hint, 0) }
+    if (this.#cluster.replicas[0] && isPlainRead(query.query, rulesOf(this.#cluster.engine.name)))
+      return { freshness: freshnessOf(hint, 0) }
     return { writes: 'the database', isSticky: true }
   }
 }

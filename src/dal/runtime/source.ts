@@ -59,6 +59,11 @@ export class LazyPool {
     }
   }
 
+  /** Stops using the connections that may lead to a former primary. */
+  renew(): void {
+    this.#pool?.renew?.()
+  }
+
   async close(): Promise<void> {
     const opening = this.#opening
     this.#opening = undefined

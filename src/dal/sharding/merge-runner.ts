@@ -121,7 +121,9 @@ export class MergeRunner {
         const opening = connection.openStream(source, this.#planner.accessOf(planned, source), (session) => {
           checkCurrent(planned)
           resolve(true)
-          return session.stream(statement, rows)
+          return statements.length > 1
+            ? session.streamBesideOthers(statement, rows)
+            : session.stream(statement, rows)
         })
         opening.catch(() => resolve(false))
         openings.push(opening)

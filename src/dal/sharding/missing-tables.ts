@@ -31,7 +31,7 @@ export async function retiredPeriodError(
     const actual = retired.map((shard) => actualName(table.name, shard)).find((name) => words.includes(name))
     if (!actual) continue
 
-    const message = `the statement on ${table.name} needs ${actual}, which does not exist; if that period is retired, give ${table.key} a lower bound that is a value and not an SQL expression such as now(); otherwise restore the table`
+    const message = `the statement on ${table.name} needs ${actual}, which does not exist; if that period is retired, give ${table.key} a lower bound and pass it as a Date, because a string or an SQL expression such as now() may exclude no period; otherwise restore the table`
     return dalError('DAL_TABLE_MISSING', message, { cause: error })
   }
   return error

@@ -8,6 +8,7 @@ import {
   countDefaults,
   dalError,
   type Flavor,
+  isPagedByRelevance,
   isPlainRead,
   keyColumnOf,
   type Layout,
@@ -17,6 +18,7 @@ import {
   type Plan,
   planQuery,
   possibleOuterAggregate,
+  rulesOf,
   type ShardedTable,
   type Unit,
   withIds,
@@ -47,7 +49,7 @@ export class QueryPlanner {
   readonly #router: Router
   readonly #catalog: CatalogCache
   readonly #guard: LayoutGuard
-  /** The columns that a warning has named. */
+  /** The warnings that were given. */
   readonly #warned = new Set<string>()
 
   /** Only queries that were compiled for `router` can be routed. */
@@ -98,7 +100,8 @@ export class QueryPlanner {
   accessOf({ analysis, hint }: Pick<Planned, 'analysis' | 'hint'>, source: number): Access {
     const { root, occurrences } = analysis
     const hasReplicas = this.#options.sources[source]!.replicas.length > 0
-    if (hasReplicas && isPlainRead(root)) return { freshness: freshnessOf(hint, source) }
+    if (hasReplicas && isPlainRead(root, rulesOf(this.#options.engine.name)))
+      return { freshness: freshnessOf(hint, source) }
 
     const isSticky = occurrences.length === 0 && analysis.target === undefined
     const isRead =
@@ -163,6 +166,7 @@ export class QueryPlanner {
     }
     const plan = planQuery(analysis, context, hint && { key: hint.key, source: this.sourceOf(hint) })
     if (plan.type === 'merge' || plan.type === 'split') this.#warnOfOuterAggregate(analysis)
+    if (plan.type === 'merge' && !plan.merge.grouping) this.#warnOfRelevance(analysis)
 
     const haveColumnsChanged = this.#catalog.observe(analysis.tables)
     return {
@@ -177,13 +181,27 @@ export class QueryPlanner {
 
   #warnOfOuterAggregate(analysis: Analysis): void {
     const column = possibleOuterAggregate(analysis, this.#catalog.catalog)
-    if (column === undefined || this.#warned.has(column)) return
+    if (column === undefined) return
 
-    this.#warned.add(column)
-    warnAtStart(
+    this.#warnOnce(
       `a subquery in raw SQL may aggregate ${column} of the outer query, which would give one result for each shard; move the aggregate into the outer query, or qualify the column with the subquery's own table`,
       'FenbuRawSubquery',
     )
+  }
+
+  #warnOfRelevance(analysis: Analysis): void {
+    if (!isPagedByRelevance(analysis.root)) return
+
+    this.#warnOnce(
+      `a full-text search of ${namesOf(analysis)} has a limit and no order by, so across shards it returns any matching rows instead of the most relevant; filter by one shard key, or add orderBy`,
+      'FenbuFullTextOrder',
+    )
+  }
+
+  #warnOnce(warning: string, type: string): void {
+    if (this.#warned.has(warning)) return
+    this.#warned.add(warning)
+    warnAtStart(warning, type)
   }
 
   async #withIds(node: Node): Promise<{ node: Node; lastId?: unknown }> {

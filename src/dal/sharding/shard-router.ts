@@ -20,8 +20,9 @@ import type { ResolvedShardedOptions } from './options.ts'
 import { checkOwnTables } from './own-tables.ts'
 import { type Planned, QueryPlanner, withTables } from './query-planner.ts'
 import { unionError } from './result-columns.ts'
+import { SessionValues } from './session-values.ts'
 import { warnOfSettings } from './source-settings.ts'
-import { UnitRunner } from './unit-runner.ts'
+import { sourceOfSingle, UnitRunner } from './unit-runner.ts'
 
 /** Refusals that outdated columns can cause. Nothing of the statement has taken effect. */
 const SCHEMA_REFUSALS = [
@@ -48,6 +49,7 @@ export class ShardRouter implements Router {
   readonly #options: ResolvedShardedOptions
   readonly #guard: LayoutGuard
   readonly #catalog: CatalogCache
+  readonly #sessionValues: SessionValues
   readonly #lookups = new LookupCache()
   /** Set between `open` and `close`, with the option `transactions`. */
   #coordinator: ShardCoordinator | undefined
@@ -73,6 +75,7 @@ export class ShardRouter implements Router {
 
     this.planner = new QueryPlanner(options, this, this.#catalog, this.#guard)
     this.merges = new MergeRunner(this.cluster, this.planner, this.#catalog, options, this.sharded)
+    this.#sessionValues = new SessionValues(this.cluster)
     this.#units = new UnitRunner(this.cluster, this.planner, this.#catalog, this.journal)
   }
 
@@ -101,6 +104,7 @@ export class ShardRouter implements Router {
 
     // A lookup by key that was planned before needs no new plan.
     const { analysis, shard, statement } = known
+    this.#sessionValues.check(connection, shard.source, query)
     const access = this.cluster.replicas[shard.source]
       ? this.planner.accessOf({ analysis, hint: undefined }, shard.source)
       : {}
@@ -212,12 +216,15 @@ export class ShardRouter implements Router {
     const { query, plan, analysis, hint } = planned
     const template = plan.type === 'single' && !hint && this.planner.templateOf(query)
     if (template) this.#lookups.add(template, analysis)
+    this.#checkSessionValues(connection, planned)
 
     try {
       if (plan.type === 'merge') return await this.merges.execute(connection, planned as MergePlanned)
       const result = await (plan.type === 'single'
         ? this.#units.single(connection, planned, plan.unit)
         : this.#units.write(connection, planned, plan.units))
+      if (plan.type === 'single')
+        this.#sessionValues.noteResult(connection, plan.unit.source, planned, result)
       return analysis.target?.type === 'sharded' ? withInsertId(result, planned.lastId) : result
     } catch (error) {
       throw this.#explained(error, planned)
@@ -228,6 +235,7 @@ export class ShardRouter implements Router {
     const { plan } = planned
     const canStream = plan.type === 'single' || (plan.type === 'merge' && !plan.merge.grouping)
     if (!canStream) return yield await this.#executePlan(connection, planned)
+    this.#checkSessionValues(connection, planned)
 
     try {
       yield* plan.type === 'single'
@@ -236,6 +244,15 @@ export class ShardRouter implements Router {
     } catch (error) {
       throw this.#explained(error, planned)
     }
+  }
+
+  #checkSessionValues(connection: Connection, { plan, query }: Planned): void {
+    if (plan.type === 'single') {
+      this.#sessionValues.check(connection, sourceOfSingle(connection, plan, plan.unit), query)
+      return
+    }
+    for (const { source } of plan.type === 'merge' ? plan.shards : plan.units)
+      this.#sessionValues.check(connection, source, query)
   }
 
   /** Puts the error of a plan into the terms of the logical tables. */

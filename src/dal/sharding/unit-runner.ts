@@ -1,5 +1,5 @@
 import type { InsertQueryNode } from 'kysely'
-import { ast, isPlainRead, type RawRow, type Unit } from '../core/index.ts'
+import { ast, isPlainRead, type Plan, type RawRow, type Unit } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
@@ -28,9 +28,7 @@ export class UnitRunner {
 
   single(connection: Connection, planned: Planned, unit: Unit): Promise<RawResult> {
     const { plan, analysis } = planned
-    // A statement that any source can answer stays in the transaction's first source.
-    const isPortable = plan.type === 'single' && plan.isPortable
-    const source = (isPortable ? connection.transaction?.sources[0] : undefined) ?? unit.source
+    const source = sourceOfSingle(connection, plan, unit)
 
     const migration = this.#journal.migrations.get(connection)
     if (migration) migration.table ??= analysis.tables[0]?.name
@@ -116,6 +114,12 @@ export class UnitRunner {
     const version = mayPrepare ? this.#planner.schemaVersion(planned.analysis) : undefined
     return emulated ?? session.query(this.#planner.statementOf(planned, unit), version)
   }
+}
+
+/** A statement that any source can answer stays in the transaction's first source. */
+export function sourceOfSingle({ transaction }: Connection, plan: Plan, unit: Unit): number {
+  const isPortable = plan.type === 'single' && plan.isPortable
+  return (isPortable ? transaction?.sources[0] : undefined) ?? unit.source
 }
 
 /** Adds up the counts. The rows of a batch insert return in the order of the batch, unless some were skipped. */

@@ -1,0 +1,3 @@
+import { mysqlReplicas } from './mysql-replicas.ts'
+
+mysqlReplicas('MariaDB')

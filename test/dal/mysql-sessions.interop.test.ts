@@ -1,0 +1,3 @@
+import { mysqlSessions } from './mysql-sessions.ts'
+
+mysqlSessions('mariadb')

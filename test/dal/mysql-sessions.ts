@@ -1,0 +1,206 @@
+// Streams, session state and full-text search on MySQL and MariaDB.
+import { sql } from 'kysely'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { route } from '../../src/dal/index.ts'
+import { rebalance, verify } from '../../src/dal/internal.ts'
+import { databases, failure, streamed, warningsOf } from './databases.ts'
+import { startRelay } from './relay.ts'
+
+/** Rows of 4 KB in each source, which are more than the buffers of a socket hold. */
+const ROWS = 4_096
+
+export function mysqlSessions(engine) {
+  describe(`sessions on ${engine}`, () => {
+    const made = databases(engine, { ownMySql: true })
+    const tables = { orders: { key: 'user_id' }, tickets: { source: 'ds1' } }
+
+    describe('streams', () => {
+      const shared = {}
+      const open = (options = {}) => made.sharded({ sources: shared.sources, tables, ...options })
+      const orders = (db) => db.selectFrom('orders').selectAll()
+      const readers = async () => {
+        const list = sql`select id, time from information_schema.processlist where info like '%orders_0%' and id <> connection_id()`
+        return (await list.execute(shared.admin)).rows
+      }
+
+      beforeAll(async () => {
+        shared.sources = await made.sources()
+        shared.admin = made.plain(shared.sources.ds0)
+        const db = open()
+        await db.schema
+          .createTable('orders')
+          .addColumn('user_id', 'integer')
+          .addColumn('body', 'text')
+          .execute()
+        for (const user_id of [1, 7]) {
+          await db
+            .insertInto('orders')
+            .values({ user_id, body: 'x'.repeat(4_000) })
+            .execute()
+          const double = sql`insert into ${sql.table('orders')} select * from ${sql.table('orders')}`
+          for (let rows = 1; rows < ROWS; rows *= 2)
+            await double.execute(db.withPlugin(route({ key: user_id })))
+        }
+      })
+
+      it.each([
+        ['of one shard', (read) => read(orders(open()).where('user_id', '=', 1))],
+        ['of two sources', (read) => read(orders(open()))],
+        [
+          'in a transaction',
+          (read) =>
+            open()
+              .transaction()
+              .execute((tx) => read(orders(tx))),
+        ],
+        [
+          'in a distributed transaction',
+          (read) =>
+            open({ transactions: { log: made.file() } })
+              .transaction()
+              .execute((tx) => read(orders(tx))),
+        ],
+      ])('a stream %s fails when its connection is killed', async (_, run) => {
+        const read = async (query) => {
+          const stream = query.stream()
+          await stream.next()
+          for (const { id } of await readers()) await sql.raw(`kill ${id}`).execute(shared.admin)
+          while (!(await stream.next()).done);
+        }
+        expect(await failure(() => run(read))).toMatchObject({ code: 'DAL_CONNECTION_LOST' })
+      })
+
+      it('exports the source that waits for longer than net_write_timeout, and restores that setting', async () => {
+        await sql`set global net_write_timeout = 1`.execute(shared.admin)
+        onTestFinished(() => sql`set global net_write_timeout = default`.execute(shared.admin))
+        const db = open({ poolSize: 1 })
+
+        let count = 0
+        for await (const _ of orders(db).stream())
+          if (count++ === 0)
+            await expect
+              .poll(async () => (await readers()).every(({ time }) => time > 3), { interval: 200 })
+              .toBe(true)
+        expect(count).toBe(2 * ROWS)
+
+        const { rows } = await sql`select @@net_write_timeout = 1 and @@wait_timeout = 28800 as same`.execute(
+          db,
+        )
+        expect(rows).toEqual([{ same: 1 }])
+      })
+
+      it('ends the statements of a stream that its consumer leaves', async () => {
+        const db = open()
+        for await (const _ of orders(db).stream()) break
+        await expect.poll(readers).toEqual([])
+        expect(await streamed(orders(db).limit(6))).toHaveLength(6)
+      })
+
+      it.each([
+        ['verify', /as fenbu_key from/, (options) => verify(options)],
+        [
+          'rebalance',
+          /count\(\*\) from .* group by/,
+          async ({ sources }) => rebalance({ tables, sources: { ...sources, ds2: await made.url() } }),
+        ],
+      ])('%s fails when it loses the connection of its stream', async (_, statement, run) => {
+        const relay = await startRelay(made, shared.sources.ds1)
+        relay.before(statement, relay.refuse)
+        const error = await failure(() => run({ tables, sources: { ...shared.sources, ds1: relay.url } }))
+        expect(error).toMatchObject({ code: 'DAL_CONNECTION_LOST' })
+      })
+    })
+
+    describe('state and relevance', () => {
+      const shared = {}
+      const lastId = sql`last_insert_id()`
+      const selectId = async (db) => BigInt((await sql`select ${lastId} as id`.execute(db)).rows[0].id)
+      const add = (db, table) => db.insertInto(table).values({ title: 'a' })
+      const REFUSED = { code: 'DAL_UNSUPPORTED', message: expect.stringContaining('pass the insertId') }
+
+      beforeAll(async () => {
+        shared.db = made.sharded({ sources: await made.sources(), tables, crossSourceWrites: 'best-effort' })
+        const create = (table) => shared.db.schema.createTable(table).addColumn('title', 'text')
+        for (const table of ['invoices', 'tickets'])
+          await create(table)
+            .addColumn('id', 'integer', (column) => column.primaryKey().autoIncrement())
+            .execute()
+        await create('orders').addColumn('user_id', 'integer').addColumn('ref', 'integer').execute()
+        await sql`create fulltext index by_title on ${sql.table('orders')} (title)`.execute(
+          shared.db.withPlugin(route({ everyShard: true })),
+        )
+      })
+
+      it.each(['transaction', 'connection'])(
+        'a %s reads last_insert_id() only in the source of that id',
+        (kind) =>
+          shared.db[kind]().execute(async (db) => {
+            const order = (user_id, ref) => db.insertInto('orders').values({ user_id, ref })
+            const referring = db.selectFrom('orders').select('ref').where('ref', '=', lastId)
+            const lookup = referring.where('user_id', '=', 7)
+            await lookup.execute()
+
+            const { insertId } = await add(db, 'invoices').executeTakeFirst()
+            await order(1, lastId).execute()
+            expect(await referring.where('user_id', '=', 1).execute()).toEqual([{ ref: Number(insertId) }])
+
+            // An insert without a counter changes nothing, and a string is no call.
+            await order(7, sql`length('last_insert_id()')`).execute()
+            expect(await selectId(db)).toBe(insertId)
+            for (const query of [
+              order(7, lastId),
+              order(7, sql`@@identity`),
+              lookup,
+              referring,
+              () => streamed(lookup),
+            ])
+              expect(await failure(query)).toMatchObject(REFUSED)
+
+            const ticket = await add(db, 'tickets').returning('id').executeTakeFirst()
+            expect(await failure(() => selectId(db))).toMatchObject(REFUSED)
+            expect(await selectId(db.withPlugin(route({ source: 'ds1' })))).toBe(BigInt(ticket.id))
+
+            await db
+              .updateTable('orders')
+              .set({ ref: sql`last_insert_id(500)` })
+              .where('user_id', '=', 1)
+              .execute()
+            expect(await selectId(db)).toBe(500n)
+          }),
+      )
+
+      it('warns of row_count() in a transaction that has used another source', async () => {
+        const warnings = warningsOf('FenbuSessionValue')
+        await shared.db.transaction().execute(async (tx) => {
+          await add(tx, 'invoices').execute()
+          await sql`select row_count()`.execute(tx)
+          expect(warnings()).toEqual([])
+          await add(tx, 'tickets').execute()
+          await sql`select row_count()`.execute(tx)
+        })
+        expect(warnings()).toEqual([expect.stringContaining('row_count() is read in ds0')])
+      })
+
+      it('warns once of a page of a natural-language search across shards', async () => {
+        const warnings = warningsOf('FenbuFullTextOrder')
+        const search = (mode = '') =>
+          shared.db
+            .selectFrom('orders')
+            .select('title')
+            .where(sql`match (title) against (${'apple'} ${sql.raw(mode)})`)
+        const page = search().limit(3)
+        for (const query of [
+          search(),
+          page.orderBy('ref'),
+          page.where('user_id', '=', 1),
+          search('in boolean mode').limit(3),
+        ])
+          await query.execute()
+        expect(warnings()).toEqual([])
+
+        for (const query of [page, search('with query expansion').limit(3)]) await query.execute()
+        expect(warnings()).toEqual([expect.stringContaining('a full-text search of orders')])
+      })
+    })
+  })
+}
