@@ -53,7 +53,7 @@ export function dialect(source: SourceOption | undefined, options: DialectOption
 
 /**
  * A dialect that spreads tables over several databases. A statement returns what one database would return, or is refused
- * with a `DAL_*` code. The one exception: a read of several sources has no common snapshot. Sharding is experimental.
+ * with a `DAL_*` code. The one exception: a read of several sources has no common snapshot.
  *
  * Support for sharding and rebalancing SQLite files is frozen: it keeps working and wrong results are
  * corrected, but it gets no new cases or options. Prefer PostgreSQL, MySQL or MariaDB for shards.

@@ -1,5 +1,7 @@
 export { type AdoptOptions, type AdoptResult, adopt } from './sharding/adopt/adopt.ts'
 export type { CommandOptions } from './sharding/command.ts'
+export { extend } from './sharding/extend.ts'
+export { unguard } from './sharding/guard/insert-guards.ts'
 export { abortRebalance, type RebalanceProgress, rebalance } from './sharding/rebalance.ts'
 export { verify } from './sharding/verify.ts'
 

@@ -1,5 +1,6 @@
 // The command line and recovery from kill -9, with real processes on the built package.
 import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -30,6 +31,13 @@ export async function node(args, killAt?) {
 }
 
 const fenbu = (args, killAt?) => node(['dist/cli/main.js', 'dal', ...args], killAt)
+
+/** Writes a configuration, and returns a function that runs `fenbu dal` with it. */
+export function commandWith(made, options) {
+  const file = join(made.directory, `${randomUUID()}.json`)
+  writeFileSync(file, JSON.stringify(options))
+  return (args, killAt?) => fenbu([...args, '--config', file], killAt)
+}
 
 /** Runs code that has `db`, `Migrator` and `die`. */
 function withDb(options, code) {

@@ -24,6 +24,8 @@ export type AlgorithmSpec =
     }
   | { readonly type: 'interval'; readonly unit: IntervalUnit; readonly from: string; readonly to: string }
 
+export type Interval = AlgorithmSpec & { readonly type: 'interval' }
+
 export type ShardFunction = (key: string, shards: number) => number
 
 /** Maps canonical keys to shards. Bound tables share one instance. */
@@ -31,6 +33,8 @@ export interface Algorithm {
   readonly spec: AlgorithmSpec
   readonly shards: readonly Shard[]
   readonly keyKinds: readonly ColumnKind[]
+  /** The shard of each bucket. Only hashing algorithms have it. */
+  readonly byBucket?: readonly Shard[]
   /** Undefined if no shard can hold the key. */
   shardOf(key: string): Shard | undefined
   /** The shards that hold keys from `low` to `high`, both included. Only ordered algorithms have it. */
@@ -55,10 +59,10 @@ export function algorithmOf(spec: AlgorithmSpec, sources: number, shardFunction?
 
   if (spec.type === 'source') {
     const shards = Array.from({ length: sources }, (_, source) => ({ source, suffix: '' }))
-    const owners = bucketOwners(sources)
+    const byBucket = bucketOwners(sources).map((source) => shards[source]!)
     // The caller of `of(key)` names no table, so the source must not depend on the type of a column.
-    const shardOf = (key: string): Shard | undefined => shards[owners[bucketOf(untypedKey(key))]!]
-    return { spec, shards, keyKinds: [...HASHABLE, 'folded-text'], shardOf }
+    const shardOf = (key: string): Shard | undefined => byBucket[bucketOf(untypedKey(key))]
+    return { spec, shards, keyKinds: [...HASHABLE, 'folded-text'], byBucket, shardOf }
   }
 
   const { tablesPerSource } = spec
@@ -72,7 +76,7 @@ export function algorithmOf(spec: AlgorithmSpec, sources: number, shardFunction?
   const byBucket = bucketOwners(sources).map(
     (source, bucket) => shards[source * tablesPerSource + (bucket % tablesPerSource)]!,
   )
-  return { spec, shards, keyKinds: HASHABLE, shardOf: (key) => byBucket[bucketOf(key)] }
+  return { spec, shards, keyKinds: HASHABLE, byBucket, shardOf: (key) => byBucket[bucketOf(key)] }
 }
 
 /** The results of a function for fixed keys. The layout records them, so these keys must never change. */
@@ -112,6 +116,11 @@ function ordered(
     shardsBetween,
     shardOf: (key) => shardsBetween(BigInt(key), BigInt(key))[0],
   }
+}
+
+/** The end of the last period, in ms since 1970. */
+export function endMsOf({ unit, from, to }: Interval): number {
+  return periodsOf(unit, from, to).at(-1)!.startMs
 }
 
 /** The periods from the one that contains `from` to the first that starts at or after `to`, in UTC. */

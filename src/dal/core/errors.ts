@@ -171,7 +171,7 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
   DAL_LAYOUT_MISMATCH: {
     outcome: 'not-executed',
     meaning: 'The configured sources or tables differ from the layout that the databases have recorded.',
-    remedy: 'Use the recorded configuration, or change the layout with `fenbu dal rebalance`.',
+    remedy: 'Use the recorded configuration, or change the layout with `fenbu dal rebalance` or `extend`.',
   },
   DAL_REBALANCING: {
     outcome: 'not-executed',
@@ -181,7 +181,8 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
   },
   DAL_REBALANCE_FAILED: {
     outcome: 'not-executed',
-    meaning: 'A rebalance was refused, timed out waiting for a transaction, or failed. No row was lost.',
+    meaning:
+      '`fenbu dal rebalance`, `extend` or `unguard` was refused, timed out waiting for a transaction, or failed. No row was lost.',
     remedy: 'Remove the cause that the message names, and run the command again.',
   },
   DAL_ADOPT_FAILED: {
@@ -197,3 +198,7 @@ export const dalError: (
   message: string,
   details?: ErrorDetails,
 ) => FenbuError<DalErrorCode> = errorFactory(DAL_ERRORS)
+
+/** The error text of the triggers of `rebalance --guard`. Databases store it, so it must not change. */
+export const STALE_INSERT =
+  'fenbu: this key belongs to another shard; restart the application with the recorded layout'

@@ -2,6 +2,7 @@ export {
   type Algorithm,
   type AlgorithmSpec,
   algorithmOf,
+  endMsOf,
   fingerprintOf,
   type IntervalUnit,
   type Shard,
@@ -38,11 +39,12 @@ export {
   targetsOf,
 } from './ddl-effect.ts'
 export type { EngineName, EngineRules } from './engine-rules.ts'
-export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
+export { DAL_ERRORS, type DalErrorCode, dalError, STALE_INSERT } from './errors.ts'
 export { isPagedByRelevance } from './full-text.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type IntegerRange, integerChangeOf, integerRangeOf } from './integer-types.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
+export { type KeySet, keySetOf } from './key-sets.ts'
 export {
   canonicalKey,
   checkKeyKind,
@@ -55,6 +57,8 @@ export {
 export {
   actualName,
   hasPeriods,
+  intervalOf,
+  isExtension,
   Layout,
   retiredPeriods,
   type ShardedTable,
@@ -83,5 +87,5 @@ export {
   uniqueError,
   viewError,
 } from './table-rules.ts'
-export { parseMs } from './time.ts'
+export { DAY_MS, parseMs } from './time.ts'
 export { checkBroadcastCopies, filledColumnsOf } from './write-checks.ts'

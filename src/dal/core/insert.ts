@@ -87,7 +87,9 @@ export function shardOfValue(given: unknown, table: ShardedTable, key: ColumnInf
   if (fitted === undefined) throw invalid(`it is out of the range of ${key.type}`)
   const shard = table.algorithm.shardOf(fitted)
   if (!shard)
-    throw invalid('no shard holds this key; correct it, or extend the layout and run fenbu dal rebalance')
+    throw invalid(
+      'no shard holds this key; correct it, or extend the layout and run fenbu dal rebalance, or for later periods fenbu dal extend',
+    )
 
   // A `datetime(0)` rounds 23:59:59.600 on the last day of a month into the next month.
   if (key.precision !== undefined && key.precision < 3) {

@@ -1,4 +1,4 @@
-import type { Algorithm, AlgorithmSpec, Shard } from './algorithms.ts'
+import { type Algorithm, type AlgorithmSpec, algorithmOf, type Interval, type Shard } from './algorithms.ts'
 
 export interface ShardedTable {
   readonly type: 'sharded'
@@ -28,13 +28,36 @@ export class Layout {
   readonly isPlain: boolean
   readonly #byWord = new Map<string, Table>()
   readonly #byLetters: ReadonlyMap<string, Table>
+  #extensions = 0
 
   constructor(sources: readonly string[], tables: readonly Table[]) {
     this.sources = sources
     this.tables = new Map(tables.map((table) => [table.name, table]))
     this.isPlain = tables.some((table) => table.type === 'sharded' && table.algorithm.spec.type === 'source')
     this.#byLetters = new Map(tables.map((table) => [lettersOf(table.name), table]))
-    for (const table of tables) {
+    this.#indexNames()
+  }
+
+  /** Counts the changes of `adoptPeriods`. A plan that was made before one may lack the new periods. */
+  get extensions(): number {
+    return this.#extensions
+  }
+
+  /** Gives each interval the later `to` that a source has recorded. This is the only change that a running process accepts. */
+  adoptPeriods(recorded: Readonly<Record<string, TableSpec>>): void {
+    for (const table of this.tables.values()) {
+      const spec = recorded[table.name]
+      if (table.type !== 'sharded' || !isExtension(specOf(table), spec)) continue
+
+      // In place, because bound tables and cached lookups share the instance.
+      Object.assign(table.algorithm, algorithmOf(intervalOf(spec)!, this.sources.length))
+      this.#extensions++
+      this.#indexNames()
+    }
+  }
+
+  #indexNames(): void {
+    for (const table of this.tables.values()) {
       this.#byWord.set(table.name.toLowerCase(), table)
       for (const shard of this.shardsOf(table))
         this.#byWord.set(actualName(table.name, shard).toLowerCase(), table)
@@ -84,4 +107,16 @@ export function retiredPeriods(table: Table, shards: readonly Shard[], oldest: S
 export function specOf(table: Table): TableSpec {
   if (table.type === 'sharded') return { type: 'sharded', key: table.key, algorithm: table.algorithm.spec }
   return table.type === 'broadcast' ? { type: 'broadcast' } : { type: 'unsharded', source: table.source }
+}
+
+export function intervalOf(spec: TableSpec | undefined): Interval | undefined {
+  return spec?.type === 'sharded' && spec.algorithm.type === 'interval' ? spec.algorithm : undefined
+}
+
+/** True if `later` differs from `earlier` only by a later `to`, so that each period of `earlier` keeps its table and source. */
+export function isExtension(earlier: TableSpec | undefined, later: TableSpec | undefined): boolean {
+  const shorter = intervalOf(earlier)
+  const longer = intervalOf(later)
+  if (!shorter || !longer || shorter.to >= longer.to) return false
+  return JSON.stringify({ ...earlier, algorithm: { ...shorter, to: longer.to } }) === JSON.stringify(later)
 }

@@ -2,7 +2,14 @@ import type { TransactionSettings } from 'kysely'
 import { errorMessage, isFenbuError } from '../../platform/base/index.ts'
 import { classifySqlError, type SqlErrorKind } from '../../platform/engines/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import { type DalErrorCode, dalError, type Flavor, type RawValue, rulesOf } from '../core/index.ts'
+import {
+  type DalErrorCode,
+  dalError,
+  type Flavor,
+  type RawValue,
+  rulesOf,
+  STALE_INSERT,
+} from '../core/index.ts'
 import type { ReentrantLock } from './lock-wait.ts'
 import type { RawResult } from './raw-result.ts'
 
@@ -188,7 +195,7 @@ export abstract class Session {
   /** Notes what a failed statement means for the session, and returns the error for the caller. */
   protected failure(error: unknown): unknown {
     const kind = isFenbuError(error) ? 'other' : classifySqlError(this.engine.name, error)
-    const code = CODES[kind]
+    const code = errorMessage(error) === STALE_INSERT ? 'DAL_LAYOUT_MISMATCH' : CODES[kind]
 
     const isReadOnlyByRequest = this.isInTransaction && this.#hasAskedReadOnly
     if (kind === 'read-only' && !isReadOnlyByRequest) this.isOnReadOnlyServer = true

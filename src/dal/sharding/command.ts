@@ -1,4 +1,4 @@
-// The start that the commands `adopt`, `rebalance` and `verify` share.
+// The start that the commands of `fenbu dal` share.
 import { isFenbuError } from '../../platform/base/index.ts'
 import type { Layout } from '../core/index.ts'
 import { BASE_ENGINES } from '../engines/base-engines.ts'

@@ -4,7 +4,7 @@ import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { DatabaseHandle, Transactions } from '../../transaction/index.ts'
 import { dalError, rulesOf } from '../core/index.ts'
 import type { Cluster, Coordinator } from '../runtime/cluster.ts'
-import type { LayoutGuard } from './layout-record.ts'
+import type { LayoutGuard } from './layout-guard.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 
 type ConnectOptions = Exclude<ResolvedShardedOptions['transactions'], Transactions | undefined>

@@ -31,6 +31,7 @@ import type { Access, Connection } from '../runtime/connection.ts'
 import { whileEmpty } from './broadcast-guard.ts'
 import { holesForName } from './constraint-names.ts'
 import { dropInvalidIndex } from './invalid-index.ts'
+import type { LayoutGuard } from './layout-guard.ts'
 import { mismatch } from './layout-record.ts'
 import { type MigrationRun, readSnapshot } from './migration-run.ts'
 import { checkChangedTable, findRetired } from './missing-tables.ts'
@@ -72,12 +73,14 @@ export class DdlJournal {
   readonly #cluster: Cluster
   readonly #layout: Layout
   readonly #sharded: ReadonlySet<string>
+  readonly #guard: LayoutGuard
   readonly migrations: WeakMap<Connection, MigrationRun> = new WeakMap()
 
-  constructor(cluster: Cluster, layout: Layout, sharded: ReadonlySet<string>) {
+  constructor(cluster: Cluster, layout: Layout, sharded: ReadonlySet<string>, guard: LayoutGuard) {
     this.#cluster = cluster
     this.#layout = layout
     this.#sharded = sharded
+    this.#guard = guard
   }
 
   async entries(): Promise<Entry[]> {
@@ -156,6 +159,8 @@ export class DdlJournal {
     await connection.use(0, access, async (session) => {
       await session.setMigrationLock!(true, 'change')
       try {
+        // `fenbu dal extend` holds this lock too, and may have ended since the last check of the layout.
+        await this.#guard.readPeriods([this.#layout.tables.get(change.table ?? '')])
         await this.#apply(connection, node, change, isSame, migration)
       } finally {
         await session.setMigrationLock!(false, 'change')

@@ -56,7 +56,7 @@ export interface ShardedTableOptions {
     readonly unit: IntervalUnit
     /** Start of the first period, as `YYYY-MM-DD`. */
     readonly from: string
-    /** Date until which there are tables, as `YYYY-MM-DD`. */
+    /** Date until which there are tables, as `YYYY-MM-DD`. `fenbu dal extend` records a later one, which every process adopts. */
     readonly to: string
   }
   /** Returns the index of a key's shard, from 0 to `shards - 1`. The key is given as text. It must be deterministic. */

@@ -27,6 +27,9 @@ export async function previewOn(
   onWarning: (warning: string) => void,
 ): Promise<Preview> {
   const { cluster } = router
+  // A preview sends no statement, so it causes no check of the layout.
+  await router.readPeriods([...router.layout.tables.values()])
+
   const query = (await typedQuery(given, cluster.engine, router, new Connection(cluster, router))) ?? given
   const entry = (source: number, tables: readonly string[], { sql, parameters }: Statement) => {
     return { source: router.layout.sources[source]!, tables, sql, parameters }

@@ -20,13 +20,15 @@ import {
   possibleOuterAggregate,
   rulesOf,
   type ShardedTable,
+  type Table,
   type Unit,
   withIds,
 } from '../core/index.ts'
 import type { Access, Router } from '../runtime/connection.ts'
 import { COMPILED, freshnessOf, type Hint, type Query } from '../runtime/query.ts'
 import type { CatalogCache } from './catalog.ts'
-import { type LayoutGuard, mismatch } from './layout-record.ts'
+import type { LayoutGuard } from './layout-guard.ts'
+import { mismatch } from './layout-record.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 import { schemaChanging } from './result-columns.ts'
 
@@ -36,7 +38,7 @@ export interface Planned {
   readonly analysis: Analysis
   readonly plan: Plan
   readonly hint: Hint | undefined
-  /** True if the columns for which the plan was made have changed since, or one of its tables has got a placement. */
+  /** True if the columns for which the plan was made have changed since, or one of its tables has got a placement or periods. */
   isOutdated(): boolean
   /** The last id that was generated for an insert. */
   readonly lastId?: unknown
@@ -81,6 +83,13 @@ export class QueryPlanner {
     return analysis.tables.every((table) => this.#catalog.has(table))
       ? this.#planned(query, analysis)
       : undefined
+  }
+
+  /** Returns a function that tells whether these tables have got other columns, or any table further periods. */
+  observe(tables: readonly Table[]): () => boolean {
+    const haveColumnsChanged = this.#catalog.observe(tables)
+    const { extensions } = this.#layout
+    return () => haveColumnsChanged() || this.#layout.extensions !== extensions
   }
 
   statementOf({ query }: Planned, { node, suffixOf }: Unit): Statement {
@@ -168,13 +177,13 @@ export class QueryPlanner {
     if (plan.type === 'merge' || plan.type === 'split') this.#warnOfOuterAggregate(analysis)
     if (plan.type === 'merge' && !plan.merge.grouping) this.#warnOfRelevance(analysis)
 
-    const haveColumnsChanged = this.#catalog.observe(analysis.tables)
+    const hasChanged = this.observe(analysis.tables)
     return {
       query,
       analysis,
       hint,
       isOutdated: () =>
-        haveColumnsChanged() || analysis.tables.some(({ name }) => this.#guard.unconfigured.has(name)),
+        hasChanged() || analysis.tables.some(({ name }) => this.#guard.unconfigured.has(name)),
       plan,
     }
   }

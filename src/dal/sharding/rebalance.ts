@@ -1,17 +1,19 @@
 // Moves rows to the shards of a new layout while the application is stopped. docs/internals/dal.md lists the steps.
 import { describeError, isFenbuError, shownError, sleep } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
-import { actualName, dalError, type Layout, rulesOf } from '../core/index.ts'
+import { actualName, dalError, Layout, rulesOf } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { tryFileLock } from '../shards/file-lock.ts'
 import { type CommandOptions, isDriverError } from './command.ts'
 import { applyChange, createSteps, type Entry, incomplete } from './ddl-journal.ts'
 import { Findings } from './findings.ts'
+import { guardedTablesIn, guardWarnings, replaceGuards } from './guard/insert-guards.ts'
 import { type LayoutRecord, RECHECK_MS, readRecord, type Target, writeRecord } from './layout-record.ts'
 import { cleanUp } from './move/cleanup.ts'
 import { checkCorrections } from './move/correction-checks.ts'
 import { targetOf } from './move/corrections.ts'
 import { failed, rehearse } from './move/engine.ts'
+import { discardExtension } from './move/extension-steps.ts'
 import type { NewTable } from './move/new-table.ts'
 import { withDeferredKeys } from './move/plain-engines.ts'
 import { checkPlainSources } from './move/plain-sources.ts'
@@ -46,6 +48,8 @@ export interface RebalanceResult {
 export interface RebalanceOptions extends Partial<Waiting> {
   /** Only run the checks, and count the rows that would move. */
   readonly dryRun?: boolean
+  /** Whether the tables get insert guards, also if the layout is unchanged. `adopt` offers no choice, and so gives no warning. */
+  readonly guard?: boolean
   /** If it throws, the rebalance stops where it is, and the same call resumes. */
   readonly onProgress?: (progress: RebalanceProgress) => void
   /** Called before the checks, for each part of the schema and each setting that may behave differently on several sources. */
@@ -66,6 +70,7 @@ export function rebalance(
   options: CommandOptions,
   {
     dryRun = false,
+    guard,
     onProgress = () => {},
     onWarning = () => {},
     onProblem,
@@ -73,7 +78,7 @@ export function rebalance(
   }: RebalanceOptions = {},
 ): Promise<RebalanceResult> {
   return withLock(options, waiting, async (start) =>
-    new Rebalance(start, await targetOf(start), onProgress, onProblem).run(dryRun, onWarning),
+    new Rebalance(start, await targetOf(start), onProgress, onProblem).run(dryRun, guard, onWarning),
   )
 }
 
@@ -135,7 +140,11 @@ class Rebalance {
     )
   }
 
-  async run(isDryRun: boolean, onWarning: (warning: string) => void): Promise<RebalanceResult> {
+  async run(
+    isDryRun: boolean,
+    guard: boolean | undefined,
+    onWarning: (warning: string) => void,
+  ): Promise<RebalanceResult> {
     const { state, sources, tables, target } = this.#old
     const isSame =
       sources.length === this.#target.sources.length &&
@@ -149,6 +158,11 @@ class Rebalance {
       for (const warning of await warningsAbout(this.#sources, this.#old, recorded)) onWarning(warning)
       for (const warning of await sourceWarnings(this.#sources, this.#old, this.#layout)) onWarning(warning)
     }
+
+    if (guard || (guard === false && !isDone))
+      for (const warning of await guardWarnings(this.#sources, this.#layout, guard)) onWarning(warning)
+    const guarded = guard ? this.#recordedPart() : undefined
+    if (isDone && guarded && !isDryRun) await replaceGuards(this.#sources, guarded)
     if (isDone) return { hasChanged: false, tables: [] }
 
     const unfinished = this.#entries.find((entry) => entry.state === 'started')
@@ -156,7 +170,10 @@ class Rebalance {
     for (const source of this.#sources.names.keys())
       await this.#problems.collect(() =>
         this.#sources.use(source, (session) =>
-          this.#sources.engine.checkPrivileges(session, this.#fencedIn(source)),
+          this.#sources.engine.checkPrivileges(session, [
+            ...this.#fencedIn(source),
+            ...(guarded ? guardedTablesIn(guarded, source) : []),
+          ]),
         ),
       )
     if (!isDryRun) this.#refuseProblems()
@@ -166,6 +183,7 @@ class Rebalance {
       // Copies that were made without a fence, or were partly discarded, cannot be trusted.
       await undoMove(this.#sources, this.#entries)
       this.#started.clear()
+      await discardExtension(this.#sources, this.#recorded)
     }
     if (isDryRun || !isResumed) {
       await this.#check(() => this.#sources.drainPrepared([...sources.keys()]))
@@ -180,11 +198,20 @@ class Rebalance {
         await this.#fence()
         await this.#plan(true)
       } else await this.#copy().catch((error) => this.#giveUp(error))
-      await this.#clean()
+      await this.#clean(guarded)
     } finally {
       unlock?.()
     }
     return this.#result()
+  }
+
+  /** The new layout without the tables that only the next start of the application will check and record. */
+  #recordedPart(): Layout {
+    const { sources, tables } = this.#target
+    return new Layout(
+      sources,
+      Object.keys(tables).map((name) => this.#layout.tables.get(name)!),
+    )
   }
 
   /** On SQLite, `shards()` compares the layout only when it starts, and holds a lock until it is closed. */
@@ -382,8 +409,11 @@ class Rebalance {
     throw failed(`${isFenbuError(error) ? error.message : shownError(error)}. ${outcome}`, error)
   }
 
-  async #clean(): Promise<void> {
+  async #clean(guarded: Layout | undefined): Promise<void> {
     await this.#record('cleaning')
+    // The guards are in place before the fence ends. Those of the old layout would have no effect any more.
+    await replaceGuards(this.#sources, guarded)
+
     const step = this.#progress(
       'clean',
       this.#moves.filter(({ table }) => table.type === 'sharded'),

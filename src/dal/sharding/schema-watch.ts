@@ -29,8 +29,7 @@ const FINGERPRINTS: Readonly<Record<Flavor, (tables: readonly string[]) => State
 /** Notices changes of the configured tables, whoever makes them, with one query for each source and second while it is in use. */
 export class SchemaWatch {
   readonly #cluster: Cluster
-  /** By source, the first and the last actual table of each table: a change begins with the one and ends with the other. */
-  readonly #tables: readonly (readonly string[])[]
+  readonly #layout: Layout
   readonly #onChange: (source: number) => Promise<void>
   readonly #fingerprints: string[] = []
   readonly #checkedAtMs: number[] = []
@@ -39,15 +38,7 @@ export class SchemaWatch {
   constructor(cluster: Cluster, layout: Layout, onChange: (source: number) => Promise<void>) {
     this.#cluster = cluster
     this.#onChange = onChange
-    this.#tables = layout.sources.map((_, source) =>
-      [...layout.tables.values()].flatMap((table) =>
-        layout
-          .shardsOf(table)
-          .filter((shard) => shard.source === source)
-          .filter((_, at, own) => at === 0 || at === own.length - 1)
-          .map((shard) => actualName(table.name, shard)),
-      ),
-    )
+    this.#layout = layout
   }
 
   /** Returns a promise if the caller must wait for a check. */
@@ -66,7 +57,7 @@ export class SchemaWatch {
   }
 
   async checkNow(source: number): Promise<void> {
-    const tables = this.#tables[source]!
+    const tables = watchedTablesIn(this.#layout, source)
     const startMs = performance.now()
 
     if (tables.length > 0) {
@@ -78,6 +69,17 @@ export class SchemaWatch {
     }
     this.#checkedAtMs[source] = startMs
   }
+}
+
+/** The first and the last actual table of each table in a source: a change begins with the one and ends with the other. */
+function watchedTablesIn(layout: Layout, source: number): string[] {
+  return [...layout.tables.values()].flatMap((table) =>
+    layout
+      .shardsOf(table)
+      .filter((shard) => shard.source === source)
+      .filter((_, at, own) => at === 0 || at === own.length - 1)
+      .map((shard) => actualName(table.name, shard)),
+  )
 }
 
 async function fingerprintOf(session: Session, tables: readonly string[]): Promise<string> {

@@ -1,6 +1,7 @@
 import { isFenbuError } from '../../platform/base/index.ts'
+import { warnAtStart } from '../../platform/telemetry/index.ts'
 import type { TypedColumn } from '../compile/by-column-type.ts'
-import { Analysis, ast, type Flavor, type Layout, namesOf } from '../core/index.ts'
+import { Analysis, ast, type Flavor, type Layout, namesOf, type Table } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import { Cluster } from '../runtime/cluster.ts'
@@ -12,7 +13,8 @@ import { nameConstraintIn } from './constraint-names.ts'
 import { ShardCoordinator } from './coordinator.ts'
 import { DdlJournal } from './ddl-journal.ts'
 import { checkKeyDefinition } from './key-definition.ts'
-import { LayoutGuard } from './layout-record.ts'
+import { lastPeriodWarnings } from './last-period.ts'
+import { LayoutGuard } from './layout-guard.ts'
 import { LookupCache } from './lookup-cache.ts'
 import { type MergePlanned, MergeRunner } from './merge-runner.ts'
 import { retiredPeriodError } from './missing-tables.ts'
@@ -68,15 +70,15 @@ export class ShardRouter implements Router {
       checkReplica: (source, session) => this.#guard.checkSession(source, session),
       coordinator: () => this.#coordinator,
     })
-    this.journal = new DdlJournal(this.cluster, layout, this.sharded)
     this.#guard = new LayoutGuard(this.cluster, layout)
+    this.journal = new DdlJournal(this.cluster, layout, this.sharded, this.#guard)
     const lags = options.sources.map(({ replicas, maxLagMs }) => (replicas.length > 0 ? 2 * maxLagMs : 0))
     this.#catalog = new CatalogCache(this.cluster, layout, Math.max(...lags))
 
     this.planner = new QueryPlanner(options, this, this.#catalog, this.#guard)
     this.merges = new MergeRunner(this.cluster, this.planner, this.#catalog, options, this.sharded)
     this.#sessionValues = new SessionValues(this.cluster)
-    this.#units = new UnitRunner(this.cluster, this.planner, this.#catalog, this.journal)
+    this.#units = new UnitRunner(this.cluster, this.planner, this.#catalog, this.journal, this.#guard)
   }
 
   /** A source that is down does not prevent the start. */
@@ -84,6 +86,8 @@ export class ShardRouter implements Router {
     if (!this.#options.createTables) await this.#checkOwnTables()
     await this.#guard.open()
     await warnOfSettings(this.cluster, this.layout)
+    for (const warning of lastPeriodWarnings(this.layout, this.cluster.engine.name, Date.now()))
+      warnAtStart(warning, 'FenbuLastPeriod')
 
     if (!this.#options.transactions) return
     this.#coordinator ??= new ShardCoordinator(this.cluster, this.#guard, this.#options)
@@ -168,6 +172,11 @@ export class ShardRouter implements Router {
     return Promise.all([...sources].map((source) => this.cluster.sources[source]!.control.use(read)))
   }
 
+  /** Adopts the periods that any source which answers has recorded. */
+  async readPeriods(tables: readonly Table[]): Promise<void> {
+    await this.cluster.askAll((_, source) => this.#guard.readPeriods(tables, source))
+  }
+
   async #checkOwnTables(): Promise<void> {
     const answers = await this.cluster.askAll((_, source) => this.cluster.inspect(source, checkOwnTables))
     for (const answer of answers)
@@ -196,7 +205,7 @@ export class ShardRouter implements Router {
     }
   }
 
-  /** Reads the columns again after a refusal, so that none rests on a schema that has changed. */
+  /** Reads the columns and the periods again after a refusal, so that none rests on a schema that has changed. */
   async #mayPlanAgain(
     query: Query,
     planned: Planned | undefined,
@@ -206,9 +215,10 @@ export class ShardRouter implements Router {
     if (attempt === ATTEMPTS_MAX || !SCHEMA_REFUSALS.some((code) => isFenbuError(error, code))) return false
 
     const { tables } = planned?.analysis ?? new Analysis(query.query, this.layout)
-    const isOutdated = planned?.isOutdated ?? this.#catalog.observe(tables)
+    const isOutdated = planned?.isOutdated ?? this.planner.observe(tables)
     // If they cannot be read, the refusal stands.
     await this.#catalog.reload(tables).catch(() => {})
+    if (isFenbuError(error, 'DAL_KEY_INVALID')) await this.readPeriods(tables)
     return isOutdated() || isFenbuError(error, 'DAL_SCHEMA_CHANGING')
   }
 

@@ -24,9 +24,9 @@ import type { MoveSources } from './move/sources.ts'
 import {
   isCorrected,
   isSameShard,
-  type MoveSteps,
   type OldLayout,
   once,
+  type StepNames,
   shardsIn,
   without,
 } from './move/steps.ts'
@@ -65,7 +65,7 @@ export class TableMove {
   /** The added shards that the user has created. */
   readonly prepared: Shard[] = []
   readonly #sources: MoveSources
-  readonly #steps: MoveSteps
+  readonly #steps: StepNames
   readonly #layout: Layout
   readonly #transfers: Transfer[] = []
   /** The old shards whose actual table exists. */
@@ -74,7 +74,7 @@ export class TableMove {
   #columns: readonly ColumnInfo[] = []
   #key: ColumnInfo | undefined
 
-  constructor(sources: MoveSources, steps: MoveSteps, layout: Layout, table: Table, oldLayout: OldLayout) {
+  constructor(sources: MoveSources, steps: StepNames, layout: Layout, table: Table, oldLayout: OldLayout) {
     const old = shardsIn(oldLayout, table.name)
     this.#sources = sources
     this.#steps = steps
@@ -101,7 +101,7 @@ export class TableMove {
     const { table } = this
     if (table.type === 'unsharded' && !this.isCorrected) return
 
-    await this.#readColumns(isCleaning)
+    await this.readColumns(isCleaning)
     if (this.#columns.length === 0) return
 
     if (table.type !== 'sharded') {
@@ -117,6 +117,34 @@ export class TableMove {
       await this.#eachMovedKey(from, async (moved) => {
         for (const { to, rows } of moved) this.#transferOf(from, to).rows += rows
       })
+  }
+
+  /** The part of `survey` that needs no rows. It asks for every old shard, because any of them may be missing while the others have rows. */
+  async readColumns(isCleaning: boolean): Promise<void> {
+    const found = new Map<Shard, readonly ColumnInfo[]>()
+    for (const shard of this.old) {
+      const columns = await this.#columnsOf(shard)
+      if (columns.length > 0) found.set(shard, columns)
+    }
+    this.#present = [...found.keys()]
+    this.#columns = [...found.values()][0] ?? []
+    if (found.size === 0 || isCleaning || this.added.length === 0) return
+
+    // A retired period stays retired, also if the new layout gives it another source.
+    const retired = retiredPeriods(this.table, this.old, this.#present[0])
+    this.added = this.added.filter((shard) => !retired.some(({ suffix }) => suffix === shard.suffix))
+
+    // New shards get their rows from the old ones. Only a retired period, or a shard that the new layout omits, may be missing.
+    const suffixes = new Set(this.#layout.shardsOf(this.table).map(({ suffix }) => suffix))
+    for (const shard of this.table.type === 'sharded' ? this.old : this.old.slice(0, 1)) {
+      const columns = found.get(shard)
+      if (columns) this.#checkColumns(shard, columns)
+      else if (suffixes.has(shard.suffix) && !retired.includes(shard)) {
+        throw failed(
+          `${this.#labelOf(shard)} does not exist, but other shards of ${this.table.name} do; restore it, or create it with the same columns`,
+        )
+      }
+    }
   }
 
   /** Decides which tables to create, and checks that each can take its rows. `hasCopies`: an earlier run has written to that source. */
@@ -299,34 +327,6 @@ export class TableMove {
       for (const row of chunk) checksum.add(row)
     })
     return String(checksum)
-  }
-
-  /** Reads every old shard, because any of them may be missing while the others have rows. */
-  async #readColumns(isCleaning: boolean): Promise<void> {
-    const found = new Map<Shard, readonly ColumnInfo[]>()
-    for (const shard of this.old) {
-      const columns = await this.#columnsOf(shard)
-      if (columns.length > 0) found.set(shard, columns)
-    }
-    this.#present = [...found.keys()]
-    this.#columns = [...found.values()][0] ?? []
-    if (found.size === 0 || isCleaning || this.added.length === 0) return
-
-    // A retired period stays retired, also if the new layout gives it another source.
-    const retired = retiredPeriods(this.table, this.old, this.#present[0])
-    this.added = this.added.filter((shard) => !retired.some(({ suffix }) => suffix === shard.suffix))
-
-    // New shards get their rows from the old ones. Only a retired period, or a shard that the new layout omits, may be missing.
-    const suffixes = new Set(this.#layout.shardsOf(this.table).map(({ suffix }) => suffix))
-    for (const shard of this.table.type === 'sharded' ? this.old : this.old.slice(0, 1)) {
-      const columns = found.get(shard)
-      if (columns) this.#checkColumns(shard, columns)
-      else if (suffixes.has(shard.suffix) && !retired.includes(shard)) {
-        throw failed(
-          `${this.#labelOf(shard)} does not exist, but other shards of ${this.table.name} do; restore it, or create it with the same columns`,
-        )
-      }
-    }
   }
 
   /** A correction treats the old copies of a table as one, and may drop some. So each must equal the one that stays, or be empty. */

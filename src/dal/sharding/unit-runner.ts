@@ -9,6 +9,7 @@ import { readAnyCopy } from './broadcast-read.ts'
 import type { CatalogCache } from './catalog.ts'
 import { withActualConstraint } from './constraint-names.ts'
 import type { DdlJournal } from './ddl-journal.ts'
+import type { LayoutGuard } from './layout-guard.ts'
 import { checkCurrent, type Planned, type QueryPlanner } from './query-planner.ts'
 import { aligned } from './result-columns.ts'
 
@@ -18,12 +19,20 @@ export class UnitRunner {
   readonly #planner: QueryPlanner
   readonly #catalog: CatalogCache
   readonly #journal: DdlJournal
+  readonly #guard: LayoutGuard
 
-  constructor(cluster: Cluster, planner: QueryPlanner, catalog: CatalogCache, journal: DdlJournal) {
+  constructor(
+    cluster: Cluster,
+    planner: QueryPlanner,
+    catalog: CatalogCache,
+    journal: DdlJournal,
+    guard: LayoutGuard,
+  ) {
     this.#cluster = cluster
     this.#planner = planner
     this.#catalog = catalog
     this.#journal = journal
+    this.#guard = guard
   }
 
   single(connection: Connection, planned: Planned, unit: Unit): Promise<RawResult> {
@@ -44,6 +53,9 @@ export class UnitRunner {
     if (this.#mayReadAnyCopy(connection, planned)) return readAnyCopy(this.#cluster, connection, runIn)
 
     const result = runIn(source)
+    const isUpdateOrDelete = unit.node.kind === 'UpdateQueryNode' || unit.node.kind === 'DeleteQueryNode'
+    if (isUpdateOrDelete && analysis.target) return this.#checkedIfEmpty(source, result)
+
     const isDdl = unit.node.kind === 'RawNode' && /^\s*(?:alter|create|drop)\b/i.test(planned.query.sql)
     return isDdl ? result.finally(() => this.#catalog.clear()) : result
   }
@@ -82,11 +94,21 @@ export class UnitRunner {
           await connection.use(unit.source, {}, (session) => this.#run(session, planned, unit)),
         )
 
+      // Nothing has committed yet, so a write that has missed moved rows or a new copy can fail, whatever it has changed.
+      await this.#guard.checkAfterStatement(sources[0]!)
+
       const results = units.map((unit) => byUnit.get(unit)!)
       if (planned.plan.type !== 'broadcast') return combined(units, aligned(results, name))
       if (units.length > 1) await checkWrittenCopies(this.#cluster, connection, name, planned.analysis.root)
       return results[0]!
     })
+  }
+
+  /** A statement that was delayed until after a rebalance finds no row. One that has changed rows may have committed, and must not fail. */
+  async #checkedIfEmpty(source: number, running: Promise<RawResult>): Promise<RawResult> {
+    const result = await running
+    if (!result.numAffectedRows && result.rows.length === 0) await this.#guard.checkAfterStatement(source)
+    return result
   }
 
   /** The read must be one that a replica could answer too: a lock or a function of the application may need the first source. */

@@ -11,7 +11,9 @@ import {
 } from '../core/index.ts'
 import { type CommandOptions, clusterOf, configuredBy, isDriverError, noLayoutIn } from './command.ts'
 import { differencesIn } from './differences.ts'
-import { LayoutGuard, mismatch, readRecord } from './layout-record.ts'
+import { lastPeriodWarnings } from './last-period.ts'
+import { LayoutGuard } from './layout-guard.ts'
+import { mismatch, readRecord } from './layout-record.ts'
 import { MoveSources } from './move/sources.ts'
 import { isSameShard } from './move/steps.ts'
 
@@ -44,12 +46,14 @@ interface Scan {
 /**
  * Reads the key of every row of the sharded tables, and reports the rows that are not in the shard of their key. It changes
  * nothing and takes no lock that a write needs. A table that exists in no source is left out. `onDifference` is called for
- * each difference between the schemas of actual tables, and between the copies of a broadcast table.
+ * each difference between the schemas of actual tables, and between the copies of a broadcast table. `onWarning` is called
+ * for each interval that ends soon.
  */
 export async function verify(
   options: CommandOptions,
   onProgress: (done: number, total: number) => void = () => {},
   onDifference: (difference: string) => void = () => {},
+  onWarning: (warning: string) => void = () => {},
 ): Promise<VerifiedTable[]> {
   const cluster = clusterOf(options)
   const sources = new MoveSources(cluster, { timeoutMs: 0 })
@@ -65,6 +69,7 @@ export async function verify(
         `the configuration lacks the recorded tables ${[...guard.unconfigured].join(', ')}; add them`,
       )
 
+    for (const warning of lastPeriodWarnings(layout, sources.flavor, Date.now())) onWarning(warning)
     for (const difference of await differencesIn(sources, layout)) onDifference(difference)
 
     const planned = new Map<ShardedTable, Scan[]>()

@@ -8,6 +8,8 @@ import type { Session } from '../../engines/session.ts'
 export const FENCE = 'fenbu_fence'
 /** The error text of those triggers. */
 export const FENCED = 'fenbu: this table is being rebalanced; wait for fenbu dal rebalance, or run it again'
+/** The prefix of the names of insert guards, which are no part of a table's definition either. */
+export const GUARD = 'fenbu_guard_'
 /** A table that exists only while privileges are checked. */
 export const PROBE = 'fenbu_probe'
 const REHEARSAL = 'fenbu_rehearsal'
@@ -35,6 +37,8 @@ export interface MoveEngine {
   preparedTransactions(session: Session): Promise<string[]>
   /** Fails unless the session can list transactions, create tables, and fence `tables`. Leaves nothing behind. */
   checkPrivileges(session: Session, tables: readonly string[]): Promise<void>
+  /** Fails if the catalog hides triggers from the session. `checkPrivileges` implies this check. */
+  checkSeesTriggers?(session: Session): Promise<void>
   /** Fails if the session may not see all rows of the table. */
   checkRead?(session: Session, table: string): Promise<void>
   /** Fails if the cleanup could not delete rows from the table. */

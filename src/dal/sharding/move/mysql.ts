@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { sleep } from '../../../platform/base/index.ts'
-import { nodeTimers } from '../../../platform/engines/index.ts'
+import { mysqlGrants, mysqlPrivilegesIn, nodeTimers } from '../../../platform/engines/index.ts'
 import { rethrowXaRecoverError } from '../../../platform/sql/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import { quoted, type Session } from '../../engines/session.ts'
@@ -12,6 +12,7 @@ import {
   FENCED,
   failed,
   foreignKeysOf,
+  GUARD,
   type Index,
   indexesOf,
   LOCK_ATTEMPT_SECONDS,
@@ -69,6 +70,7 @@ const PREFIX_LENGTH_MAX = 191
 
 const quote = (name: string): string => quoted('mysql', name)
 const isFence = ([, name]: readonly string[]): boolean => name!.startsWith(FENCE)
+const isOfFenbu = (row: readonly string[]): boolean => isFence(row) || row[1]!.startsWith(GUARD)
 
 export const mysqlMoves: MoveEngine = {
   alwaysChecksForeignKeys: false,
@@ -140,6 +142,16 @@ export const mysqlMoves: MoveEngine = {
     ).finally(() => runAll(session, [drop]))
   },
 
+  async checkSeesTriggers(session) {
+    const grants = await mysqlGrants(async <Row>(sql: string) => (await textRows(session, sql)) as Row[])
+    const database = String(await session.scalar('select database()'))
+    const privileges = grants.flatMap((grant) => (grant.table ? [] : mysqlPrivilegesIn(database, grant)))
+    if (!privileges.includes('TRIGGER') && !privileges.includes('ALL PRIVILEGES'))
+      throw failed(
+        `the user of ${session.label} lacks TRIGGER, so the server hides its triggers; grant it all privileges on the database`,
+      )
+  },
+
   async fence(session, table) {
     const hash = createHash('sha256').update(table).digest('hex').slice(0, 16)
     for (const event of ['insert', 'update', 'delete']) {
@@ -174,7 +186,7 @@ export const mysqlMoves: MoveEngine = {
   },
 
   async triggers(session) {
-    const rows = (await textRows(session, TRIGGERS)).filter((row) => !isFence(row))
+    const rows = (await textRows(session, TRIGGERS)).filter((row) => !isOfFenbu(row))
     return triggersOf(
       rows.map(([table = '', name = '', event = '']) => [
         table,
@@ -257,7 +269,7 @@ async function assign(session: Session, variable: string, bytes: Buffer): Promis
 
 async function definitionOf(session: Session, table: string): Promise<Definition> {
   const create = await createStatementOf(session, table)
-  const triggers = (await textRows(session, TRIGGERS)).filter((row) => row[0] === table && !isFence(row))
+  const triggers = (await textRows(session, TRIGGERS)).filter((row) => row[0] === table && !isOfFenbu(row))
   const complete = []
   for (const [, name, event, timing] of triggers) {
     const [, mode, original] = (await textRows(session, `show create trigger ${quote(name!)}`))[0]!

@@ -12,7 +12,7 @@ import {
   runAll,
 } from './engine.ts'
 import type { MoveSources } from './sources.ts'
-import { type MoveSteps, once } from './steps.ts'
+import { once, type StepNames } from './steps.ts'
 
 /** PostgreSQL truncates longer names. */
 const NAME_LENGTH_MAX = 63
@@ -35,10 +35,10 @@ export interface Model {
 export class NewTable {
   readonly shard: Shard
   readonly #sources: MoveSources
-  readonly #steps: MoveSteps
+  readonly #steps: StepNames
   readonly #model: Model
 
-  constructor(sources: MoveSources, steps: MoveSteps, model: Model, shard: Shard) {
+  constructor(sources: MoveSources, steps: StepNames, model: Model, shard: Shard) {
     this.shard = shard
     this.#sources = sources
     this.#steps = steps

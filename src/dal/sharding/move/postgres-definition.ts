@@ -1,7 +1,7 @@
 // PostgreSQL has no SHOW CREATE TABLE, so the statements are assembled from its catalog. Deparsing in "pretty" form leaves
 // out the schema, which may differ between sources.
 import { quoted, type Session } from '../../engines/session.ts'
-import { type Definition, FENCE, runAll, textRows } from './engine.ts'
+import { type Definition, FENCE, GUARD, runAll, textRows } from './engine.ts'
 import { prerequisitesOf } from './postgres-prerequisites.ts'
 
 const TABLE = `select case relpersistence when 'u' then 'unlogged ' end, ' with (' || array_to_string(reloptions, ', ') || ')',
@@ -42,7 +42,7 @@ where indrelid = to_regclass($1) and indisvalid
   and not exists (select from pg_constraint where conindid = indexrelid and contype in ('p', 'u', 'x'))
 union all select nullif(tgname, (select proname from pg_proc p where p.oid = tgfoid)), pg_get_triggerdef(oid, true) || case when tgenabled <> 'O' then format('; alter table %s %s trigger %I',
   $1, case tgenabled when 'D' then 'disable' when 'R' then 'enable replica' else 'enable always' end, tgname) else '' end, 2
-from pg_trigger where tgrelid = to_regclass($1) and not tgisinternal and tgname <> '${FENCE}'
+from pg_trigger where tgrelid = to_regclass($1) and not tgisinternal and tgname <> '${FENCE}' and not starts_with(tgname, '${GUARD}')
 union all select null, pg_get_ruledef(oid, true), 2 from pg_rewrite where ev_class = to_regclass($1) and ev_enabled in ('O', 'A')
 union all select null, format('create policy %I on %s as %s for %s to %s%s%s', policyname, $1, permissive, cmd,
   (select string_agg(quote_ident(role), ', ') from unnest(roles) role), ' using (' || qual || ')', ' with check (' || with_check || ')'), 2
@@ -67,7 +67,7 @@ union select 2, format('do %L', format('begin if to_regprocedure(%L) is null the
   case when pg_function_is_visible(p.oid) then regexp_replace(pg_get_functiondef(p.oid), '(?<=FUNCTION )("[^"]*"|[^.]*)[.]', '')
     else pg_get_functiondef(p.oid) end))
 from needs join pg_proc p on (refclassid, refobjid) = ('pg_proc'::regclass, p.oid)
-where extname is null and prokind = 'f' and not prosecdef and proname <> '${FENCE}' order by 1`
+where extname is null and prokind = 'f' and not prosecdef and proname <> '${FENCE}' and not starts_with(proname, '${GUARD}') order by 1`
 
 /** Roles and statements for the grants on a table, its columns and its sequences, and for an owner other than the session's role. */
 const ACCESS = `select pg_get_userbyid(nullif(grantee, 0)), format('grant %s%s on %s to %s%s', privilege_type, ' (' || quote_ident(attname) || ')',
@@ -83,7 +83,7 @@ const ENUMS = `select t.oid::regtype, coalesce((select string_agg(quote_literal(
 from pg_type t where typtype = 'e' and pg_type_is_visible(t.oid)`
 
 const quote = (name: string): string => quoted('postgres', name)
-const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`
+export const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`
 
 export async function definitionOf(session: Session, name: string): Promise<Definition> {
   const table = quote(name)

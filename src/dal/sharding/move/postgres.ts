@@ -9,6 +9,7 @@ import {
   FENCED,
   failed,
   foreignKeysOf,
+  GUARD,
   indexesOf,
   LOCK_ATTEMPT_SECONDS,
   type MoveEngine,
@@ -69,7 +70,7 @@ where contype = 'f' and conparentid = 0 and (a.attrelid, a.attnum, b.attrelid, b
 
 const TRIGGERS = `select ${nameOf('tgrelid')}, tgname, event, format('drop trigger if exists %I on %s', tgname, tgrelid::regclass)
 from pg_trigger join (values (4, 'insert'), (8, 'delete')) e (bit, event) on tgtype & bit > 0
-where not tgisinternal and tgenabled in ('O', 'A') and tgname <> '${FENCE}'
+where not tgisinternal and tgenabled in ('O', 'A') and tgname <> '${FENCE}' and not starts_with(tgname, '${GUARD}')
 union all select ${nameOf('ev_class')}, rulename, event, format('drop rule if exists %I on %s', rulename, ev_class::regclass)
 from pg_rewrite join (values ('3', 'insert'), ('4', 'delete')) e (type, event) on ev_type::text = type where ev_enabled in ('O', 'A')`
 

@@ -55,7 +55,9 @@ export class MoveSources {
         if (!isFenbuError(error, 'DAL_TIMEOUT') && !isFenbuError(error, 'DAL_DEADLOCK')) throw error
       }
       deadlineMs ??= performance.now() + this.#waiting.timeoutMs
-      const holders = [...(await this.#open(source)).values(), ...(await this.#prepared(source)).values()]
+      // The holders only serve the message, and `extend` and `unguard` need no privilege to list them.
+      const lists = [await this.#open(source).catch(() => []), await this.#prepared(source).catch(() => [])]
+      const holders = lists.flatMap((list) => [...list.values()])
       const suspects = holders.length > 0 ? ` (open: ${listOf(holders)})` : ''
       await this.#pause(
         `${this.names[source]} is locked by another transaction${suspects}`,

@@ -1,5 +1,6 @@
-// The start of a rebalance and of its abort: the lock, and the recorded layout of each source.
+// The start of the commands that change a layout: the lock, and the recorded layout of each source.
 import { shownError } from '../../../platform/base/index.ts'
+import type { SchemaLock } from '../../engines/session.ts'
 import {
   type CommandOptions,
   type Configured,
@@ -21,18 +22,19 @@ export interface Start extends Configured {
   readonly entries: readonly Entry[]
 }
 
-/** Runs `action` under the migration lock. */
+/** Runs `action` under the `locks` of the first source. */
 export async function withLock<Result>(
   options: CommandOptions,
   waiting: Partial<Waiting>,
   action: (start: Start) => Promise<Result>,
+  locks: readonly SchemaLock[] = ['migration'],
 ): Promise<Result> {
   const cluster = clusterOf(options)
   const sources = new MoveSources(cluster, waiting)
   try {
     return await cluster.sources[0]!.pool.use(async (session) => {
-      // Closing the pool releases it.
-      await session.setMigrationLock!(true)
+      // Closing the pool releases them.
+      for (const lock of locks) await session.setMigrationLock!(true, lock)
       const records = await readRecords(sources)
       const { layout, local } = configuredBy(options, records[0])
       return action({ sources, layout, local, records, entries: await sources.use(0, readEntries) })

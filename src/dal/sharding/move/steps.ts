@@ -8,7 +8,12 @@ import type { LayoutRecord, Placement, Target } from '../layout-record.ts'
 /** The stages of a new table. A shard stands for the copy of the rows from that old shard. */
 type Stage = 'create' | Shard | 'complete' | 'foreignKeys'
 
-export class MoveSteps {
+/** Names the steps with which a command creates and fills new tables. */
+export interface StepNames {
+  nameOf(table: string, stage: Stage, to: Shard): string
+}
+
+export class MoveSteps implements StepNames {
   readonly #run: string
 
   constructor(old: Placement, { sources, tables }: Placement) {

@@ -1,7 +1,15 @@
 // Finds the parts of a schema that work on one database, and behave differently or slowly on several. `createTable` and
 // `fenbu dal adopt` refuse most of them, but an ORM or raw SQL can create them, and an application may allow for them. So a
 // rebalance names them and continues.
-import { actualName, type ColumnInfo, type Layout, type Table } from '../../core/index.ts'
+import {
+  actualName,
+  type ColumnInfo,
+  intervalOf,
+  isExtension,
+  type Layout,
+  specOf,
+  type Table,
+} from '../../core/index.ts'
 import type { Session } from '../../engines/session.ts'
 import { withSql } from '../findings.ts'
 import type { Placement } from '../layout-record.ts'
@@ -26,7 +34,7 @@ export async function warningsAbout(
   old: Placement,
   tables: readonly Table[],
 ): Promise<string[]> {
-  const warnings: string[] = []
+  const warnings = tables.flatMap((table) => shorteningWarnings(table, old))
   for (const source of old.sources.keys())
     await sources.use(source, async (session) => {
       const foreignKeys = await sources.engine.foreignKeys(session)
@@ -133,4 +141,13 @@ function uniqueWarnings({ table, indexes }: CatalogTable): string[] {
       ({ columns }) =>
         `the unique index on ${table.name} (${columns.join(', ')}) lacks the shard key ${table.key}, so it holds only within each shard; use values that cannot repeat, such as UUIDs, or keep them in a table that is sharded by them`,
     )
+}
+
+/** The application keeps running with an earlier `to` after `fenbu dal extend`, so its configuration may still have that. */
+function shorteningWarnings(table: Table, old: Placement): string[] {
+  const recorded = old.tables[table.name]
+  if (!isExtension(specOf(table), recorded)) return []
+  return [
+    `${table.name} is recorded until ${intervalOf(recorded)!.to}, and the rebalance removes the periods after the configured to; configure the recorded date to keep them`,
+  ]
 }

@@ -1,6 +1,6 @@
 import { type Finding, found, type RunQuery } from '../finding.ts'
 import { classifySqlError } from '../sql-errors.ts'
-import { type MysqlGrant, mysqlGrants } from './grants.ts'
+import { mysqlGrants, mysqlPrivilegesIn } from './grants.ts'
 
 /** Numbers arrive as strings under the driver's option `bigNumberStrings`. */
 interface State {
@@ -84,7 +84,7 @@ export async function mysqlRightsFindings(ask: RunQuery): Promise<readonly Findi
   const grants = await mysqlGrants(ask)
   const { name } = (await ask<{ name: string | null }>('select database() as name'))[0]!
   if (name === null) return []
-  const granted = grants.flatMap((grant) => privilegesIn(name, grant))
+  const granted = grants.flatMap((grant) => mysqlPrivilegesIn(name, grant))
   const lacks = (privilege: string): boolean =>
     !granted.includes(privilege) && !granted.includes('ALL PRIVILEGES')
 
@@ -106,15 +106,6 @@ export async function mysqlRightsFindings(ask: RunQuery): Promise<readonly Findi
       todo: 'run fenbu schema migrate as the owner, or "grant create on DATABASE.* to USER"',
     },
   ])
-}
-
-/** The privileges that a grant gives on the database or on one of its tables. */
-function privilegesIn(database: string, { privileges, database: pattern }: MysqlGrant): readonly string[] {
-  const source = (pattern ?? '%').replace(/\\?./g, (part) => {
-    if (part === '%') return '.*'
-    return part === '_' ? '.' : part.at(-1)!.replace(/\W/, '\\$&')
-  })
-  return new RegExp(`^${source}$`, 'i').test(database) ? privileges : []
 }
 
 async function mayRecover(ask: RunQuery): Promise<boolean> {

@@ -20,3 +20,15 @@ export async function mysqlGrants(ask: RunQuery): Promise<readonly MysqlGrant[]>
     return list === undefined ? [] : [{ privileges: list.split(/, ?/), database, table }]
   })
 }
+
+/** The privileges that a grant gives on the database or on one of its tables. */
+export function mysqlPrivilegesIn(
+  database: string,
+  { privileges, database: pattern }: MysqlGrant,
+): readonly string[] {
+  const source = (pattern ?? '%').replace(/\\?./g, (part) => {
+    if (part === '%') return '.*'
+    return part === '_' ? '.' : part.at(-1)!.replace(/\W/, '\\$&')
+  })
+  return new RegExp(`^${source}$`, 'i').test(database) ? privileges : []
+}

@@ -17,6 +17,7 @@ interface Flags {
   readonly dryRun?: true
   readonly strict?: true
   readonly abort?: true
+  readonly guard?: true
   readonly timeoutMs: number
 }
 
@@ -34,8 +35,10 @@ Examples:
   fenbu dal adopt --config shards.js                   rename its tables; stop the application first
   fenbu dal verify --config shards.js                  the exit code is 1 if a row is in the wrong shard
   fenbu dal rebalance --config shards.js --dry-run     list the obstacles, and count the rows that would move
-  fenbu dal rebalance --config shards.js               move them; stop the application first
-  fenbu dal rebalance --config shards.js --abort       return to the old layout after an interruption`
+  fenbu dal rebalance --config shards.js --guard       move them; stop the application first
+  fenbu dal rebalance --config shards.js --abort       return to the old layout after an interruption
+  fenbu dal unguard --config shards.js                 remove the guard once the old processes are gone
+  fenbu dal extend --config shards.js                  add the periods of a later to while the application runs`
 
 export function dalCommand(): Command {
   const subcommand = (name: string, description: string): Command =>
@@ -51,7 +54,7 @@ export function dalCommand(): Command {
 
   return new Command('dal')
     .description(
-      'Show how queries are routed to shards, adopt an existing database, verify shards, and add shards.',
+      'Show how queries are routed to shards, adopt an existing database, verify shards, and add shards or periods.',
     )
     .addHelpText('after', EXAMPLES)
     .addCommand(
@@ -77,12 +80,32 @@ export function dalCommand(): Command {
       subcommand('rebalance', 'Move rows to the shards that the configuration adds. Run it again to resume.')
         .option('--dry-run', 'only run the checks, list the problems and warnings, and count the rows')
         .addOption(
+          new Option(
+            '--guard',
+            'leave triggers that refuse an insert into the wrong shard; on MySQL they depend on this account',
+          ).conflicts('abort'),
+        )
+        .addOption(
           new Option('--abort', 'undo an interrupted rebalance whose cleanup has not begun').conflicts(
             'dryRun',
           ),
         )
         .addOption(timeout())
         .action((flags: Flags) => (flags.abort ? abortMove(flags) : rebalanceShards(flags))),
+    )
+    .addCommand(
+      subcommand('unguard', 'Remove the triggers of rebalance --guard. The application may keep running.')
+        .addOption(timeout())
+        .action(removeGuards),
+    )
+    .addCommand(
+      subcommand(
+        'extend',
+        'Add the periods of a later interval.to while the application runs. Every process needs fenbu 0.6.0 or later.',
+      )
+        .option('--dry-run', 'only run the checks and list the new tables')
+        .addOption(timeout())
+        .action(extendIntervals),
     )
 }
 
@@ -159,6 +182,8 @@ async function verifyShards({ config, json, strict }: Flags): Promise<void> {
       differences.push(difference)
       if (!json) print(`warning: ${difference}`)
     },
+    // On stderr, so that programs which read the output are not affected.
+    (warning) => printMessage(`warning: ${warning}`),
   ).finally(() => showStatusLine(''))
   if (json) printJson({ tables, differences })
   else
@@ -180,12 +205,14 @@ async function verifyShards({ config, json, strict }: Flags): Promise<void> {
 }
 
 async function rebalanceShards(flags: Flags): Promise<void> {
-  const { config, json, dryRun } = flags
+  const { config, json, dryRun, guard = false } = flags
   const { rebalance } = await import('../../../dal/internal.ts')
   const options = await readConfig(config)
-  const result = await withFindings(flags, (reporting) => rebalance(options, reporting))
+  const result = await withFindings(flags, (reporting) => rebalance(options, { ...reporting, guard }))
 
   if (json) return printJson(result)
+  if (guard && !dryRun)
+    print('The hashed and ranged tables are guarded. Run fenbu dal unguard once the old processes are gone.')
   if (!result.hasChanged) return void print('The databases already have this layout.')
   print(
     ...result.tables.flatMap(({ name, rows, newShards }) =>
@@ -209,7 +236,35 @@ async function abortMove({ config, json, timeoutMs }: Flags): Promise<void> {
   )
 }
 
-/** Runs `adopt` or `rebalance`, and prints its progress, problems and warnings. With `--json`, the result has the last two. */
+async function removeGuards({ config, json, timeoutMs }: Flags): Promise<void> {
+  const { unguard } = await import('../../../dal/internal.ts')
+  const tables = await unguard(await readConfig(config), { timeoutMs, onWait: waitMessages() })
+  if (json) return printJson({ hasChanged: tables.length > 0, tables })
+  print(tables.length > 0 ? `The guard was removed from ${tables.join(', ')}.` : 'No table has a guard.')
+}
+
+async function extendIntervals(flags: Flags): Promise<void> {
+  const { config, json, dryRun } = flags
+  const { extend } = await import('../../../dal/internal.ts')
+  const options = await readConfig(config)
+  const result = await withFindings(flags, (reporting) =>
+    extend(options, { ...reporting, onProgress: progressBar('tables') }),
+  )
+
+  if (json) return printJson(result)
+  if (!result.hasChanged)
+    return void print('The databases already have these periods. To add some, give an interval a later to.')
+  print(
+    ...result.tables.map(
+      ({ name, to, newShards }) => `${name} until ${to}: ${newShards.join(', ') || 'no new table'}`,
+    ),
+    dryRun
+      ? 'Nothing was changed.'
+      : 'The periods are recorded. Running processes adopt them within a second.',
+  )
+}
+
+/** Runs a command that changes the layout, and prints its progress, problems and warnings. With `--json`, the result has the last two. */
 async function withFindings<Result extends object>(
   { json, dryRun, timeoutMs }: Flags,
   run: (options: AdoptOptions) => Promise<Result>,
@@ -244,7 +299,9 @@ function waitMessages(): (obstacle: string) => void {
 }
 
 /** A bar on a terminal; elsewhere a line for each tenth of a phase. */
-function progressBar(): (progress: Omit<RebalanceProgress, 'phase'> & { readonly phase: string }) => void {
+function progressBar(
+  unit = 'rows',
+): (progress: Omit<RebalanceProgress, 'phase'> & { readonly phase: string }) => void {
   let [shownAtMs, shownStep] = [-Infinity, '']
   return ({ phase, done, total }) => {
     const share = total === 0 ? 1 : Math.min(done / total, 1)
@@ -253,7 +310,7 @@ function progressBar(): (progress: Omit<RebalanceProgress, 'phase'> & { readonly
     if (step === shownStep && !(isTTY && performance.now() - shownAtMs >= BAR_INTERVAL_MS)) return
     shownAtMs = performance.now()
     shownStep = step
-    const line = `${phase.padEnd(6)} [${'#'.repeat(Math.floor(share * BAR_WIDTH)).padEnd(BAR_WIDTH, '.')}] ${done}/${total} rows`
+    const line = `${phase.padEnd(6)} [${'#'.repeat(Math.floor(share * BAR_WIDTH)).padEnd(BAR_WIDTH, '.')}] ${done}/${total} ${unit}`
     if (isTTY) showStatusLine(line)
     else printMessage(line)
   }

@@ -1,0 +1,4 @@
+import { extension } from './extension.ts'
+
+extension('postgres')
+extension('mariadb')

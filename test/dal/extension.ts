@@ -1,0 +1,215 @@
+import { sql } from 'kysely'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { Session } from '../../src/dal/engines/session.ts'
+import { preview } from '../../src/dal/index.ts'
+import { extend, rebalance, verify } from '../../src/dal/internal.ts'
+import { commandWith } from './commands.ts'
+import { databases, failure, warningsOf } from './databases.ts'
+import { runSql } from './rebalance.ts'
+import { tablesIn } from './rebalance-safety.ts'
+import { startRelay } from './relay.ts'
+
+const at = (month) => new Date(`2020-0${month}-15Z`)
+
+export function extension(engine) {
+  describe(`fenbu dal extend on ${engine}`, () => {
+    const made = databases(engine, { ownMySql: true })
+    const add = (db, month, id = 1) => db.insertInto('events').values({ at: at(month), id })
+    const monthsIn = async (db) =>
+      (await db.selectFrom('events').select('at').distinct().orderBy('at').execute()).map(
+        (row) => row.at.getUTCMonth() + 1,
+      )
+
+    /** January and February in two sources. `until` gives the options that end before a month. */
+    async function twoMonths() {
+      const sources = await made.sources()
+      const until = (month, more = {}) => ({
+        sources: { ...sources, ...more },
+        tables: {
+          events: { key: 'at', interval: { unit: 'month', from: '2020-01-01', to: `2020-0${month}-01` } },
+          notes: { key: 'at', boundTo: 'events' },
+        },
+        crossSourceWrites: 'best-effort',
+      })
+      const db = made.sharded(until(3))
+      const create = (table) =>
+        db.schema.createTable(table).addColumn('at', 'timestamptz').addColumn('id', 'integer')
+      await create('events').addPrimaryKeyConstraint('events_key', ['at', 'id']).execute()
+      await create('notes')
+        .addForeignKeyConstraint('of_event', ['at', 'id'], 'events', ['at', 'id'])
+        .execute()
+      await add(db, 1).execute()
+      return { db, sources, until }
+    }
+
+    async function expectSameSchemas(options) {
+      const differences = []
+      await verify(options, undefined, (each) => differences.push(each))
+      expect(differences).toEqual([])
+    }
+
+    it('adds periods beside writers without reading a row, and processes with the earlier to adopt them', async () => {
+      const { db, until } = await twoMonths()
+      const [reader, writer] = [made.sharded(until(3)), made.sharded(until(3))]
+      expect(await monthsIn(reader)).toEqual([1])
+      expect(await failure(add(writer, 4))).toMatchObject({ code: 'DAL_KEY_INVALID' })
+      expect((await failure(add(made.sharded(until(5)), 4))).message).toContain('fenbu dal extend')
+
+      const spies = ['query', 'stream'].map((method) => vi.spyOn(Session.prototype, method))
+      onTestFinished(() => vi.restoreAllMocks())
+      await db.transaction().execute(async (open) => {
+        await add(open, 2).execute()
+        let isDone = false
+        const extended = extend(until(5)).finally(() => (isDone = true))
+        for (let id = 2; !isDone; id++) await add(db, 2, id).execute()
+        expect((await extended).tables[0]).toEqual({
+          name: 'events',
+          to: '2020-05-01',
+          newShards: ['ds0.events_202003', 'ds1.events_202004'],
+        })
+      })
+      const statements = spies.flatMap((spy) => spy.mock.calls.map(([statement]) => statement.sql))
+      expect(statements.filter((text) => /\bfrom .(?:events|notes)_/.test(text))).toEqual([])
+
+      await add(writer, 4).execute()
+      expect((await failure(add(writer, 4))).code).toBe('DAL_UNIQUE_VIOLATION')
+      expect((await failure(writer.insertInto('notes').values({ at: at(3), id: 1 }))).code).toBe(
+        'DAL_FOREIGN_KEY_VIOLATION',
+      )
+
+      // The reader has been idle for a second, so it plans its next statement before the check that finds the periods.
+      const now = performance.now.bind(performance)
+      vi.spyOn(performance, 'now').mockImplementation(() => now() + 1_000)
+      for (const each of [reader, made.sharded(until(3)), made.sharded(until(5))])
+        expect(await monthsIn(each)).toEqual([1, 2, 4])
+
+      expect((await preview(add(made.sharded(until(3)), 3))).statements).toMatchObject([
+        { tables: ['events_202003'] },
+      ])
+      for (const month of [3, 5])
+        expect(await extend(until(month))).toEqual({ hasChanged: false, tables: [] })
+    })
+
+    it('gives the new periods a schema change that waits for the command, and a table that is bound later', async () => {
+      const { db, until } = await twoMonths()
+      const changes = []
+      const change = db.schema.alterTable('events').addColumn('kind', 'integer')
+      await extend(until(5), { onProgress: ({ done }) => done === 1 && changes.push(change.execute()) })
+      await Promise.all(changes)
+
+      const more = { ...until(3), tables: { ...until(3).tables, tags: { key: 'at', boundTo: 'events' } } }
+      const next = made.sharded(more)
+      await next.schema.createTable('tags').addColumn('at', 'timestamptz').execute()
+      await next
+        .insertInto('tags')
+        .values({ at: at(4) })
+        .execute()
+      await next
+        .insertInto('events')
+        .values({ at: at(4), id: 1, kind: 1 })
+        .execute()
+      await expectSameSchemas(more)
+    })
+
+    it('resumes after kill -9 and a schema change, and keeps a retired period retired', async () => {
+      const { db, sources, until } = await twoMonths()
+      await runSql(made, sources.ds0, 'drop table notes_202001', 'drop table events_202001')
+      const fenbu = commandWith(made, until(5))
+      expect((await fenbu(['extend', '--dry-run'])).stdout).toMatch(
+        /needs fenbu 0\.6\.0.*events until 2020-05-01: ds0.events_202003.*Nothing was changed/s,
+      )
+      expect(await tablesIn(made.plain(sources.ds0))).toEqual([])
+
+      expect(await fenbu(['extend'], /3\/4 tables/)).toMatchObject({ signal: 'SIGKILL' })
+      await db.schema.alterTable('events').addColumn('kind', 'integer').execute()
+      expect(await fenbu(['extend'])).toMatchObject({ code: 0 })
+      expect((await tablesIn(made.plain(sources.ds0))).sort()).toEqual(['events_202003', 'notes_202003'])
+      expect(await commandWith(made, until(3))(['verify', '--strict'])).toMatchObject({
+        code: 0,
+        stderr: expect.stringContaining('warning: events has no period from 2020-05-01 on'),
+      })
+    })
+
+    it('lets neither a shorter extension nor a rebalance use the incomplete tables of an interrupted one', async () => {
+      const { sources, until } = await twoMonths()
+      const relay = await startRelay(made, sources.ds0)
+      for (const finish of [() => extend(until(4)), () => rebalance(until(5))]) {
+        const onProgress = ({ done, total }) => done === total && relay.refuse()
+        await failure(() => extend(until(7, { ds0: relay.url }), { onProgress }))
+        relay.restore()
+        await finish()
+        await expectSameSchemas(until(3))
+        expect(await tablesIn(made.plain(sources.ds1))).not.toContain('events_202006')
+      }
+    })
+
+    it('keeps the rows that were written after only the first source had recorded the periods', async () => {
+      const { db, sources, until } = await twoMonths()
+      const relay = await startRelay(made, sources.ds1)
+      relay.before(/update fenbu_layout/, relay.refuse)
+      await expect(extend(until(5, { ds1: relay.url }))).rejects.toMatchObject({
+        code: 'DAL_CONNECTION_LOST',
+      })
+
+      await add(db, 4).execute()
+      expect(await extend(until(5))).toMatchObject({ hasChanged: true })
+      expect(await monthsIn(made.sharded(until(5)))).toEqual([1, 4])
+    })
+
+    it('refuses other changes and a filled table in its way, and a rebalance warns before it removes periods', async () => {
+      const { sources, until } = await twoMonths()
+      const { events, notes } = until(5).tables
+      const earlier = { ...events, interval: { ...events.interval, from: '2019-01-01' } }
+      await expect(extend({ sources, tables: { events } })).rejects.toThrow('lacks the recorded table notes')
+      await expect(extend({ sources, tables: { events: earlier, notes } })).rejects.toThrow(
+        'change only the to',
+      )
+      await expect(extend(until(5, { ds2: await made.url() }))).rejects.toThrow('add a source with')
+
+      await runSql(made, sources.ds0, 'create table events_202003 as select * from events_202001')
+      await expect(extend(until(5))).rejects.toThrow(
+        'ds0.events_202003 is a new shard, but exists and has rows',
+      )
+      await runSql(made, sources.ds0, 'drop table events_202003')
+      await extend(until(5))
+
+      const warnings = []
+      await rebalance(until(3), { dryRun: true, onWarning: (each) => warnings.push(each) })
+      expect(warnings).toContainEqual(expect.stringContaining('events is recorded until 2020-05-01'))
+    })
+
+    it('warns at the start only of an interval that ends soon', async () => {
+      const warnings = warningsOf('FenbuLastPeriod')
+      const nowMs = Date.now()
+      const day = (offset) => new Date(nowMs + offset * 86_400_000).toISOString().slice(0, 10)
+      const entry = (unit, days) => ({ key: 'at', interval: { unit, from: day(-1), to: day(days) } })
+      const tables = { soon: entry('day', 14), later: entry('day', 16), monthly: entry('month', 64) }
+      await sql`select 1`.execute(made.sharded({ sources: await made.sources(1), tables }))
+      expect(warnings()).toEqual([expect.stringContaining(`soon has no period from ${day(14)} on`)])
+    })
+
+    if (engine === 'postgres') return
+
+    it('needs privileges on the databases only, and refuses an account from which the triggers are hidden', async () => {
+      const { sources, until } = await twoMonths()
+      const grant = async (privileges) => {
+        for (const url of Object.values(sources))
+          await runSql(
+            made,
+            url,
+            'create user if not exists keeper@localhost',
+            `grant ${privileges} on * to keeper@localhost`,
+          )
+      }
+      const options = until(5, {
+        ds0: sources.ds0.replace('root', 'keeper'),
+        ds1: sources.ds1.replace('root', 'keeper'),
+      })
+
+      await grant('select, insert, update, delete, create, drop, references')
+      await expect(extend(options)).rejects.toThrow('lacks TRIGGER')
+      await grant('trigger')
+      expect(await extend(options)).toMatchObject({ hasChanged: true })
+    })
+  })
+}

@@ -1,0 +1,4 @@
+import { insertGuards } from './insert-guards.ts'
+
+insertGuards('postgres')
+insertGuards('mariadb')

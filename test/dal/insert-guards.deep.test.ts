@@ -1,0 +1,3 @@
+import { insertGuards } from './insert-guards.ts'
+
+insertGuards('mysql')
