@@ -33,10 +33,10 @@ export async function node(args, killAt?) {
 const fenbu = (args, killAt?) => node(['dist/cli/main.js', 'dal', ...args], killAt)
 
 /** Writes a configuration, and returns a function that runs `fenbu dal` with it. */
-export function commandWith(made, options) {
+export function commandWith(made, options, command = 'dist/cli/main.js') {
   const file = join(made.directory, `${randomUUID()}.json`)
   writeFileSync(file, JSON.stringify(options))
-  return (args, killAt?) => fenbu([...args, '--config', file], killAt)
+  return (args, killAt?) => node([command, 'dal', ...args, '--config', file], killAt)
 }
 
 /** Runs code that has `db`, `Migrator` and `die`. */
