@@ -3,6 +3,8 @@ import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { Session } from '../../src/dal/engines/session.ts'
 import { dialect, route, sharded } from '../../src/dal/index.ts'
 import { startReplicatedMySql } from '../interop/mysql-failover.ts'
+import { startRealMariaDb } from '../interop/real-mariadb.ts'
+import { sharedMariaDb } from '../interop/shared-engines.ts'
 import { databases, failure, streamed } from './databases.ts'
 import { startRelay } from './relay.ts'
 
@@ -31,6 +33,14 @@ export function mysqlReplicas(engine) {
     const untilOnReplica = (db) => expect.poll(async () => (await read(db)).server).toBe('replica')
     const add = (db) => db.updateTable('counter').set({ n: sql`n + 1` }).execute()
 
+    /** The shared MariaDB has no binary log. The shared MySQL is recent enough to have GTIDs by default. */
+    async function withoutGtids() {
+      if (engine === 'MariaDB') return (await sharedMariaDb('debian')).url
+      const server = await startRealMariaDb('conda', ['--gtid-mode=OFF'])
+      made.onClose(() => server.stop())
+      return server.url
+    }
+
     async function setDelay(seconds) {
       await shared.replica.query('stop replica')
       await shared.replica.query(
@@ -52,7 +62,7 @@ export function mysqlReplicas(engine) {
       const set = await startReplicatedMySql(engine, { replication: 'asynchronous' })
       made.onClose(() => set.close())
       const [primary, replica] = set.servers
-      Object.assign(shared, { set, primary, replica, plainUrl: await made.url() })
+      Object.assign(shared, { set, primary, replica, plainUrl: await withoutGtids() })
       for (const statement of [
         'create table shop.counter (id integer primary key, n integer)',
         'insert into shop.counter values (1, 0)',
