@@ -109,7 +109,7 @@ const CAPABILITIES = [
     async check({ url, name }) {
       const { exitCode, stdout } = await fenbu('doctor', url, '--json', ...SLOW)
       expect(JSON.parse(stdout)[0].version).toMatch(
-        name === 'ZooKeeper' ? /3\./ : new RegExp(`${name}|Valkey|MariaDB`),
+        { ZooKeeper: /3\./, MySQL: /^\d+\.\d+\.\d+/ }[name] ?? new RegExp(`${name}|Valkey`),
       )
       expect(exitCode).toBe(EXIT.OK)
     },
