@@ -188,7 +188,30 @@ export function extension(engine) {
       expect(warnings()).toEqual([expect.stringContaining(`soon has no period from ${day(14)} on`)])
     })
 
-    if (engine === 'postgres') return
+    if (engine === 'postgres') {
+      it('copies grants and the owner, and warns of a publication', async () => {
+        const { sources, until } = await twoMonths()
+        const role = new URL(sources.ds1).pathname.slice(1)
+        await runSql(
+          made,
+          sources.ds1,
+          `create role ${role}_owner; create role ${role}_reader`,
+          `alter table events_202002 owner to ${role}_owner; grant select on events_202002 to ${role}_reader`,
+          'create publication changes for table events_202002',
+        )
+        const warnings = []
+        await extend(until(5), { onWarning: (each) => warnings.push(each) })
+        expect(warnings).toContainEqual(expect.stringContaining('events are not in the publication changes'))
+
+        const access = sql`select tableowner, has_table_privilege(${`${role}_reader`}, tablename::text, 'select') as reads
+          from pg_tables where tablename in ('events_202003', 'events_202004')`
+        for (const url of Object.values(sources))
+          expect((await access.execute(made.plain(url))).rows).toEqual([
+            { tableowner: `${role}_owner`, reads: true },
+          ])
+      })
+      return
+    }
 
     it('needs privileges on the databases only, and refuses an account from which the triggers are hidden', async () => {
       const { sources, until } = await twoMonths()
@@ -209,7 +232,25 @@ export function extension(engine) {
       await grant('select, insert, update, delete, create, drop, references')
       await expect(extend(options)).rejects.toThrow('lacks TRIGGER')
       await grant('trigger')
-      expect(await extend(options)).toMatchObject({ hasChanged: true })
+      await runSql(
+        made,
+        sources.ds1,
+        'create trigger positive before insert on events_202002 for each row set new.id = abs(new.id)',
+      )
+      // Only the MySQL of the tests has a binary log.
+      if (engine === 'mysql') {
+        await expect(extend(options, { dryRun: true })).rejects.toThrow(
+          'cannot create the triggers of the new',
+        )
+        await runSql(made, sources.ds0, 'set global log_bin_trust_function_creators = 1')
+      }
+
+      const warnings = []
+      expect(await extend(options, { onWarning: (each) => warnings.push(each) })).toMatchObject({
+        hasChanged: true,
+      })
+      expect(warnings).toContainEqual(expect.stringContaining('account of this command, keeper@localhost'))
+      await expect(rebalance(options, { guard: true, dryRun: true })).rejects.toThrow('grant it PROCESS')
     })
   })
 }

@@ -96,6 +96,12 @@ export function mysqlSessions(engine) {
         expect(await streamed(orders(db).limit(6))).toHaveLength(6)
       })
 
+      it('runs further statements on a connection whose stream was left', () =>
+        shared.admin.connection().execute(async (db) => {
+          for await (const _ of db.selectFrom('orders_0').selectAll().stream()) break
+          expect((await sql`select 1 as one`.execute(db)).rows).toEqual([{ one: 1 }])
+        }))
+
       it.each([
         ['verify', /as fenbu_key from/, (options) => verify(options)],
         [
@@ -144,7 +150,16 @@ export function mysqlSessions(engine) {
             await order(1, lastId).execute()
             expect(await referring.where('user_id', '=', 1).execute()).toEqual([{ ref: Number(insertId) }])
 
-            // An insert without a counter changes nothing, and a string is no call.
+            // An insert that generates no id changes nothing, and a string is no call.
+            await db
+              .insertInto('tickets')
+              .values({ id: 100n * insertId })
+              .execute()
+            await db
+              .insertInto('tickets')
+              .values({ id: 100n * insertId + 1n })
+              .returning('id')
+              .execute()
             await order(7, sql`length('last_insert_id()')`).execute()
             expect(await selectId(db)).toBe(insertId)
             for (const query of [

@@ -20,6 +20,7 @@ export class MysqlRows<Field, Row> {
   readonly #size: number
   readonly #rows: Row[] = []
   #hasEnded = false
+  #isClosed = false
   #queryError: unknown
   #connectionError: unknown
   #wake = (): void => {}
@@ -33,7 +34,7 @@ export class MysqlRows<Field, Row> {
       .query(options)
       .once('fields', (fields: Field[]) => (this.fields = fields))
       .on('result', (row: Row) => {
-        if (this.#rows.push(row) <= size) return
+        if (this.#isClosed || this.#rows.push(row) <= size) return
         connection.pause()
         this.#wake()
       })
@@ -68,8 +69,10 @@ export class MysqlRows<Field, Row> {
     return this.#rows.splice(0, this.#size)
   }
 
-  /** Stops watching the connection. */
+  /** Stops watching the connection. Rows that still arrive are discarded, so that a later statement can follow them. */
   close(): void {
+    this.#isClosed = true
+    if (this.isRunning) this.#connection.resume()
     this.#connection.off('error', this.#onConnectionError)
     this.#connection.stream.off('close', this.#onClose)
   }

@@ -96,6 +96,8 @@ class MysqlSession extends Session {
   readonly #connection: Connection
   readonly #zone: Zone
   readonly #onRelease: () => void
+  /** A consumer has left a stream before its end. The holder of the session may go on, but it does not return to the pool. */
+  #hasLeftStream = false
 
   constructor(connection: Connection, label: string, zone: Zone, onRelease = (): void => {}) {
     super(mysql, label)
@@ -146,7 +148,7 @@ class MysqlSession extends Session {
   /** The server sends the whole result; the only other way to stop it is to close the connection. */
   async #endStream(reader: MysqlRows<Field, ByteRow>): Promise<void> {
     if (this.isInTransaction) while (reader.isRunning) await reader.take()
-    else if (reader.isRunning) this.disconnect()
+    else if (reader.isRunning) this.#hasLeftStream = true
   }
 
   /**
@@ -163,11 +165,11 @@ class MysqlSession extends Session {
     try {
       yield* this.stream(statement, rows)
     } finally {
-      if (!this.isLost) await set(before.rows[0]!).catch(() => (this.isLost = true))
+      if (!this.isLost && !this.#hasLeftStream) await set(before.rows[0]!).catch(() => (this.isLost = true))
     }
   }
 
-  /** The driver's `destroy` closes only its half of the socket, so the server would go on waiting for it to read. */
+  /** The driver's `destroy` closes only its half of the socket, so the server would go on sending. */
   override disconnect(): void {
     this.isLost = true
     this.#connection.connection.stream.destroy()
@@ -215,6 +217,7 @@ class MysqlSession extends Session {
   }
 
   protected returnConnection(): void {
+    if (this.#hasLeftStream) this.disconnect()
     if (this.isLost || this.isInTransaction || this.isOnReadOnlyServer) this.#connection.destroy()
     else this.#connection.release()
     this.#onRelease()

@@ -3,13 +3,14 @@ import { intervalOf, isExtension, rulesOf, specOf, type Table } from '../core/in
 import type { CommandOptions } from './command.ts'
 import { incomplete, stepOf } from './ddl-journal.ts'
 import { Findings } from './findings.ts'
+import { lastPeriodWarnings } from './last-period.ts'
 import { describeLayout, type LayoutRecord, mismatch, readRecord, writeRecord } from './layout-record.ts'
 import { failed } from './move/engine.ts'
 import { discardExtension, EXTENSION_STEPS } from './move/extension-steps.ts'
 import type { Waiting } from './move/sources.ts'
 import { type Start, withLock } from './move/start.ts'
 import { once } from './move/steps.ts'
-import { TableMove } from './table-move.ts'
+import { newTableWarnings, TableMove } from './table-move.ts'
 
 export interface ExtendOptions extends Partial<Waiting> {
   /** Only run the checks, and list the new tables. */
@@ -45,12 +46,15 @@ export function extend(
   const run = async (start: Start): Promise<ExtendResult> => {
     const { sources, layout, records } = start
     const tables = tablesToExtend(start)
+    for (const warning of lastPeriodWarnings(layout, sources.flavor, Date.now())) onWarning(warning)
     if (!dryRun) await discardExtension(sources, records[0])
     if (tables.length === 0) return { hasChanged: false, tables: [] }
     onWarning(NEEDS_UPGRADE)
 
     const moves = tables.map((table) => new TableMove(sources, EXTENSION_STEPS, layout, table, records[0]))
     await plan(start, moves)
+    for (const warning of newTableWarnings(moves)) onWarning(warning)
+
     if (!dryRun) {
       await createTables(start, moves, onProgress).catch(async (error) => {
         // If this fails too, the next run does it.
@@ -112,6 +116,14 @@ async function plan({ sources, entries }: Start, moves: readonly TableMove[]): P
       await move.readColumns(false)
       await move.planTables(() => false, problems)
     })
+
+  const incompleteTables = moves.flatMap(({ newTables }) => newTables.filter((each) => each.needsCompletion))
+  for (const source of new Set(incompleteTables.map(({ shard }) => shard.source)))
+    await problems.collect(() =>
+      sources.use(source, async (session) =>
+        sources.engine.checkCreatesTriggers?.(session, 'of the new tables'),
+      ),
+    )
   if (problems.lines.length > 0) throw failed(problems.lines.join('\n'))
 }
 

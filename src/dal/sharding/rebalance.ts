@@ -25,7 +25,7 @@ import { isCorrected, MoveSteps, type OldLayout, oldLayoutOf, shardsIn } from '.
 import { undoMove } from './move/undo.ts'
 import { sourceWarnings, warningsAbout } from './move/warnings.ts'
 import { tableExists } from './own-tables.ts'
-import { TableMove } from './table-move.ts'
+import { newTableWarnings, TableMove } from './table-move.ts'
 
 export interface RebalanceProgress {
   readonly phase: 'copy' | 'verify' | 'clean'
@@ -52,7 +52,7 @@ export interface RebalanceOptions extends Partial<Waiting> {
   readonly guard?: boolean
   /** If it throws, the rebalance stops where it is, and the same call resumes. */
   readonly onProgress?: (progress: RebalanceProgress) => void
-  /** Called before the checks, for each part of the schema and each setting that may behave differently on several sources. */
+  /** Called before any row moves, for each part of the schema and each setting that may behave differently on several sources. */
   readonly onWarning?: (warning: string) => void
   /** Called for each reason for which the command is refused, before it fails. */
   readonly onProblem?: (problem: string) => void
@@ -162,20 +162,16 @@ class Rebalance {
     if (guard || (guard === false && !isDone))
       for (const warning of await guardWarnings(this.#sources, this.#layout, guard)) onWarning(warning)
     const guarded = guard ? this.#recordedPart() : undefined
-    if (isDone && guarded && !isDryRun) await replaceGuards(this.#sources, guarded)
+    if (isDone && guarded) {
+      await this.#checkPrivileges(guarded)
+      this.#refuseProblems()
+      if (!isDryRun) await replaceGuards(this.#sources, guarded)
+    }
     if (isDone) return { hasChanged: false, tables: [] }
 
     const unfinished = this.#entries.find((entry) => entry.state === 'started')
     if (unfinished) throw incomplete(unfinished, '')
-    for (const source of this.#sources.names.keys())
-      await this.#problems.collect(() =>
-        this.#sources.use(source, (session) =>
-          this.#sources.engine.checkPrivileges(session, [
-            ...this.#fencedIn(source),
-            ...(guarded ? guardedTablesIn(guarded, source) : []),
-          ]),
-        ),
-      )
+    await this.#checkPrivileges(guarded)
     if (!isDryRun) this.#refuseProblems()
 
     const isResumed = state === 'cleaning' || target?.run === 'forward'
@@ -188,6 +184,7 @@ class Rebalance {
     if (isDryRun || !isResumed) {
       await this.#check(() => this.#sources.drainPrepared([...sources.keys()]))
       await this.#plan(state === 'cleaning', isDryRun)
+      for (const warning of newTableWarnings(this.#moves)) onWarning(warning)
     }
     if (isDryRun) return this.#result()
 
@@ -203,6 +200,18 @@ class Rebalance {
       unlock?.()
     }
     return this.#result()
+  }
+
+  async #checkPrivileges(guarded: Layout | undefined): Promise<void> {
+    for (const source of this.#sources.names.keys())
+      await this.#problems.collect(() =>
+        this.#sources.use(source, (session) =>
+          this.#sources.engine.checkPrivileges(session, [
+            ...this.#fencedIn(source),
+            ...(guarded ? guardedTablesIn(guarded, source) : []),
+          ]),
+        ),
+      )
   }
 
   /** The new layout without the tables that only the next start of the application will check and record. */

@@ -104,11 +104,11 @@ export class ShardRouter implements Router {
       query.query.kind === 'SelectQueryNode' && !query[COMPILED]?.hint && this.planner.templateOf(query)
     const known =
       template && this.#lookups.find(template, this.#catalog.catalog, this.cluster.engine.name as Flavor)
-    if (!known) return this.#planAndExecute(connection, query)
+    if (!known || this.#sessionValues.needsCheck(connection, query))
+      return this.#planAndExecute(connection, query)
 
     // A lookup by key that was planned before needs no new plan.
     const { analysis, shard, statement } = known
-    this.#sessionValues.check(connection, shard.source, query)
     const access = this.cluster.replicas[shard.source]
       ? this.planner.accessOf({ analysis, hint: undefined }, shard.source)
       : {}
@@ -226,7 +226,8 @@ export class ShardRouter implements Router {
     const { query, plan, analysis, hint } = planned
     const template = plan.type === 'single' && !hint && this.planner.templateOf(query)
     if (template) this.#lookups.add(template, analysis)
-    this.#checkSessionValues(connection, planned)
+    if (this.#sessionValues.needsCheck(connection, planned.query))
+      await this.#checkSessionValues(connection, planned)
 
     try {
       if (plan.type === 'merge') return await this.merges.execute(connection, planned as MergePlanned)
@@ -245,7 +246,8 @@ export class ShardRouter implements Router {
     const { plan } = planned
     const canStream = plan.type === 'single' || (plan.type === 'merge' && !plan.merge.grouping)
     if (!canStream) return yield await this.#executePlan(connection, planned)
-    this.#checkSessionValues(connection, planned)
+    if (this.#sessionValues.needsCheck(connection, planned.query))
+      await this.#checkSessionValues(connection, planned)
 
     try {
       yield* plan.type === 'single'
@@ -256,13 +258,12 @@ export class ShardRouter implements Router {
     }
   }
 
-  #checkSessionValues(connection: Connection, { plan, query }: Planned): void {
-    if (plan.type === 'single') {
-      this.#sessionValues.check(connection, sourceOfSingle(connection, plan, plan.unit), query)
-      return
-    }
-    for (const { source } of plan.type === 'merge' ? plan.shards : plan.units)
-      this.#sessionValues.check(connection, source, query)
+  #checkSessionValues(connection: Connection, { plan, query }: Planned): Promise<void> {
+    if (plan.type === 'single')
+      return this.#sessionValues.check(connection, [sourceOfSingle(connection, plan, plan.unit)], query)
+
+    const sources = (plan.type === 'merge' ? plan.shards : plan.units).map(({ source }) => source)
+    return this.#sessionValues.check(connection, sources, query)
   }
 
   /** Puts the error of a plan into the terms of the logical tables. */

@@ -523,3 +523,8 @@ export class TableMove {
     return this.#sources.labelOf(this.table.name, shard)
   }
 }
+
+/** The ways in which the planned tables will differ from their models. Equal ones are given once. */
+export function newTableWarnings(moves: readonly TableMove[]): Set<string> {
+  return new Set(moves.flatMap(({ newTables }) => newTables.flatMap(({ warnings }) => warnings)))
+}

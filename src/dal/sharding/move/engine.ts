@@ -12,6 +12,8 @@ export const FENCED = 'fenbu: this table is being rebalanced; wait for fenbu dal
 export const GUARD = 'fenbu_guard_'
 /** A table that exists only while privileges are checked. */
 export const PROBE = 'fenbu_probe'
+/** The quote around a block of statements in a `Definition`. The names in it get the suffix of a new table, as those outside do. */
+export const BLOCK_QUOTE = '$fenbu$'
 const REHEARSAL = 'fenbu_rehearsal'
 /** Longest wait of one attempt for a lock. PostgreSQL cancels an autovacuum that holds the lock after one second. */
 export const LOCK_ATTEMPT_SECONDS = 2
@@ -39,6 +41,8 @@ export interface MoveEngine {
   checkPrivileges(session: Session, tables: readonly string[]): Promise<void>
   /** Fails if the catalog hides triggers from the session. `checkPrivileges` implies this check. */
   checkSeesTriggers?(session: Session): Promise<void>
+  /** Fails unless the session can create a trigger. Only for an engine that needs more for that than the table. */
+  checkCreatesTriggers?(session: Session, purpose: string): Promise<void>
   /** Fails if the session may not see all rows of the table. */
   checkRead?(session: Session, table: string): Promise<void>
   /** Fails if the cleanup could not delete rows from the table. */
@@ -148,6 +152,8 @@ export interface Definition {
   readonly prerequisites?: readonly Prerequisite[]
   /** A property that the statements would not reproduce. */
   readonly obstacle?: string | undefined
+  /** Differences that the new table will have, and that do not prevent its use. Each continues the words "the new tables". */
+  readonly differences?: readonly string[]
   /** Conditions for rows that the new table would not take unchanged. */
   readonly refusedRows: readonly {
     readonly condition: string

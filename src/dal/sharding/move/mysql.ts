@@ -55,7 +55,7 @@ from information_schema.key_column_usage k
 where k.referenced_table_name is not null and database() in (k.table_schema, k.referenced_table_schema)
 order by k.ordinal_position`
 
-const TRIGGERS = `select event_object_table, trigger_name, event_manipulation, action_timing from information_schema.triggers
+const TRIGGERS = `select event_object_table, trigger_name, event_manipulation, action_timing, definer from information_schema.triggers
 where trigger_schema = database() order by action_order`
 
 const NAMES = `select constraint_name from information_schema.table_constraints
@@ -129,14 +129,17 @@ export const mysqlMoves: MoveEngine = {
       session.scalar('select count(*) from information_schema.innodb_trx'),
     )
     await checkAction(session, 'list prepared transactions', () => this.preparedTransactions(session))
+    await this.checkCreatesTriggers!(session, 'that refuse writes during the move')
+  },
 
+  async checkCreatesTriggers(session, purpose) {
     const drop = `drop table if exists ${PROBE}`
     await checkPrivilege(session, 'change tables', 'grant it all privileges on the database', () =>
       runAll(session, [drop, `create table ${PROBE} (id integer primary key)`, `delete from ${PROBE}`]),
     )
     await checkPrivilege(
       session,
-      'create the triggers that refuse writes during the move',
+      `create the triggers ${purpose}`,
       'grant it TRIGGER and, with a binary log, set log_bin_trust_function_creators = 1 or grant it SUPER',
       () => this.fence(session, PROBE),
     ).finally(() => runAll(session, [drop]))
@@ -286,8 +289,15 @@ async function definitionOf(session: Session, table: string): Promise<Definition
     .replace(quote(table), PROBE)
     .replace(/,\n {2}CONSTRAINT `(?:[^`]|``)*` FOREIGN KEY .*?(?=,?\n)/g, '')
   const sql = `select column_name from information_schema.columns where table_schema = database() and table_name = ? and data_type = 'json'`
+  const account = String(await session.scalar('select current_user()'))
+  const hasOtherDefiner = triggers.some(([, , , , definer]) => definer !== account)
   return {
     create: [create],
+    differences: hasOtherDefiner
+      ? [
+          `get triggers whose definer is the account of this command, ${account}, so writes to them fail if it is dropped; keep it, or run the command as the present definer`,
+        ]
+      : [],
     complete,
     foreignKeys: [],
     probe,

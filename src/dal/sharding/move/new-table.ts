@@ -3,6 +3,7 @@ import { actualName, type Shard } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'
 import { tableExists } from '../own-tables.ts'
 import {
+  BLOCK_QUOTE,
   type Definition,
   failed,
   type Index,
@@ -47,6 +48,16 @@ export class NewTable {
 
   get prerequisites(): readonly Prerequisite[] {
     return this.#model.definition.prerequisites ?? []
+  }
+
+  get warnings(): string[] {
+    const { table, definition } = this.#model
+    return (definition.differences ?? []).map((difference) => `the new tables of ${table} ${difference}`)
+  }
+
+  /** True if the table needs statements after its creation. On MySQL, those create triggers. */
+  get needsCompletion(): boolean {
+    return this.#model.definition.complete.length > 0
   }
 
   /** True if every unique index has this column. */
@@ -132,6 +143,8 @@ export class NewTable {
 
     return mapSql(sql, this.#sources.flavor, (span, kind) => {
       if (kind === 'identifier') return rename(span)
+      if (kind === 'string' && span.startsWith(BLOCK_QUOTE))
+        return BLOCK_QUOTE + this.#renamed(span.slice(BLOCK_QUOTE.length, -BLOCK_QUOTE.length)) + BLOCK_QUOTE
       return kind === 'code' ? span.replace(/[\w$\x80-\uffff]+/g, rename) : span
     })
   }

@@ -1,7 +1,7 @@
 // PostgreSQL has no SHOW CREATE TABLE, so the statements are assembled from its catalog. Deparsing in "pretty" form leaves
 // out the schema, which may differ between sources.
 import { quoted, type Session } from '../../engines/session.ts'
-import { type Definition, FENCE, GUARD, runAll, textRows } from './engine.ts'
+import { BLOCK_QUOTE, type Definition, FENCE, GUARD, runAll, textRows } from './engine.ts'
 import { prerequisitesOf } from './postgres-prerequisites.ts'
 
 const TABLE = `select case relpersistence when 'u' then 'unlogged ' end, ' with (' || array_to_string(reloptions, ', ') || ')',
@@ -78,6 +78,9 @@ where c.oid in (select to_regclass(unnest($1::text[]))) and grantee <> relowner
 union all select pg_get_userbyid(relowner), format('alter table %s owner to %s', oid::regclass, relowner::regrole) from pg_class
 where oid = to_regclass(($1::text[])[1]) and pg_get_userbyid(relowner) <> current_user`
 
+/** A publication of all tables or of a schema has no such rows, and includes new tables by itself. */
+const PUBLICATIONS = `select pubname from pg_publication_rel join pg_publication p on p.oid = prpubid where prrelid = to_regclass($1)`
+
 const ENUMS = `select t.oid::regtype, coalesce((select string_agg(quote_literal(enumlabel), ', ' order by enumsortorder)
   from pg_enum where enumtypid = t.oid), '')
 from pg_type t where typtype = 'e' and pg_type_is_visible(t.oid)`
@@ -131,6 +134,9 @@ export async function definitionOf(session: Session, name: string): Promise<Defi
     ],
     prerequisites: await prerequisitesOf(session, name),
     obstacle: obstacle || undefined,
+    differences: (await read(PUBLICATIONS)).map(
+      ([publication]) => `are not in the publication ${publication}; add them with alter publication`,
+    ),
     refusedRows: [
       // A check that calls now(), or a function that was replaced, can fail for a row that once passed it.
       ...constraints.flatMap(([constraint, , , check]) =>
@@ -148,7 +154,7 @@ export async function definitionOf(session: Session, name: string): Promise<Defi
 /** The server of a new source may have other roles. */
 function ifRoleExists([role, sql]: readonly string[]): string {
   if (!role) return sql!
-  return `do $fenbu$ begin if to_regrole(${literal(quote(role))}) is not null then ${sql}; end if; end $fenbu$`
+  return `do ${BLOCK_QUOTE} begin if to_regrole(${literal(quote(role))}) is not null then ${sql}; end if; end ${BLOCK_QUOTE}`
 }
 
 /** Labels are added in raw SQL, which the journal of schema changes lacks. Fails if a table uses a type that differs. */
