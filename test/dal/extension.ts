@@ -189,6 +189,26 @@ export function extension(engine) {
     })
 
     if (engine === 'postgres') {
+      it('gives all privileges to an owner that may not own the new tables', async () => {
+        const { sources, until } = await twoMonths()
+        const role = new URL(sources.ds1).pathname.slice(1)
+        await runSql(
+          made,
+          sources.ds1,
+          `create role ${role}_owner; create role ${role} login in role ${role}_owner`,
+          `alter table events_202002 owner to ${role}_owner; alter table notes_202002 owner to ${role}`,
+        )
+        await runSql(
+          made,
+          sources.ds0,
+          `grant create on schema public to ${role}; grant all on all tables in schema public to ${role}`,
+        )
+        await extend(until(4, { ds0: Object.assign(new URL(sources.ds0), { username: role }) }))
+
+        const access = sql`select has_table_privilege(${`${role}_owner`}, 'events_202003', 'insert') as writes`
+        expect((await access.execute(made.plain(sources.ds0))).rows).toEqual([{ writes: true }])
+      })
+
       it('copies grants and the owner, and warns of a publication', async () => {
         const { sources, until } = await twoMonths()
         const role = new URL(sources.ds1).pathname.slice(1)

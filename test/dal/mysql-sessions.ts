@@ -151,14 +151,12 @@ export function mysqlSessions(engine) {
             expect(await referring.where('user_id', '=', 1).execute()).toEqual([{ ref: Number(insertId) }])
 
             // An insert that generates no id changes nothing, and a string is no call.
+            const given = 100n * insertId
+            await sql`insert into ${sql.table('tickets')} (id) values (${given})`.execute(db)
             await db
               .insertInto('tickets')
-              .values({ id: 100n * insertId })
-              .execute()
-            await db
-              .insertInto('tickets')
-              .values({ id: 100n * insertId + 1n })
-              .returning('id')
+              .values({ id: given })
+              .onDuplicateKeyUpdate({ title: 'b' })
               .execute()
             await order(7, sql`length('last_insert_id()')`).execute()
             expect(await selectId(db)).toBe(insertId)
@@ -183,6 +181,18 @@ export function mysqlSessions(engine) {
             expect(await selectId(db)).toBe(500n)
           }),
       )
+
+      it('follows an id that an expression leaves to the counter, and warns if returning hides the id', async () => {
+        const warnings = warningsOf('FenbuSessionValue')
+        await shared.db.transaction().execute(async (tx) => {
+          const { insertId } = await add(tx, 'invoices').executeTakeFirst()
+          await tx.insertInto('tickets').values({ id: sql`nullif(1, 1)` }).execute()
+          expect(await failure(() => selectId(tx))).toMatchObject(REFUSED)
+          await add(tx, 'invoices').returning('title').execute()
+          expect(await selectId(tx)).toBe(insertId + 1n)
+        })
+        expect(warnings()).toEqual([expect.stringContaining('last_insert_id() is read in ds0')])
+      })
 
       it('warns of row_count() in a transaction that has used another source', async () => {
         const warnings = warningsOf('FenbuSessionValue')

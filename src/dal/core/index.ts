@@ -41,7 +41,7 @@ export {
 export type { EngineName, EngineRules } from './engine-rules.ts'
 export { DAL_ERRORS, type DalErrorCode, dalError, STALE_INSERT } from './errors.ts'
 export { isPagedByRelevance } from './full-text.ts'
-export { columnIndex, countDefaults, entriesOf, isDefault, withIds, withRows } from './insert.ts'
+export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type IntegerRange, integerChangeOf, integerRangeOf } from './integer-types.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
 export { type KeySet, keySetOf } from './key-sets.ts'

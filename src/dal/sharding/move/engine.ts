@@ -12,7 +12,7 @@ export const FENCED = 'fenbu: this table is being rebalanced; wait for fenbu dal
 export const GUARD = 'fenbu_guard_'
 /** A table that exists only while privileges are checked. */
 export const PROBE = 'fenbu_probe'
-/** The quote around a block of statements in a `Definition`. The names in it get the suffix of a new table, as those outside do. */
+/** The quote around the blocks of a `Definition` that give grants and the owner. Their table gets the suffix of a new one. */
 export const BLOCK_QUOTE = '$fenbu$'
 const REHEARSAL = 'fenbu_rehearsal'
 /** Longest wait of one attempt for a lock. PostgreSQL cancels an autovacuum that holds the lock after one second. */

@@ -17,6 +17,8 @@ import { once, type StepNames } from './steps.ts'
 
 /** PostgreSQL truncates longer names. */
 const NAME_LENGTH_MAX = 63
+/** The table or sequence of a `grant` or an `alter table`. A role may have the same name, and must keep it. */
+const OBJECT_OF_ACCESS = /(?<= (?:on|table) )("?)[\p{L}\p{N}_$]+\1(?= )/gu
 
 /** An existing actual table, as the model for new ones. */
 export interface Model {
@@ -143,8 +145,7 @@ export class NewTable {
 
     return mapSql(sql, this.#sources.flavor, (span, kind) => {
       if (kind === 'identifier') return rename(span)
-      if (kind === 'string' && span.startsWith(BLOCK_QUOTE))
-        return BLOCK_QUOTE + this.#renamed(span.slice(BLOCK_QUOTE.length, -BLOCK_QUOTE.length)) + BLOCK_QUOTE
+      if (kind === 'string' && span.startsWith(BLOCK_QUOTE)) return span.replace(OBJECT_OF_ACCESS, rename)
       return kind === 'code' ? span.replace(/[\w$\x80-\uffff]+/g, rename) : span
     })
   }

@@ -69,13 +69,17 @@ union select 2, format('do %L', format('begin if to_regprocedure(%L) is null the
 from needs join pg_proc p on (refclassid, refobjid) = ('pg_proc'::regclass, p.oid)
 where extname is null and prokind = 'f' and not prosecdef and proname <> '${FENCE}' and not starts_with(proname, '${GUARD}') order by 1`
 
-/** Roles and statements for the grants on a table, its columns and its sequences, and for an owner other than the session's role. */
+/**
+ * Roles and statements for the grants on a table, its columns and its sequences, and for an owner other than the session's role.
+ * A role without CREATE on the schema cannot become an owner, so it gets all privileges instead.
+ */
 const ACCESS = `select pg_get_userbyid(nullif(grantee, 0)), format('grant %s%s on %s to %s%s', privilege_type, ' (' || quote_ident(attname) || ')',
   c.oid::regclass, case grantee when 0 then 'public' else grantee::regrole::text end, case when is_grantable then ' with grant option' end)
 from pg_class c, lateral (select null::name, relacl union all select attname, attacl from pg_attribute
   where attrelid = c.oid and not attisdropped) l (attname, acl), aclexplode(acl)
 where c.oid in (select to_regclass(unnest($1::text[]))) and grantee <> relowner
-union all select pg_get_userbyid(relowner), format('alter table %s owner to %s', oid::regclass, relowner::regrole) from pg_class
+union all select pg_get_userbyid(relowner), format(
+  'begin alter table %1$s owner to %2$s; exception when insufficient_privilege then grant all on %1$s to %2$s; end', oid::regclass, relowner::regrole) from pg_class
 where oid = to_regclass(($1::text[])[1]) and pg_get_userbyid(relowner) <> current_user`
 
 /** A publication of all tables or of a schema has no such rows, and includes new tables by itself. */
