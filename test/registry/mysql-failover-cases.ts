@@ -22,7 +22,8 @@ export function itKeepsListsWhileCommitsStall(engine) {
     expect((await watch.ready(PATIENT)).instances).toEqual([instance])
 
     await servers.stopReplication()
-    await until(() => watch.current.source !== 'live' || watch.current.instances.length === 0)
+    // An empty list is also kept for a moment, so the test waits until the read has failed.
+    await until(() => consumer.status().problem !== undefined || watch.current.instances.length === 0)
     expect(watch.current).toMatchObject({ source: 'kept', instances: [instance] })
 
     await servers.crashAndPromote()

@@ -4,8 +4,12 @@ import { randomPlan, Simulation, shortfallsOf, Tally } from '../../../sim/simula
 import { effort, firstSeed } from '../../effort.ts'
 
 const SEEDS = Math.ceil(1_200 * effort)
+/** The deep run has four times the seeds of the gate, which take longer than the default limit. */
+const TIMEOUT_MS = SEEDS * 1_000
 
-it('each effect remains once or is undone, with faults, signals and cancellations at every write', () => {
+it('each effect remains once or is undone, with faults, signals and cancellations at every write', {
+  timeout: TIMEOUT_MS,
+}, () => {
   const tally = new Tally(workflowModel)
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = new Simulation(workflowModel, randomPlan(workflowModel, 'swarm', seed)).run()
