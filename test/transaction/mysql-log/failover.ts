@@ -56,7 +56,8 @@ export async function untilRecovered({ urls }): Promise<void> {
 
 export function itSurvivesFailovers(engine: ReplicatedEngine): void {
   it('follows a switchover, and relies on no write to the demoted primary', async () => {
-    const bank = await startReplicatedBank(engine)
+    // Without its replica, a semi-synchronous primary would let each write time out instead of committing it.
+    const bank = await startReplicatedBank(engine, { replication: 'asynchronous' })
     const { servers, urls, ask } = bank
     const [{ port }] = await ask('select @@port as port')
     const survivor = await startRecovery(bank)
@@ -83,7 +84,10 @@ export function itSurvivesFailovers(engine: ReplicatedEngine): void {
       'the decision of a saga that only the new primary has': () => roots[3].sagas.decide('a/1/5', 'cancel'),
     }
     for (const [what, write] of Object.entries(writes)) {
-      await expect(write(), what).rejects.toMatchObject({ outcome: 'unknown' })
+      await expect(write(), what).rejects.toMatchObject({
+        outcome: 'unknown',
+        message: expect.stringContaining('was not confirmed'),
+      })
       expect(await write(), what).toBeTruthy()
     }
     const view = await viewOf(urls.right)
