@@ -206,9 +206,9 @@ export function insertGuards(engine) {
       const { optionsOf } = await oneSource({
         orders: { key: 'k', shard: (key, shards) => Number(key) % shards },
       })
-      const warnings = []
-      await rebalance(optionsOf(2), { guard: true, dryRun: true, onWarning: (each) => warnings.push(each) })
-      expect(warnings).toContainEqual(expect.stringContaining('orders gets no guard'))
+      const notes = []
+      await rebalance(optionsOf(2), { guard: true, dryRun: true, onNote: (each) => notes.push(each) })
+      expect(notes).toContainEqual(expect.stringContaining('orders gets no guard'))
       expect(await unguard(optionsOf(1))).toEqual([])
     })
 
@@ -216,7 +216,7 @@ export function insertGuards(engine) {
       const { sources, optionsOf } = await oneSource({ orders: { key: 'k' } })
       const [two, three] = [2, 3].map((count) => commandWith(made, optionsOf(count)))
       const first = made.plain(sources.ds0)
-      expect((await two(['rebalance', '--dry-run'])).stdout).toContain('warning: without --guard, a process')
+      expect((await two(['rebalance', '--dry-run'])).stdout).toContain('note: without --guard, a process')
 
       expect(await two(['rebalance', '--guard'], /clean +\[/)).toMatchObject({ signal: 'SIGKILL' })
       const { stdout } = await two(['rebalance', '--guard'])

@@ -7,7 +7,7 @@ import { tryFileLock } from '../shards/file-lock.ts'
 import { type CommandOptions, isDriverError } from './command.ts'
 import { applyChange, createSteps, type Entry, incomplete } from './ddl-journal.ts'
 import { Findings } from './findings.ts'
-import { guardedTablesIn, guardWarnings, replaceGuards } from './guard/insert-guards.ts'
+import { guardedTablesIn, guardNotes, replaceGuards } from './guard/insert-guards.ts'
 import { type LayoutRecord, RECHECK_MS, readRecord, type Target, writeRecord } from './layout-record.ts'
 import { cleanUp } from './move/cleanup.ts'
 import { checkCorrections } from './move/correction-checks.ts'
@@ -48,8 +48,10 @@ export interface RebalanceResult {
 export interface RebalanceOptions extends Partial<Waiting> {
   /** Only run the checks, and count the rows that would move. */
   readonly dryRun?: boolean
-  /** Whether the tables get insert guards, also if the layout is unchanged. `adopt` offers no choice, and so gives no warning. */
+  /** Whether the tables get insert guards, also if the layout is unchanged. */
   readonly guard?: boolean
+  /** Called for each limit of the guards, or of their absence. Every rebalance has some, and scripts expect a clean one to have no warnings. */
+  readonly onNote?: (note: string) => void
   /** If it throws, the rebalance stops where it is, and the same call resumes. */
   readonly onProgress?: (progress: RebalanceProgress) => void
   /** Called before any row moves, for each part of the schema and each setting that may behave differently on several sources. */
@@ -70,7 +72,8 @@ export function rebalance(
   options: CommandOptions,
   {
     dryRun = false,
-    guard,
+    guard = false,
+    onNote = () => {},
     onProgress = () => {},
     onWarning = () => {},
     onProblem,
@@ -78,7 +81,12 @@ export function rebalance(
   }: RebalanceOptions = {},
 ): Promise<RebalanceResult> {
   return withLock(options, waiting, async (start) =>
-    new Rebalance(start, await targetOf(start), onProgress, onProblem).run(dryRun, guard, onWarning),
+    new Rebalance(start, await targetOf(start), onProgress, onProblem).run({
+      dryRun,
+      guard,
+      onWarning,
+      onNote,
+    }),
   )
 }
 
@@ -140,11 +148,14 @@ class Rebalance {
     )
   }
 
-  async run(
-    isDryRun: boolean,
-    guard: boolean | undefined,
-    onWarning: (warning: string) => void,
-  ): Promise<RebalanceResult> {
+  async run({
+    dryRun: isDryRun,
+    guard,
+    onWarning,
+    onNote,
+  }: Required<
+    Pick<RebalanceOptions, 'dryRun' | 'guard' | 'onWarning' | 'onNote'>
+  >): Promise<RebalanceResult> {
     const { state, sources, tables, target } = this.#old
     const isSame =
       sources.length === this.#target.sources.length &&
@@ -159,8 +170,8 @@ class Rebalance {
       for (const warning of await sourceWarnings(this.#sources, this.#old, this.#layout)) onWarning(warning)
     }
 
-    if (guard || (guard === false && !isDone))
-      for (const warning of await guardWarnings(this.#sources, this.#layout, guard)) onWarning(warning)
+    if (guard || !isDone)
+      for (const note of await guardNotes(this.#sources, this.#layout, guard)) onNote(note)
     const guarded = guard ? this.#recordedPart() : undefined
     if (isDone && guarded) {
       await this.#checkPrivileges(guarded)

@@ -70,7 +70,7 @@ export function guardedTablesIn(layout: Layout, source: number): string[] {
 }
 
 /** Says what a process with the old layout can still do after the rebalance. Fails if the engine has no guards. */
-export async function guardWarnings(
+export async function guardNotes(
   sources: MoveSources,
   layout: Layout,
   isGuarded: boolean,
@@ -88,7 +88,7 @@ export async function guardWarnings(
     ]
 
   const tables = [...layout.tables.values()]
-  const warnings = tables
+  const notes = tables
     .filter((table) => table.type === 'sharded' && table.algorithm.spec.type === 'function')
     .map(
       ({ name }) =>
@@ -96,17 +96,17 @@ export async function guardWarnings(
     )
 
   const hasCopies = tables.some(({ type }) => type === 'broadcast')
-  warnings.push(
+  notes.push(
     `the guard refuses only inserts into sharded tables: a late read, update or delete can still miss the moved rows${hasCopies ? ', and a late write to a broadcast table its new copies' : ''}`,
   )
 
   for (const [source, name] of engine.hasDefiners ? sources.names.entries() : []) {
     if (guardedTablesIn(layout, source).length === 0) continue
-    warnings.push(
+    notes.push(
       `the guard in ${name} has the definer ${await accountIn(sources, source)}, and every insert fails if that account is dropped or loses TRIGGER or SELECT; run fenbu dal unguard before that`,
     )
   }
-  return warnings
+  return notes
 }
 
 function guardedShardsIn(

@@ -208,9 +208,11 @@ async function rebalanceShards(flags: Flags): Promise<void> {
   const { config, json, dryRun, guard = false } = flags
   const { rebalance } = await import('../../../dal/internal.ts')
   const options = await readConfig(config)
-  const result = await withFindings(flags, (reporting) => rebalance(options, { ...reporting, guard }))
+  const notes: string[] = []
+  const onNote = (note: string): unknown => (json ? notes.push(note) : print(`note: ${note}`))
+  const result = await withFindings(flags, (reporting) => rebalance(options, { ...reporting, guard, onNote }))
 
-  if (json) return printJson(result)
+  if (json) return printJson({ ...result, notes })
   if (guard && !dryRun)
     print('The hashed and ranged tables are guarded. Run fenbu dal unguard once the old processes are gone.')
   if (!result.hasChanged) return void print('The databases already have this layout.')
