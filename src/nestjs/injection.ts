@@ -13,7 +13,7 @@ export const FENBU_OUTBOX = 'fenbu:outbox'
 export const FENBU_INBOX = 'fenbu:inbox'
 /** Token of `app.transactions`. */
 export const FENBU_TRANSACTIONS = 'fenbu:transactions'
-/** Token of the `Workflows` of the root module. Experimental. */
+/** Token of the `Workflows` of the root module. */
 export const FENBU_WORKFLOWS = 'fenbu:workflows'
 
 /** Token of a number that differs for each module of `forFeature`. */
@@ -100,7 +100,7 @@ export function InjectInbox(): Injection {
   return Inject(FENBU_INBOX)
 }
 
-/** Injects `Workflows` in any module, if the root module has the option `workflows`. Experimental. */
+/** Injects `OpenedWorkflows` in any module, if the root module has the option `workflows`. */
 export function InjectWorkflows(): Injection {
   return Inject(FENBU_WORKFLOWS)
 }

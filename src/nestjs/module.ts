@@ -35,7 +35,7 @@ export interface FenbuModuleOptions extends ConnectOptions {
    * `@Consume`, `@Subscribe` or `@Schedule`, and executes no workflow. Default true.
    */
   readonly serve?: boolean | undefined
-  /** Opens `Workflows` for `@InjectWorkflows` and `@Schedule`. With this option, an application needs no URL. Experimental. */
+  /** Opens `Workflows` for `@InjectWorkflows` and `@Schedule`. With this option, an application needs no URL. */
   readonly workflows?: FenbuWorkflowsOptions | undefined
 }
 

@@ -1,4 +1,4 @@
-import type { Workflows, WorkflowsOptions } from '../workflow/index.ts'
+import type { OpenedWorkflows, Workflows, WorkflowsOptions } from '../workflow/index.ts'
 
 /** Workflows whose clock a test can move forward. */
 export interface TestWorkflows<Client = unknown> extends Workflows<Client> {
@@ -12,12 +12,12 @@ export interface TestWorkflows<Client = unknown> extends Workflows<Client> {
 /**
  * Like `openWorkflows` of `fenbu/workflow`, for tests. The function is replayed after every operation, which exposes code that is not
  * deterministic. Each step that succeeds runs a second time, as after a crash, which exposes steps that are not idempotent. Schedules
- * do not catch up on earlier ticks, and finished runs are kept unless `retentionMs` is given. Experimental.
+ * do not catch up on earlier ticks, and finished runs are kept unless `retentionMs` is given.
  */
 export async function testWorkflows<Client extends object>(
   client: Client,
   options: WorkflowsOptions = {},
-): Promise<TestWorkflows<Client>> {
+): Promise<OpenedWorkflows<Client> & TestWorkflows<Client>> {
   const { openSkippingTime } = await import('../workflow/internal.ts')
   return openSkippingTime(client, options, true)
 }

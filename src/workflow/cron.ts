@@ -1,5 +1,6 @@
 import { Cron } from 'croner'
-import { invalidOption } from '../platform/base/index.ts'
+import { invalidOption, shown } from '../platform/base/index.ts'
+import { warnAtStart } from '../platform/telemetry/index.ts'
 import type { NextTick } from './core/index.ts'
 
 const EXPRESSION = 'a cron expression of five fields, or six with the seconds first, such as "0 3 * * *"'
@@ -10,6 +11,9 @@ const EXPRESSION = 'a cron expression of five fields, or six with the seconds fi
  */
 const SYNTAX = { mode: '5-or-6-parts', sloppyRanges: true, fixedTimeRule: 'no-wildcard' } as const
 
+/** `Intl` accepts some abbreviations, each for one zone: `BST` for Bangladesh, and `CST` for Chicago. Those left out have one meaning. */
+const ABBREVIATION = /^(?!GMT|UCT|[CEMW]ET)[A-Z]{2}T$/i
+
 /** Parses a cron expression. Throws `OPTION_INVALID`, also for one that never matches, such as that of 30 February. */
 export function parseCron(where: string, expression: string, timeZone: string, nowMs: number): NextTick {
   try {
@@ -17,6 +21,8 @@ export function parseCron(where: string, expression: string, timeZone: string, n
   } catch {
     throw invalidOption(where, 'timeZone', timeZone, 'an IANA time zone, such as Asia/Shanghai')
   }
+
+  if (ABBREVIATION.test(timeZone)) warnOfAbbreviation(where, timeZone, nowMs)
 
   // Croner would take a text with a colon for the date of a single run.
   if (typeof expression !== 'string' || expression.includes(':'))
@@ -31,6 +37,15 @@ export function parseCron(where: string, expression: string, timeZone: string, n
   } catch (error) {
     throw invalidOption(where, 'cron', expression, `${EXPRESSION} (${(error as Error).message})`)
   }
+}
+
+function warnOfAbbreviation(where: string, timeZone: string, nowMs: number): void {
+  const format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
+  const offset = format.formatToParts(nowMs).find(({ type }) => type === 'timeZoneName')?.value
+  warnAtStart(
+    `${where}: the timeZone ${shown(timeZone)} is an abbreviation, and means ${format.resolvedOptions().timeZone}, which is now ${offset}: name the zone by its city, such as Europe/London or Asia/Shanghai`,
+    'FenbuWorkflow',
+  )
 }
 
 /** Discards a computed tick that does not advance, which would otherwise start again and again. */

@@ -1,23 +1,15 @@
 // The objects that `define`, `schedule` and `handle` return.
-import { randomUUID } from 'node:crypto'
 import { checkKnownOptions, checkWaitOptions, shown, wholeNumberOption } from '../platform/base/index.ts'
-import {
-  cancelled,
-  type Run,
-  type RunKey,
-  runLabel,
-  signalled,
-  started,
-  workflowError,
-} from './core/index.ts'
+import { cancelled, type Run, type RunKey, signalled, workflowError } from './core/index.ts'
 import { checkName, idOf, signalKeyOf } from './options.ts'
 import type { Runtime } from './runtime.ts'
+import { startsOf } from './starts.ts'
 import { statusOf } from './status.ts'
 import { request } from './store/database.ts'
 import { storedTickSettings, triggerTick } from './trigger.ts'
 import { encode, isEqual } from './values.ts'
 import { checkNotInTransaction } from './worker/transactions.ts'
-import type { RunId, ScheduledJob, Workflow, WorkflowRuns } from './workflows.ts'
+import type { RunId, ScheduledJob, WorkflowHandle, WorkflowRuns } from './workflows.ts'
 
 type Change = (run: Run, nowMs: number) => Run
 
@@ -25,51 +17,8 @@ export function workflowOf<Input, Result, Client>(
   runtime: Runtime,
   name: string,
   version: number,
-): Workflow<Input, Result, Client> {
-  const { store, worker, settings, spans } = runtime
-  const where = `${name}.start`
-
-  /** Both functions return the run that has the id already, if there is one. */
-  function insertAlone(run: Run): Promise<Run | undefined> {
-    checkNotInTransaction(where, store)
-    return request(where, async (signal) => {
-      // The sweep may delete the other run between the two statements.
-      while (!(await worker.start(run, signal))) {
-        const existing = await store.read(run, signal)
-        if (existing) return existing
-      }
-      return undefined
-    })
-  }
-
-  async function insertWithin(tx: unknown, run: Run): Promise<Run | undefined> {
-    const { query } = await store.database.local.within(where, tx)
-    const existing = await store.insertWithin(query, run)
-    worker.expectCommit()
-    return existing
-  }
-
-  return {
-    ...runsOf(runtime, name),
-    version,
-
-    async start(id, value, options = {}) {
-      checkKnownOptions(where, options, ['tx'])
-      const key = { name, id: idOf(where, id) }
-      const input = encode(`the input of ${runLabel(key)}`, value)
-      const { retentionMs } = settings
-      const run = started(
-        { ...key, version, input, retentionMs, uid: randomUUID(), trace: spans?.current() },
-        store.clock.nowMs(),
-      )
-
-      const existing = await (options.tx === undefined ? insertAlone(run) : insertWithin(options.tx, run))
-      if (existing && !isEqual(existing.record.continued?.firstInput ?? existing.record.input, input)) {
-        const text = `${runLabel(key)} exists with another input: give the new run another id, or repeat the same input`
-        throw workflowError('WORKFLOW_ID_REUSED', text)
-      }
-    },
-  }
+): WorkflowHandle<Input, Result, Client> {
+  return { ...runsOf(runtime, name), ...startsOf(runtime, name, version), version }
 }
 
 export function runsOf<Result>(

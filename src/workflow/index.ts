@@ -12,9 +12,16 @@ export type {
   WaitOptions,
 } from './flow.ts'
 export { openWorkflows } from './open.ts'
-export type { DefineOptions, HandleOptions, ScheduleOptions, WorkflowsOptions } from './options.ts'
+export type {
+  DefineOptions,
+  HandleOptions,
+  PerKeyOptions,
+  ScheduleOptions,
+  WorkflowsOptions,
+} from './options.ts'
 export type { ChildOutcome, OperationStatus, RunError, RunState, RunStatus, SignalStatus } from './status.ts'
 export type {
+  OpenedWorkflows,
   ResultOptions,
   RunId,
   ScheduledJob,
@@ -23,6 +30,7 @@ export type {
   Tick,
   TriggerOptions,
   Workflow,
+  WorkflowHandle,
   WorkflowRuns,
   Workflows,
 } from './workflows.ts'

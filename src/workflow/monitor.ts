@@ -12,6 +12,7 @@ import {
   unreadSignals,
 } from './core/index.ts'
 import type { WorkflowDatabase } from './store/database.ts'
+import { findUnattended } from './store/rates.ts'
 import { countProblems, examplesOf, type ProblemGroup } from './store/reports.ts'
 import { healthOf } from './store/schedules.ts'
 import { type RunRow, runOf } from './store/table.ts'
@@ -81,6 +82,12 @@ export class Monitor {
       if (kind !== 'failed') this.#logIfNew(group, lines)
     }
 
+    for (const { name, version } of await findUnattended(this.#database, signal)) {
+      const problem = `no throttled run of ${shown(name)} has begun for a minute, although perSecond permits it: check that a running process defines its version ${version}, and has a free slot`
+      problems.push(problem)
+      this.#logIfNew({ name, runs: 1 }, [problem])
+    }
+
     const failedSchedules = new Set<string>()
     for (const name of this.#schedules()) {
       const { failed, lastSuccessMs } = await healthOf(this.#database, name, signal)
@@ -128,7 +135,7 @@ export class Monitor {
   }
 
   /** The examples of a large group change at each retry, so its first line decides whether there is anything new. */
-  #logIfNew({ name, runs }: ProblemGroup, lines: readonly string[]): void {
+  #logIfNew({ name, runs }: Pick<ProblemGroup, 'name' | 'runs'>, lines: readonly string[]): void {
     const added = lines.filter((line) => !this.problems.includes(line))
     if (runs > EXAMPLES_MAX && added[0] !== lines[0]) return
 

@@ -12,6 +12,8 @@ import {
   checkName,
   concurrencyOf,
   drainTimeOf,
+  perKeyOf,
+  perSecondOf,
   resolveRetry,
   resolveScheduleOptions,
   versionOf,
@@ -19,11 +21,11 @@ import {
 } from './options.ts'
 import { Runtime } from './runtime.ts'
 import type { WorkflowFunction } from './worker/running-function.ts'
-import type { Workflows } from './workflows.ts'
+import type { OpenedWorkflows } from './workflows.ts'
 
 /**
  * Opens durable workflows and schedules on a client of Prisma, Drizzle, TypeORM, Kysely, Knex or Sequelize, or on a plain driver.
- * Their state is in one table of that database. Once a workflow is defined, the process stays alive until `close`. Experimental.
+ * Their state is in one table of that database. Once a workflow is defined, the process stays alive until `close`.
  *
  * ```ts
  * const workflows = await openWorkflows(pool)
@@ -39,19 +41,19 @@ import type { Workflows } from './workflows.ts'
 export async function openWorkflows<Client extends object>(
   client: Client,
   options: WorkflowsOptions = {},
-): Promise<Workflows<Client>> {
+): Promise<OpenedWorkflows<Client>> {
   return workflowsOf(await Runtime.open('openWorkflows', client, options))
 }
 
 /** @internal */
-export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
+export function workflowsOf<Client>(runtime: Runtime): OpenedWorkflows<Client> {
   const { settings, store, scheduler, worker, monitor } = runtime
   return {
     define(name, run, options = {}) {
       const where = `workflows.define(${shown(name)})`
       checkName(where, name)
       checkFunction(where, 'run', run)
-      checkKnownOptions(where, options, ['version', 'retry', 'concurrency'])
+      checkKnownOptions(where, options, ['version', 'retry', 'concurrency', 'perKey', 'perSecond'])
 
       const version = versionOf(where, options)
       runtime.define(where, {
@@ -61,6 +63,8 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
         retry: resolveRetry(where, options.retry),
         hasRetryOption: options.retry !== undefined,
         concurrency: concurrencyOf(where, options),
+        perKey: perKeyOf(where, options),
+        perSecond: perSecondOf(where, options),
       })
       return workflowOf(runtime, name, version)
     },
@@ -78,7 +82,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
         )
 
       const { retentionMs } = settings
-      const { timeZone, ...resolved } = resolveScheduleOptions(where, options, retentionMs)
+      const { timeZone, timeoutMs, ...resolved } = resolveScheduleOptions(where, options, retentionMs)
       const next = parseCron(where, cron, timeZone, store.clock.nowMs())
 
       // A job such as `() => sendReport()` returns whatever its last call does, which need not be storable.
@@ -93,6 +97,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
           retry: resolveRetry(where, options.retry),
           hasRetryOption: options.retry !== undefined,
           concurrency: concurrencyOf(where, options),
+          timeoutMs,
         },
         { ...resolved, name, retentionMs, next },
       )

@@ -33,6 +33,7 @@ import {
   type VersionCount,
   workflowNames,
 } from './store/listing.ts'
+import { holderIdsOf } from './store/places.ts'
 import { countProblems, examplesOf, type ProblemGroup } from './store/reports.ts'
 import { notFound, RunStore } from './store/run-store.ts'
 import { healthOf, latestTickOf } from './store/schedules.ts'
@@ -143,8 +144,13 @@ export class WorkflowOperator {
   /** Fails with `WORKFLOW_NOT_FOUND` or `WORKFLOW_RECORD_UNREADABLE`. */
   async report(key: RunKey, signal: AbortSignal): Promise<RunReport> {
     const row = await this.#row(key, signal)
-    const hasParentCompleted = await new RunStore(this.#database).hasParentCompleted(runOf(row), signal)
-    return reportOf(row, this.#nowMs, hasParentCompleted)
+    const run = runOf(row)
+    const hasParentCompleted = await new RunStore(this.#database).hasParentCompleted(run, signal)
+    const report = reportOf(row, this.#nowMs, hasParentCompleted)
+
+    const { place } = run.record
+    if (place === undefined || report.waitsFor !== 'perKey') return report
+    return { ...report, holders: await holderIdsOf(this.#database, run.name, place, signal) }
   }
 
   retry(key: RunKey, signal: AbortSignal): Promise<RunState> {

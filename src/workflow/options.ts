@@ -1,4 +1,5 @@
 import {
+  checkFunction,
   checkKnownOptions,
   invalidOption,
   oneOfOption,
@@ -27,10 +28,15 @@ export interface WorkflowsOptions {
   /** Poll interval for the starts, signals and results of other processes, up to 60 000. Default 1 000. */
   readonly pollMs?: number
   /**
-   * Time after which another process takes over the runs of a dead one, from 100. Default 30 000. Too small: a blocked event loop or
-   * a busy pool makes steps run twice.
+   * Time after which another process takes over the runs of a dead one, from 100. Default 30 000. Too small: a blocked event loop
+   * makes steps run twice.
    */
   readonly leaseMs?: number
+  /**
+   * A second client of the same database, such as a pool of two connections, which nothing else uses. A lease whose renewal is late
+   * is also renewed through it. Default: none, so connections that are all held or silent can make a step run twice. Not for SQLite.
+   */
+  readonly leaseClient?: object | undefined
   /** Time for which the runs that this process starts are kept after their end. Default 7 days. After that, their ids start new runs. */
   readonly retentionMs?: number
   /** Time that `close` gives the running operations and jobs. Default 10 000. Too small: another process repeats them. */
@@ -44,17 +50,37 @@ export interface HandleOptions {
 }
 
 /** Options of `define`. */
-export interface DefineOptions {
+export interface DefineOptions<Input = never> {
   /** A run keeps the version that started it. Define a new one beside the old to insert, remove or rename operations. Default 1. */
   readonly version?: number
   /** The defaults of the option `retry` for all of its steps and transactions. `{ exhausted: 'stuck' }` is recommended. */
   readonly retry?: NonNullable<AttemptOptions['retry']>
   /** Most runs of this version that each process executes at once. Waiting runs do not count. Default: only the limit of the process. */
   readonly concurrency?: number
+  /** Limits the runs that are in progress for each key, across processes and versions. Default: no limit. */
+  readonly perKey?: PerKeyOptions<Input> | undefined
+  /**
+   * Most runs that begin in a second, across processes and versions, from 0.001 to 100 000. Retries and later steps do not count.
+   * Default: no limit.
+   */
+  readonly perSecond?: number | undefined
+}
+
+/** The option `perKey` of `define`. */
+export interface PerKeyOptions<Input> {
+  /** Returns the key of a run: an integer, or a text of 1 to 800 bytes. A worker calls it with the input, before the function. */
+  readonly key: (input: Input) => string | number | bigint
+  /** Most runs of one key that are in progress, from 1 to 1 000. A run that sleeps, waits or is stuck counts too. */
+  readonly limit: number
 }
 
 /** Options of `schedule`. */
-export interface ScheduleOptions extends DefineOptions {
+export interface ScheduleOptions extends Omit<DefineOptions, 'perKey' | 'perSecond'> {
+  /**
+   * Time after which a running job is told to stop through `flow.signal`, and its tick fails with `WORKFLOW_TIMEOUT`, in milliseconds.
+   * It begins anew after a crash, a sleep, a wait or the delay of a retry. Default: no limit.
+   */
+  readonly timeoutMs?: number | undefined
   /** The IANA time zone of the expression, such as `Asia/Shanghai`. Default `UTC`. */
   readonly timeZone?: string
   /** The latest missed tick still starts if it is at most this old, in milliseconds. Default one hour. It must be below `retentionMs`. */
@@ -63,7 +89,9 @@ export interface ScheduleOptions extends DefineOptions {
   readonly overlap?: 'skip' | 'allow'
 }
 
-export type Settings = Required<Omit<WorkflowsOptions, 'createTables' | 'schema' | 'sessionSettings'>>
+export type Settings = Required<
+  Omit<WorkflowsOptions, 'createTables' | 'schema' | 'sessionSettings' | 'leaseClient'>
+>
 
 export type Retry = Required<NonNullable<AttemptOptions['retry']>>
 
@@ -76,6 +104,10 @@ export const DURATION_MS_MAX: number = 36_525 * DAY_MS
 /** Escaped, the name of a step is part of its key in a barrier. */
 const NAME_BYTES_MAX = 200
 const VERSION_MAX = 2 ** 31 - 1
+/** A run that asks for a place reads all holders of its key. */
+const PLACES_MAX = 1_000
+const PER_SECOND_MIN = 0.001
+const PER_SECOND_MAX = 100_000
 /** PostgreSQL refuses a NUL, and UTF-8 cannot represent half of a surrogate pair. */
 const UNSTORABLE = /[\0\p{Surrogate}]/u
 
@@ -84,6 +116,7 @@ export function resolveOptions(where: string, options: WorkflowsOptions): Settin
     'concurrency',
     'pollMs',
     'leaseMs',
+    'leaseClient',
     'retentionMs',
     'drainTimeoutMs',
     ...LOCAL_OPTIONS,
@@ -109,7 +142,15 @@ export function resolveScheduleOptions(
   options: ScheduleOptions,
   retentionMs: number,
 ): Required<Omit<ScheduleOptions, 'retry' | 'concurrency'>> {
-  checkKnownOptions(where, options, ['timeZone', 'catchUpMs', 'overlap', 'version', 'retry', 'concurrency'])
+  checkKnownOptions(where, options, [
+    'timeZone',
+    'catchUpMs',
+    'overlap',
+    'timeoutMs',
+    'version',
+    'retry',
+    'concurrency',
+  ])
   const catchUpMs = wholeNumberOption(where, 'catchUpMs', options.catchUpMs, HOUR_MS, 0)
   if (catchUpMs >= retentionMs) {
     const allowed = `less than retentionMs, ${retentionMs}, because a tick whose run was deleted would start again`
@@ -117,6 +158,10 @@ export function resolveScheduleOptions(
   }
   return {
     catchUpMs,
+    timeoutMs:
+      options.timeoutMs === undefined
+        ? undefined
+        : wholeNumberOption(where, 'timeoutMs', options.timeoutMs, 1, 1, TIMER_MS_MAX),
     timeZone: stringOption(where, 'timeZone', options.timeZone, 'UTC'),
     overlap: oneOfOption(where, 'overlap', options.overlap, 'skip', ['skip', 'allow']),
     version: versionOf(where, options),
@@ -140,6 +185,24 @@ export function concurrencyOf(where: string, { concurrency }: DefineOptions): nu
   return wholeNumberOption(where, 'concurrency', concurrency, Number.POSITIVE_INFINITY, 1)
 }
 
+export function perKeyOf(where: string, { perKey }: DefineOptions): PerKeyOptions<unknown> | undefined {
+  if (perKey === undefined) return undefined
+  checkKnownOptions(`${where}: perKey`, perKey, ['key', 'limit'])
+  checkFunction(where, 'perKey.key', perKey.key)
+  if (perKey.limit === undefined)
+    throw invalidOption(where, 'perKey.limit', undefined, `a whole number from 1 to ${PLACES_MAX}`)
+
+  const limit = wholeNumberOption(where, 'perKey.limit', perKey.limit, 1, 1, PLACES_MAX)
+  return { key: perKey.key as PerKeyOptions<unknown>['key'], limit }
+}
+
+export function perSecondOf(where: string, { perSecond }: DefineOptions): number | undefined {
+  if (perSecond === undefined) return undefined
+  if (typeof perSecond === 'number' && perSecond >= PER_SECOND_MIN && perSecond <= PER_SECOND_MAX)
+    return perSecond
+  throw invalidOption(where, 'perSecond', perSecond, `a number from ${PER_SECOND_MIN} to ${PER_SECOND_MAX}`)
+}
+
 export function drainTimeOf(where: string, options: WorkflowsOptions | undefined, defaultMs: number): number {
   return wholeNumberOption(where, 'drainTimeoutMs', options?.drainTimeoutMs, defaultMs, 0, TIMER_MS_MAX)
 }
@@ -160,6 +223,10 @@ export function idOf(where: string, given: unknown): string {
 
 export function signalKeyOf(where: string, given: unknown): string | undefined {
   return given === undefined ? undefined : identifierOf(where, 'key', given, NAME_BYTES_MAX)
+}
+
+export function placeKeyOf(given: unknown): string {
+  return identifierOf('perKey', 'the key', given, KEY_BYTES_MAX)
 }
 
 function identifierOf(where: string, name: string, given: unknown, bytesMax: number): string {

@@ -21,6 +21,8 @@ import { type RunRow, runOf, TABLE } from './store/table.ts'
 export interface RunReport extends RunStatus {
   readonly attention: ProblemKind | undefined
   readonly actions: readonly RunAction[]
+  /** The ids of the runs that have the places for which this one waits. */
+  readonly holders?: readonly string[]
 }
 
 /** A subcommand of `fenbu workflow` that lets the run continue or end. */
@@ -33,6 +35,7 @@ export interface RunSummary extends Pick<RunStatus, 'name' | 'id' | 'version'> {
   /** `unreadable`: the record cannot be decoded, for the reason in `problem`. */
   readonly state: RunState | 'unreadable'
   readonly attention?: ProblemKind | undefined
+  readonly waitsFor?: RunStatus['waitsFor'] | undefined
   /** The name of the last operation in the journal. */
   readonly operation?: string | undefined
   readonly problem?: RunStatus['problem']
@@ -69,9 +72,28 @@ export function reportOf(row: RunRow, nowMs: number, hasParentCompleted = false)
 export function summaryOf(row: RunRow, nowMs: number): RunSummary {
   const key = { name: row.name, id: row.id, version: Number(row.version) }
   try {
-    const { state, attention, operations, problem, error: thrown, startedAt, dueAt } = reportOf(row, nowMs)
+    const {
+      state,
+      attention,
+      waitsFor,
+      operations,
+      problem,
+      error: thrown,
+      startedAt,
+      dueAt,
+    } = reportOf(row, nowMs)
     const error = thrown && { ...thrown, data: undefined }
-    return { ...key, state, attention, operation: operations.at(-1)?.name, problem, error, startedAt, dueAt }
+    return {
+      ...key,
+      state,
+      attention,
+      waitsFor,
+      operation: operations.at(-1)?.name,
+      problem,
+      error,
+      startedAt,
+      dueAt,
+    }
   } catch (error) {
     if (!isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error
     return { ...key, state: 'unreadable', problem: { code: error.code, message: error.message } }

@@ -10,6 +10,7 @@ import { Results } from './results.ts'
 import { type Schedule, Scheduler } from './scheduler.ts'
 import { Spans } from './spans.ts'
 import { WorkflowDatabase } from './store/database.ts'
+import { openLeaseDatabase } from './store/lease-client.ts'
 import { RunStore } from './store/run-store.ts'
 import { workflowTask } from './tasks.ts'
 import { loggedErrorOf } from './values.ts'
@@ -40,13 +41,25 @@ export class Runtime {
   #draining: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
 
-  private constructor(client: object, store: RunStore, settings: Settings, isTesting: boolean) {
+  private constructor(
+    client: object,
+    store: RunStore,
+    leaseStore: RunStore | undefined,
+    settings: Settings,
+    isTesting: boolean,
+  ) {
     this.settings = settings
     this.store = store
     this.#isTesting = isTesting
 
     const onReleased = this.#onReleased.bind(this)
-    this.worker = new Worker(client, store, { ...settings, spans: this.spans, isTesting, onReleased })
+    this.worker = new Worker(client, store, {
+      ...settings,
+      leaseStore,
+      spans: this.spans,
+      isTesting,
+      onReleased,
+    })
     this.scheduler = new Scheduler(store, this.worker, (run) => this.#onFinished(run, undefined))
     this.results = new Results(store, settings.pollMs, () => this.worker.executing)
     this.monitor = new Monitor(store.database, () => this.scheduler.names)
@@ -67,7 +80,9 @@ export class Runtime {
   ): Promise<Runtime> {
     const settings = resolveOptions(where, options)
     const database = await WorkflowDatabase.open(where, client, options)
-    return new Runtime(client, new RunStore(database), settings, isTesting)
+    const leaseDatabase = await openLeaseDatabase(where, database, options)
+    const leaseStore = leaseDatabase && new RunStore(leaseDatabase)
+    return new Runtime(client, new RunStore(database), leaseStore, settings, isTesting)
   }
 
   get problems(): readonly string[] {

@@ -4,8 +4,10 @@ import { closeTask } from '../platform/sql/internal.ts'
 import { latestTick, type NextTick, type Run, skipped, workflowError } from './core/index.ts'
 import { isMutexLocked } from './store/lock-timeout.ts'
 import type { RunStore } from './store/run-store.ts'
+import { blockingTickOf } from './store/schedules.ts'
 import { workflowTask } from './tasks.ts'
 import { newTick, type TickSettings } from './trigger.ts'
+import { warnOfSkippedTicks } from './warnings.ts'
 import type { Worker } from './worker/worker.ts'
 
 export interface Schedule extends TickSettings {
@@ -17,6 +19,8 @@ export interface Schedule extends TickSettings {
 const LATE_MS = 60_000
 /** Longest time without a look at the clock, in ms, so that a tick is not much delayed by a step of that clock. */
 const CHECK_MS = 10_000
+/** Number of skipped ticks in a row that cause a warning. */
+const SKIPPED_TICKS = 3
 
 /**
  * Starts the ticks of this process's schedules. Every process does so, and the primary key admits one run for
@@ -35,6 +39,8 @@ export class Scheduler {
   readonly #blocked = new Set<Schedule>()
   readonly #task: BackgroundTask
   readonly #retry: BackgroundTask
+  /** By schedule: the last tick that a warning has named. */
+  readonly #reported = new Map<Schedule, string>()
   #isPaused = false
 
   constructor(store: RunStore, worker: Worker, onSkipped: (run: Run) => void) {
@@ -147,6 +153,12 @@ export class Scheduler {
 
     // This row takes no mutex, so its insert fails only if another process has stored the tick.
     const record = skipped(run, nowMs)
-    if (await this.#store.insertUnlessLocked(record, signal)) this.#onSkipped(record)
+    if (!(await this.#store.insertUnlessLocked(record, signal))) return
+    this.#onSkipped(record)
+
+    const id = await blockingTickOf(this.#store.database, schedule.name, SKIPPED_TICKS, signal)
+    if (id === undefined || id === this.#reported.get(schedule)) return
+    this.#reported.set(schedule, id)
+    warnOfSkippedTicks({ name: schedule.name, id }, SKIPPED_TICKS)
   }
 }

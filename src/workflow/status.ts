@@ -1,7 +1,9 @@
 import {
+  awaitedLimitOf,
   childKeys,
   type Entry,
   isOverdue,
+  isParked,
   NEVER_MS,
   type Run,
   type StoredError,
@@ -11,7 +13,7 @@ import {
 import { decode } from './values.ts'
 
 /**
- * - `queued`: the run is due, and waits for a worker.
+ * - `queued`: the run is due, and waits for a worker, or for the limit in `waitsFor`.
  * - `waiting`: it sleeps, or waits for a signal, its children or a retry.
  * - `stuck`: it cannot continue, for the reason in `problem`.
  * - `failed` and `cancelled`: it has finished, and all of its compensations have run.
@@ -35,6 +37,10 @@ export interface RunStatus {
   readonly state: RunState
   /** True if the run has been due for more than a minute. No process may define its version, or all may be busy. */
   readonly isOverdue: boolean
+  /** The option for which a queued run waits. Such a run is never overdue. */
+  readonly waitsFor?: 'perKey' | 'perSecond'
+  /** Its key of `perKey`, from its first claim until its end. */
+  readonly key?: string
   /** The run that has started this one with `flow.call` or `flow.all`. */
   readonly parent?: { readonly name: string; readonly id: string }
   /** Number of calls of `continueWith`, if there was one. The input, the operations and the signals are those since the last. */
@@ -104,12 +110,15 @@ export function statusOf(run: Run, nowMs: number): RunStatus {
   const { outcome, problem, endedMs, continued } = record
   const parent = record.parent ?? record.formerParent
   const unread = new Set(unreadSignals(record))
+  const waitsFor = isParked(run) ? awaitedLimitOf(record) : undefined
   return {
     name,
     id,
     version,
     state: runStateOf(run, nowMs),
     isOverdue: isOverdue(run, nowMs),
+    ...(waitsFor && { waitsFor }),
+    ...(record.place && { key: record.place.key }),
     ...(parent && { parent: { name: parent.name, id: parent.id } }),
     ...(continued && { continuations: continued.count }),
     input: decode(record.input),
@@ -117,7 +126,7 @@ export function statusOf(run: Run, nowMs: number): RunStatus {
     ...(outcome?.type === 'failed' && { error: runErrorOf(outcome.error) }),
     ...(problem && { problem: { code: problem.code, message: problem.message } }),
     startedAt: new Date(record.startedMs),
-    ...(endedMs === undefined && dueMs !== NEVER_MS && { dueAt: new Date(dueMs) }),
+    ...(endedMs === undefined && dueMs !== NEVER_MS && !waitsFor && { dueAt: new Date(dueMs) }),
     ...(endedMs !== undefined && { endedAt: new Date(endedMs) }),
     operations: record.journal.map(operationOf),
     signals: record.signals.map((signal) => ({

@@ -1,5 +1,5 @@
 // Warnings about single runs. An outage affects thousands at once, so each has a rate limit for each workflow.
-import { propertyOf, shown } from '../platform/base/index.ts'
+import { propertyOf, shown, shownError } from '../platform/base/index.ts'
 import { warnOfHook } from '../platform/telemetry/index.ts'
 import { labelOf, type Run, type RunKey, runLabel, type StoredError } from './core/index.ts'
 import { loggedErrorOf } from './values.ts'
@@ -25,8 +25,19 @@ export function warnOfReturnAfterAbort(run: RunKey, work: string): void {
 }
 
 export function warnOfLateRenewal(run: RunKey, waitedMs: number): void {
-  const text = `has waited ${waitedMs} ms to renew its lease, and another process repeats its work if the lease expires: if the database is up, the pool is probably full, so give openWorkflows a pool of its own, and run the queries of steps and jobs on another`
+  const text = `has waited ${waitedMs} ms to renew its lease, and another process repeats its work if the lease expires: if the database is up, the connections are probably in use or silent, so give the option leaseClient a pool of its own`
   warnOfRun(run, 'renewal', text)
+}
+
+export function warnOfLeaseClient(error: unknown): void {
+  warnOfHook('leaseClient', 'FenbuWorkflow', () => ({
+    problem: `a late statement has failed on leaseClient too, and is sent again: ${shownError(error)}`,
+  }))
+}
+
+export function warnOfSkippedTicks(run: RunKey, count: number): void {
+  const text = `is still unfinished, and the last ${count} ticks of its schedule were skipped for it: if it hangs, cancel it and give the schedule a timeoutMs, or else choose a longer interval or overlap: 'allow'`
+  warnOfRun(run, 'skipped', text)
 }
 
 /** Does nothing unless the journal of the restarted run has a failed outcome of `flow.all`. */

@@ -8,13 +8,13 @@ import type { RunStatus } from './status.ts'
 /** The id of a run within its workflow, of up to 800 bytes. An integer stands for its decimal text. */
 export type RunId = string | number | bigint
 
-/** The workflows and schedules of one database. Experimental. */
+/** The workflows and schedules of one database. */
 export interface Workflows<Client = unknown> extends AsyncClosable {
   /** Defines a workflow, whose runs this process executes from now on. Throws `OPTION_INVALID` if the version is defined already. */
   define<Input = void, Result = void>(
     name: string,
     run: (flow: Flow<Client, NoInfer<Input>>, input: Input) => Result | PromiseLike<Result>,
-    options?: DefineOptions,
+    options?: DefineOptions<NoInfer<Input>>,
   ): Workflow<Input, Result, Client>
   /**
    * Starts one run for each tick of a cron expression, however many processes have this schedule. The expression has five fields, or
@@ -43,6 +43,23 @@ export interface Workflows<Client = unknown> extends AsyncClosable {
    * the client. `start`, `signal`, `cancel` and `status` keep working while the client is open.
    */
   close(options?: Pick<WorkflowsOptions, 'drainTimeoutMs'>): Promise<void>
+}
+
+/** The result of `openWorkflows`. Its workflows also have `startAll`. */
+export interface OpenedWorkflows<Client = unknown> extends Workflows<Client> {
+  /** Defines a workflow, whose runs this process executes from now on. Throws `OPTION_INVALID` if the version is defined already. */
+  define<Input = void, Result = void>(
+    name: string,
+    run: (flow: Flow<Client, NoInfer<Input>>, input: Input) => Result | PromiseLike<Result>,
+    options?: DefineOptions<NoInfer<Input>>,
+  ): WorkflowHandle<Input, Result, Client>
+  /** Reaches a workflow or a schedule that is defined elsewhere, such as in another service. It does not make this process execute the runs. */
+  handle<Input = void, Result = void>(
+    name: string,
+    options?: HandleOptions,
+  ): Workflow<Input, Result, Client> &
+    Pick<WorkflowHandle<Input, Result, Client>, 'startAll'> &
+    Pick<ScheduledJob, 'trigger'>
 }
 
 /** A schedule and its runs. */
@@ -79,7 +96,17 @@ export interface Workflow<Input, Result = void, Client = unknown> extends Workfl
   start(id: RunId, input: Input, options?: StartOptions<Client>): Promise<void>
 }
 
-/** Options of `start`. */
+/** A workflow as `define` returns it. */
+export interface WorkflowHandle<Input, Result = void, Client = unknown>
+  extends Workflow<Input, Result, Client> {
+  /**
+   * Like `start` for each pair of an id and an input, with few statements. If a pair is invalid, it stores none. If an id exists
+   * with another input, it stores the other runs, and then fails with `WORKFLOW_ID_REUSED`. After any failure it is safe to repeat.
+   */
+  startAll(runs: Iterable<readonly [id: RunId, input: Input]>, options?: StartOptions<Client>): Promise<void>
+}
+
+/** Options of `start` and `startAll`. */
 export interface StartOptions<Client> {
   /** An open transaction of the client. The run exists if and only if it commits. */
   readonly tx?: TransactionOf<Client> | undefined

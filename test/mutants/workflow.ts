@@ -11,7 +11,45 @@ const STANDBY = {
   title: 'a failover to a synchronous standby',
 }
 
+const PER_KEY = ['test/workflow/per-key.test.ts']
+
 export const WORKFLOW_MUTANTS: readonly Mutant[] = [
+  {
+    id: 'workflow does not pass a freed place on',
+    file: `${STORE}/run-store.ts`,
+    find: 'if (write.freed) await',
+    replace: 'if (false) await',
+    why: 'The parked runs of a key would never begin.',
+    tests: PER_KEY,
+    title: 'each kind of end passes it',
+  },
+  {
+    id: 'workflow keeps a place beyond a lowered limit',
+    file: `${CORE}/parking.ts`,
+    find: '(index < limit || journal.length > 0)',
+    replace: 'true',
+    why: 'A key with a backlog would keep its old limit.',
+    tests: PER_KEY,
+    title: 'a deploy that lowers',
+  },
+  {
+    id: 'workflow keeps the permits of an outage',
+    file: `${CORE}/pacing.ts`,
+    find: ', nowMs - SLACK_MS)',
+    replace: ')',
+    why: 'A burst would follow an outage.',
+    tests: ['test/workflow/per-second.test.ts'],
+    title: 'no second has more permits',
+  },
+  {
+    id: 'workflow leaves a late statement at the end of the queue',
+    file: 'src/platform/sql/pool/pool-queue.ts',
+    find: 'urgent?.isWorking &&',
+    replace: 'false &&',
+    why: 'A job that fills the pool would lose its lease.',
+    tests: ['test/workflow/leases.interop.test.ts'],
+    title: 'with driver on postgres, a late renewal overtakes',
+  },
   {
     id: 'workflow child does not wake an owned parent',
     file: `${CORE}/changes.ts`,

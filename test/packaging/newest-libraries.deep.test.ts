@@ -35,6 +35,7 @@ const SUITES = [
   ['platform/async-context/user-code.long', '.'],
   ['nestjs/conventions.long', '.'],
   ['transaction/kafka-topic', 'suppresses tracing'],
+  ['workflow/leases.interop', 'overtakes'],
   ['session/frameworks.interop', '^(express|(with )?@fastify/session 11\\.2)'],
 ]
 

@@ -114,3 +114,34 @@ it.each(['postgres', 'mysql'])(
     expect(await ids()).toEqual(items)
   },
 )
+
+it.each(['postgres', 'mysql', 'sqlite'])(
+  'on %s, the previous release leaves parked and throttled runs alone, and reads their results',
+  async (dialect) => {
+    recordWarnings()
+    const { client, query } = await openShop('driver', dialect)
+    const limits = { perKey: { key: (account) => account, limit: 1 }, perSecond: 0.001 }
+    const wait = (flow) => flow.waitFor('end')
+    const before = await open(client)
+    const sync = before.define('sync', wait, limits)
+    await sync.startAll(['a1', 'a2', 'b1'].map((id) => [id, id[0]]))
+    await before.advance(1)
+    await before.close()
+    const rows = () => query('select * from fenbu_workflow order by name, id')
+    const stored = await rows()
+
+    const { testWorkflows } = await importFrom(await buildRelease(LATEST_RELEASE), 'fenbu/testing')
+    const old = await closing(testWorkflows(client))
+    const stub = vi.fn()
+    const oldSync = old.define('sync', stub)
+    await old.advance(HOUR_MS)
+    expect(await codeOf(oldSync.cancel('a2'))).toBe('WORKFLOW_RECORD_UNREADABLE')
+    expect([stub.mock.calls, old.problems, await rows()]).toEqual([[], [], stored])
+
+    const after = await open(client)
+    after.define('sync', wait, limits)
+    for (const id of ['a1', 'a2', 'b1']) await sync.signal(id, 'end', id)
+    await after.advance(2 * HOUR_MS)
+    expect(await oldSync.result('a2')).toBe('a2')
+  },
+)

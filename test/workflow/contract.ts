@@ -126,6 +126,34 @@ export function itRunsWorkflows(name: string, dialect: string): void {
     expect(await echo.status('never')).toBeUndefined()
   })
 
+  it('starts many runs alone and in a transaction, and limits them by key and by rate', async () => {
+    const { workflows, transaction } = await openWithShop()
+    const begun = []
+    const sync = workflows.define(
+      'sync',
+      (flow) => flow.step('begin', () => void begun.push(flow.id)).then(() => flow.sleep('work', HOUR_MS)),
+      { perKey: { key: (text) => text, limit: 1 }, perSecond: 1 },
+    )
+    const pairs = (...ids) => ids.map((id) => [id, TEXTS[id % 2]])
+
+    const failing = transaction((tx) =>
+      sync.startAll(pairs(7, 8), { tx }).then(() => Promise.reject(Declined('no'))),
+    )
+    expect(await codeOf(failing)).toBe('SHOP_DECLINED')
+    await sync.startAll(pairs(1, 2))
+    await workflows.advance(MINUTE_MS)
+    await sync.startAll(pairs(2, 3))
+    await transaction(async (tx) => {
+      await sync.startAll(pairs(3, 4, 5), { tx })
+      expect(await codeOf(sync.startAll([[4, 'other'], ...pairs(5)], { tx }))).toBe('WORKFLOW_ID_REUSED')
+    })
+
+    await workflows.advance(HOUR_MS)
+    expect(begun.toSorted()).toEqual(['1', '2', '3', '4'])
+    await workflows.advance(HOUR_MS)
+    expect([begun.slice(4), await sync.status(7), workflows.problems]).toEqual([['5'], undefined, []])
+  })
+
   it('keeps ids, names and large values as they are', async () => {
     const { workflows } = await openWithShop()
     const echo = workflows.define(TEXTS.join(''), async (flow, text) => {

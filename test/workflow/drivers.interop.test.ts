@@ -147,3 +147,16 @@ it('a renewal that waits for a full pool causes a warning', async () => {
   await job.start(1)
   expect(await job.result(1)).toMatch(/renew its lease.*a pool of its own/)
 })
+
+it("without a strict sql_mode, startAll stores nothing after its transaction's end", async () => {
+  const { client, query } = await openShop('driver', 'mysql')
+  const mail = (await open(client)).handle('mail')
+  const connection = await client.getConnection()
+  onTestFinished(() => connection.destroy())
+  await connection.query(`set sql_mode = ''`)
+
+  await expect(mail.startAll([[1], [2]], { tx: connection })).rejects.toMatchObject({
+    code: 'TX_NOT_IN_TRANSACTION',
+  })
+  expect(await query('select id from fenbu_workflow')).toEqual([])
+})

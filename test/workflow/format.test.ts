@@ -100,3 +100,20 @@ it('a stored child and a stored tick that have failed after a restart can be res
   expect(parents).toEqual([{ name: 'digest', id: '1' }, undefined])
   expect(workflows.problems).toEqual(Array(2).fill(expect.stringContaining('still down')))
 })
+
+it('runs of format 3 keep their places and their order, and the row of the rate its last permit', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  await workflows.advance(Date.parse('2090-01-01') - Date.now())
+  db.exec(readFileSync(new URL('fixtures/runs-3.sql', import.meta.url), 'utf8'))
+
+  const limits = { perKey: { key: (account) => account, limit: 1 }, perSecond: 0.001 }
+  const sync = workflows.define('sync', (flow) => flow.waitFor('end'), limits)
+  const waits = () => Promise.all(['a1', 'a2', 'b1'].map(async (id) => (await sync.status(id)).waitsFor))
+  await workflows.advance(MINUTE_MS)
+  expect(await waits()).toEqual([undefined, 'perKey', 'perSecond'])
+
+  await sync.signal('a1', 'end', true)
+  await workflows.advance(20 * MINUTE_MS)
+  expect(await waits()).toEqual([undefined, 'perSecond', undefined])
+})

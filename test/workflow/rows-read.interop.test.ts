@@ -4,6 +4,7 @@ import { cancelled, started } from '../../src/workflow/core/index.ts'
 import { WorkflowOperator } from '../../src/workflow/internal.ts'
 import { Monitor } from '../../src/workflow/monitor.ts'
 import { WorkflowDatabase } from '../../src/workflow/store/database.ts'
+import { tryPlace } from '../../src/workflow/store/places.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
 import { changingColumnsOf, queueOf } from '../../src/workflow/store/table.ts'
 import { encode } from '../../src/workflow/values.ts'
@@ -38,7 +39,7 @@ const STATISTICS = {
   },
 }
 
-/** The statements that store a backlog of due runs, sleeping runs, expired runs, old failures and ticks, and three problems. */
+/** The statements that store a backlog of due runs, sleeping runs, expired runs, old failures, ticks and parked runs, and three problems. */
 function backlogOf(nowMs) {
   const digits = `(${Array.from({ length: 10 }, (_, digit) => `select ${digit} as digit`).join(' union all ')})`
   const number = `concat(e.digit, '.', a.digit, b.digit, c.digit, d.digit)`
@@ -63,6 +64,7 @@ function backlogOf(nowMs) {
     insert('expired', 15_000, nowMs - DAY_MS, completed),
     insert('old', 1_000, nowMs + DAY_MS, failed(nowMs - DAY_MS)),
     insert('report', 3_000, nowMs + DAY_MS, { ...completed, overlap: 'skip' }),
+    insert('sync', 3_000, nowMs - DAY_MS, { place: { key: 'acme', limit: 1 } }),
     insert('failed', 1, nowMs + HOUR_MS, failed(nowMs)),
     insert('overdue', 1, nowMs - HOUR_MS),
     insert('stuck', 1, nowMs + DAY_MS, { problem: { code: 'WORKFLOW_TOO_LARGE', message: '', count: 1 } }),
@@ -111,7 +113,7 @@ it.each([
   expect(await within(200, () => operator.schedules(signal))).toHaveLength(1)
   expect(await within(100, () => operator.list({}, 10, signal))).toHaveLength(10)
   expect(await within(200, () => operator.list({ workflow: 'failed' }, 10, signal))).toHaveLength(1)
-  expect(await within(3 * 6_000, () => operator.counts(signal))).toHaveLength(4)
+  expect(await within(3 * 9_000, () => operator.counts(signal))).toHaveLength(5)
   expect(await within(8_000, () => operator.search({ state: 'cancelled' }, 10, signal))).toEqual({
     runs: [],
     isPartial: true,
@@ -140,6 +142,18 @@ it.each([
   expect(await within(5 * 128, () => store.replace({ run, expected: run.stamp, children }, signal))).toBe(
     true,
   )
+
+  // The first run finds the place free, and gives it to the earliest parked one. The end of that passes it on.
+  const added = started({ name: 'sync', id: 'new', version: 1, uid: 'new', retentionMs: 1, input: '' }, nowMs)
+  await store.insert(added, signal)
+  const placed = await within(60, () => tryPlace(database, added, { key: 'acme', limit: 1 }, signal))
+  expect(placed.record.place.index).toBeUndefined()
+  const holderId = async () =>
+    String((await query(`select id from fenbu_workflow where mutex like 'place %'`))[0].id)
+  const holder = { name: 'sync', id: await holderId() }
+  await within(40, () => store.change(holder, (found) => cancelled(found, nowMs + HOUR_MS), signal))
+  expect(await holderId()).not.toBe(holder.id)
+
   expect(await within(10 * 1_000, () => store.removeExpired(signal))).toBe(true)
 })
 
@@ -151,7 +165,9 @@ it('on sqlite, no statement scans the table, even with the statistics of a singl
   await workflows.schedule('report', '0 0 29 2 *', () => {}).trigger()
   const child = workflows.define('child', () => {})
   await workflows.define('parent', (flow) => flow.call('work', child)).start(1)
-  await workflows.advance(1)
+  const limits = { perKey: { key: () => 1, limit: 1 }, perSecond: 1_000 }
+  await workflows.define('sync', () => {}, limits).startAll([[1], [2]])
+  await workflows.advance(10)
   await (await WorkflowOperator.open(db, undefined)).counts(new AbortController().signal)
 
   const statements = prepare.mock.calls.flat().filter((text) => /^(?:select|update|delete)/.test(text))

@@ -1,4 +1,4 @@
-import { openWorkflows } from 'fenbu/workflow'
+import { openWorkflows, type Workflow, type Workflows } from 'fenbu/workflow'
 import Libsql from 'libsql'
 import { expect, expectTypeOf, it } from 'vitest'
 
@@ -41,4 +41,19 @@ it('the types of children and continuations follow from the definitions', async 
   await parent.start(1, { total: 0 })
   expectTypeOf(parent.result).returns.resolves.toEqualTypeOf<number | string | undefined>()
   expect(await parent.result(1)).toBe(3)
+})
+
+it('startAll and perKey know the input, and a fake needs no startAll', async () => {
+  await using workflows = await openWorkflows(new Libsql(':memory:'))
+  const sync = workflows.define('sync', (_, job: { account: string }) => job.account, {
+    perKey: { key: (job) => job.account, limit: 1 },
+  })
+  await sync.startAll(['a', 'b'].map((account) => [account, { account }]))
+  // @ts-expect-error The input has another type.
+  expectTypeOf(() => sync.startAll([[1, 'wrong']])).toBeFunction()
+  await workflows.handle<{ account: string }>('sync').startAll([['c', { account: 'c' }]])
+  expect(await sync.result('c')).toBe('c')
+
+  expectTypeOf<Workflow<number>>().not.toHaveProperty('startAll')
+  expectTypeOf(workflows).toExtend<Workflows<Libsql.Database>>()
 })

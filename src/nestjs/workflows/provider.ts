@@ -3,7 +3,7 @@ import { invalidOption, isUrlObject, optionError } from '../../platform/base/ind
 import type { Workflows, WorkflowsOptions } from '../../workflow/index.ts'
 import type { PausedWorkflows } from '../../workflow/internal.ts'
 
-/** The options of `openWorkflows`, and the client of the database. Experimental. */
+/** The options of `openWorkflows`, and the client of the database. */
 export interface FenbuWorkflowsOptions extends WorkflowsOptions {
   /** The ORM's client. `forRoot` also takes its token from a global module, such as `PrismaService` or `DataSource`. */
   readonly client: object | InjectionToken

@@ -19,7 +19,7 @@ const declared = new WeakMap<object, readonly DeclaredSchedule[]>()
 
 /**
  * Makes the method a scheduled job, as `workflows.schedule` does. It receives the `Flow` and the `Tick`. The class must be a
- * singleton, and the root module needs the option `workflows`. Experimental.
+ * singleton, and the root module needs the option `workflows`.
  */
 export function Schedule(name: string, cron: string, options: ScheduleOptions = {}): MethodDecorator {
   return (prototype, method) => {

@@ -18,6 +18,11 @@ const FIRST_VALUE = /_utf8mb4 x'\w*'/
  */
 const OR_IS_REPLAYED =
   '/*M! or @@pseudo_slave_mode or @@session.server_id <> @@global.server_id */ /*!80014 or @@immediate_server_version <> 999999 */'
+/** The values that make an insert fail. Without a strict `sql_mode`, one of several rows would store a null as an empty text. */
+const REFUSED_VALUES = {
+  oneRow: { value: 'null', error: 'null-value' },
+  severalRows: { value: '(select null union all select null)', error: 'subquery-rows' },
+} as const
 /** Most attempts of an insert on MySQL. One is repeated if a statement of the application ran just before it. */
 const ATTEMPTS_MAX = 20
 
@@ -124,15 +129,16 @@ async function insertInMysql(
     if (await isOpen('mysql', send)) return query(text, [])
     throw new TransactionEnded()
   }
+  const refused = text.includes('),(') ? REFUSED_VALUES.severalRows : REFUSED_VALUES.oneRow
   const guarded = text.replace(
     FIRST_VALUE,
-    `if(row_count() < 0 or not @@autocommit ${OR_IS_REPLAYED}, $&, null)`,
+    `if(row_count() < 0 or not @@autocommit ${OR_IS_REPLAYED}, $&, ${refused.value})`,
   )
   for (let attempt = 1; ; attempt++) {
     const [wasOpen, inserted] = await Promise.allSettled([isOpen('mysql', send), query(guarded, [])])
     if (wasOpen.status === 'rejected') throw wasOpen.reason
     if (inserted.status === 'fulfilled') return inserted.value
-    if (kindOf('mysql', inserted.reason) !== 'null-value') throw inserted.reason
+    if (kindOf('mysql', inserted.reason) !== refused.error) throw inserted.reason
     if (!wasOpen.value) throw new TransactionEnded()
     if (attempt === ATTEMPTS_MAX) throw inserted.reason
   }

@@ -575,6 +575,8 @@ export interface RunRow {
     | 'skipped'
     | 'unreadable'
   readonly attention: RunAttention | undefined
+  /** The limit for which a queued run waits. Its key is left out, because it may be a secret of the input. */
+  readonly waitsFor: 'perKey' | 'perSecond' | undefined
   /** The reason why it is stuck or unreadable, or has failed. */
   readonly problem: string | undefined
   readonly startedMs: number | undefined
@@ -583,6 +585,8 @@ export interface RunRow {
 /** Its values are JSON. */
 export interface RunDetail extends RunRow {
   readonly parent: { readonly workflow: string; readonly id: string } | undefined
+  /** The ids of some of the runs that have the places for which this one waits. */
+  readonly holders: readonly string[] | undefined
   readonly continuations: number | undefined
   readonly dueMs: number | undefined
   readonly endedMs: number | undefined

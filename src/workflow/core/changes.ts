@@ -9,6 +9,7 @@ import {
   type Entry,
   finished,
   isOverdue,
+  isParked,
   isSignalClosed,
   isWaitFor,
   knownSignals,
@@ -72,9 +73,10 @@ export function cancelled(run: Run, nowMs: number): Run {
   }
   if (endedMs !== undefined) return run
 
-  // The definition of an overdue run may have been removed, and then no worker would ever finish it.
+  // The definition of an overdue or parked run may have been removed, and then no worker would ever finish it.
   const record: RunRecord = { ...run.record, outcome: { type: 'cancelled' } }
-  if (isOverdue(run, nowMs) && hasNothingToUndo(record)) return finished({ ...run, record }, nowMs)
+  const isUnattended = isOverdue(run, nowMs) || isParked(run)
+  if (isUnattended && hasNothingToUndo(record)) return finished({ ...run, record }, nowMs)
 
   if (outcome) return run
   return run.owner === undefined ? dueNow({ ...run, record }, nowMs) : { ...run, record }

@@ -1,5 +1,6 @@
 // The interface between the core and its driver. The core is a generator: it yields one command at a time, and the driver passes
 // the reply to `next`. The driver of the product runs SQL and the application's functions; the simulator has its own.
+import type { HeldPlace } from './parking.ts'
 import type { Defect, Encoded, Run, RunKey, StoredError, StoredOutcome } from './run.ts'
 
 /** A part of an execution, which ends with a `Result`. */
@@ -39,11 +40,15 @@ export type Command =
   /** Ends the execution, and gets no reply. `released` is the row that this worker has left, or undefined if it has lost the run. */
   | { readonly type: 'stop'; readonly released: Run | undefined }
 
-/** Replaces the row by `run` if its stamp is still `expected`. The same transaction then changes the children, and wakes `parentToWake`. */
+/**
+ * Replaces the row by `run` if its stamp is still `expected`. The same transaction then passes the freed place on, changes the
+ * children, and wakes `parentToWake`.
+ */
 export interface Write {
   readonly run: Run
   readonly expected: string
   readonly children?: ChildrenWrite | undefined
+  readonly freed?: HeldPlace | undefined
 }
 
 export type ChildrenWrite =

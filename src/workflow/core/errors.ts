@@ -63,7 +63,7 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_TIMEOUT: {
     outcome: 'unknown',
     meaning:
-      'An attempt of a step or transaction has passed its timeoutMs, or a call of result has passed its own.',
+      'An attempt of a step or transaction, a scheduled job or a call of result has passed its timeoutMs.',
     remedy: 'Raise timeoutMs. A timeout of result does not affect the run.',
   },
   WORKFLOW_INTERRUPTED: {
@@ -129,7 +129,7 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_FUNCTION_INVALID: {
     outcome: 'unknown',
     meaning:
-      'A run is stuck, because its function has thrown a TypeError or ReferenceError, has overlapped two operations, has requested an invalid one, or has made two guarded calls in one step.',
+      'A run is stuck, because its function has thrown a TypeError or ReferenceError, has overlapped two operations, has requested an invalid one, or has made two guarded calls in one step, or because the function perKey.key has given no key.',
     remedy: 'Deploy the corrected function, and the run continues.',
   },
   WORKFLOW_RESULT_LOST: {

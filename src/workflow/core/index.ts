@@ -34,7 +34,22 @@ export { execute } from './execution.ts'
 export { retryDelayMsMax, TakeoverGrace } from './leases.ts'
 export { bytesOf } from './limits.ts'
 export { OwnedRun } from './owned-run.ts'
+export { permitsAt } from './pacing.ts'
 export {
+  type HeldPlace,
+  hasBegun,
+  heldPlaceOf,
+  keptIndexOf,
+  needsPlace,
+  parked,
+  placeFreedBy,
+  throttled,
+  unparked,
+  unthrottled,
+  withPlace,
+} from './parking.ts'
+export {
+  awaitedLimitOf,
   childKeys,
   type Defect,
   type Encoded,
@@ -43,6 +58,7 @@ export {
   formatOf,
   hasFailedUnexpectedly,
   isOverdue,
+  isParked,
   mutexOf,
   NEVER_MS,
   OVERDUE_MS,

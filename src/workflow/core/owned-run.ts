@@ -1,6 +1,7 @@
 import { AssertionError, backoffMs } from '../../platform/base/index.ts'
 import type { ChildrenWrite, Procedure, WorkerWorld, Write } from './commands.ts'
 import { RENEWALS_PER_LEASE, retryDelayMsMax } from './leases.ts'
+import { placeFreedBy } from './parking.ts'
 import {
   ancestorsOf,
   type Defect,
@@ -10,6 +11,7 @@ import {
   type Run,
   type RunKey,
   type RunRecord,
+  type StoredError,
   withEntry,
 } from './run.ts'
 
@@ -37,6 +39,7 @@ export class OwnedRun {
   /** Number of attempts and waits that have ended during this execution. */
   #operations = 0
   #mergedChanges = 0
+  #timeout: StoredError | undefined
 
   constructor(claimed: Run, world: WorkerWorld) {
     this.world = world
@@ -63,6 +66,7 @@ export class OwnedRun {
 
   /** Time until the lease must be renewed. The upper bound matters after the database's clock has stepped back. */
   get renewalDelayMs(): number {
+    if (this.#mustFail) return 0
     return Math.min(
       this.world.leaseMs / RENEWALS_PER_LEASE,
       Math.max(0, this.#renewalMs - this.world.nowMs()),
@@ -79,6 +83,11 @@ export class OwnedRun {
     return this.#operations > 0
   }
 
+  /** Makes the run fail at its next write, as a cancellation would end it. The driver may call this at any time. */
+  timeOut(error: StoredError): void {
+    this.#timeout = error
+  }
+
   /** Changes an entry in memory. */
   amend(index: number, entry: Entry): void {
     this.#run = { ...this.#run, record: withEntry(this.record, index, entry) }
@@ -93,13 +102,13 @@ export class OwnedRun {
   /** Waits for the work that was started last, and renews the lease meanwhile. Undefined after each renewal. */
   *awaitOrRenew<Reply>(): Procedure<Reply | undefined> {
     const reply = (yield { type: 'await', timeoutMs: this.renewalDelayMs }) as Reply | undefined
-    if (reply === undefined) yield* this.heartbeat()
+    yield* reply === undefined ? this.heartbeat() : this.#storeTimeout()
     return reply
   }
 
   /** Renews the lease while the application's code runs, and finds a cancellation of this run or of an ancestor. */
   *heartbeat(): Procedure<void> {
-    yield* this.renew()
+    yield* this.#mustFail ? this.#storeTimeout() : this.renew()
     yield* this.inheritCancellation()
   }
 
@@ -156,6 +165,7 @@ export class OwnedRun {
 
   /** Releases the run until `dueMs`. */
   *trySuspend(record: RunRecord, dueMs: number, children?: ChildrenWrite): Procedure<void> {
+    if (this.#mustFail) return yield* this.#storeTimeout()
     yield* this.#tryWrite({ ...progressed(this.#run, record), owner: undefined, dueMs }, children)
   }
 
@@ -171,6 +181,7 @@ export class OwnedRun {
 
   /** Releases the run, which any worker may continue at once. An earlier `dueMs` puts it ahead of others. */
   *release(dueMs: number = this.world.nowMs()): Procedure<never> {
+    yield* this.#storeTimeout()
     for (;;) yield* this.#tryWrite({ ...this.#run, owner: undefined, dueMs })
   }
 
@@ -200,6 +211,16 @@ export class OwnedRun {
     return Math.ceil(backoffMs(initialMs, maxMs, doublings, this.world.jitter()))
   }
 
+  get #mustFail(): boolean {
+    return this.#timeout !== undefined && !this.record.outcome
+  }
+
+  *#storeTimeout(): Procedure<void> {
+    const error = this.#timeout
+    while (error && !this.record.outcome)
+      yield* this.tryStore({ ...this.record, outcome: { type: 'failed', error }, problem: undefined })
+  }
+
   #leased(run: Run, busyMs: number): Run {
     const { leaseMs } = this.world
     const coveredMs = Math.max(leaseMs, busyMs + Math.ceil(leaseMs / RENEWALS_PER_LEASE))
@@ -215,7 +236,8 @@ export class OwnedRun {
 
   #stamped(run: Run, children?: ChildrenWrite): Write {
     const record = { ...run.record, revision: this.record.revision + 1 }
-    return { run: { ...run, stamp: this.world.token(), record }, expected: this.#run.stamp, children }
+    const freed = placeFreedBy(this.record, record)
+    return { run: { ...run, stamp: this.world.token(), record }, expected: this.#run.stamp, children, freed }
   }
 
   *#tryWrite(changed: Run, children?: ChildrenWrite): Procedure<boolean> {

@@ -1,7 +1,7 @@
 // The stored form of a run: one row of `fenbu_workflow`. All times are in ms since 1970, by the database's clock.
 
 /** The versions of `RunRecord`. A process claims only rows with a format that it knows. */
-export const RECORD_FORMATS: readonly number[] = [1, 2]
+export const RECORD_FORMATS: readonly number[] = [1, 2, 3]
 /** The due time of a run that only a signal, a cancellation or an operator can wake. */
 export const NEVER_MS: number = Number.MAX_SAFE_INTEGER
 /** Time after its due time from which a run is reported as overdue, in ms. */
@@ -60,6 +60,19 @@ export interface RunRecord {
   /** True for a tick that was restarted or triggered for a given time, and so need not be the latest. */
   readonly isOutOfOrder?: true | undefined
   readonly continued?: Continued | undefined
+  /** Set from the first claim of a run whose definition has `perKey` until its end. */
+  readonly place?: Place | undefined
+  /** True while the run waits for the `perSecond` of its definition. */
+  readonly isThrottled?: true | undefined
+}
+
+/** One of the `limit` places that the runs of a workflow with the same key share. */
+export interface Place {
+  readonly key: string
+  /** The limit of the worker that has last checked the place. */
+  readonly limit: number
+  /** Counts from 0. Undefined while the run is parked. */
+  readonly index?: number | undefined
 }
 
 /** The run that has started a child run. */
@@ -182,13 +195,30 @@ export interface Problem extends Defect {
   readonly workers?: readonly string[] | undefined
 }
 
-/** The indexed column `state`. `unread` is a finished run with a signal that it never read. */
+/** `unread` is a finished run with a signal that it never read. */
 export type RowState = 'live' | 'stuck' | 'done' | 'unread'
 
-/** A run gets format 2 only when it uses a feature that a reader of format 1 would execute wrongly. */
-export function formatOf({ parent, continued, journal, signals }: RunRecord): number {
+/** A run has a later format only while it uses a feature that a reader of an earlier one would execute wrongly. */
+export function formatOf(record: RunRecord): number {
+  if (record.place || record.isThrottled) return 3
+  return needsFormat2(record) ? 2 : 1
+}
+
+function needsFormat2({ parent, continued, journal, signals }: RunRecord): boolean {
   const hasChildren = journal.some(({ children }) => children !== undefined)
-  return parent || continued || hasChildren || signals.some(({ key }) => key !== undefined) ? 2 : 1
+  return Boolean(parent || continued) || hasChildren || signals.some(({ key }) => key !== undefined)
+}
+
+/** The limit for which an unfinished run waits. A cancelled run waits for none. */
+export function awaitedLimitOf(record: RunRecord): 'perKey' | 'perSecond' | undefined {
+  if (record.outcome) return undefined
+  if (record.isThrottled) return 'perSecond'
+  return record.place && record.place.index === undefined ? 'perKey' : undefined
+}
+
+/** True if the run waits for a limit, and not for a worker. Its due time only orders it among the others that do. */
+export function isParked({ owner, record }: Run): boolean {
+  return owner === undefined && awaitedLimitOf(record) !== undefined
 }
 
 export function stateOf(record: RunRecord): RowState {
@@ -211,7 +241,7 @@ export function reportedFailureMs(record: RunRecord): number | undefined {
   return hasFailedUnexpectedly(record) && !isRegularTick ? record.endedMs : undefined
 }
 
-/** The unique column `mutex`, which keeps a schedule from having two unfinished runs. */
+/** The unique column `mutex` of a tick, which keeps a schedule from having two unfinished runs. */
 export function mutexOf({ name, record }: Run): string | undefined {
   return record.overlap === 'skip' && record.endedMs === undefined ? name : undefined
 }
@@ -243,7 +273,7 @@ function couldActOnWait(record: RunRecord, index: number): boolean {
   if (!isUndone) return true
 
   // Release 0.3.0 shares the runs of format 1, and also counts a later sleep or wait.
-  if (formatOf(record) === 1)
+  if (!needsFormat2(record))
     return later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
   return later.some((entry) => mayHaveEffect(entry) || (entry.children && entry.state === 'completed'))
 }
@@ -301,8 +331,8 @@ export function parentToWake({ parent, endedMs }: RunRecord): RunKey | undefined
   return endedMs !== undefined && parent?.isWaiting ? parent : undefined
 }
 
-export function isOverdue({ dueMs, record }: Run, nowMs: number): boolean {
-  return record.endedMs === undefined && dueMs < nowMs - OVERDUE_MS
+export function isOverdue(run: Run, nowMs: number): boolean {
+  return run.record.endedMs === undefined && run.dueMs < nowMs - OVERDUE_MS && !isParked(run)
 }
 
 /** Replaces an entry, or appends it if `index` is the length of the journal. */
@@ -312,7 +342,13 @@ export function withEntry(record: RunRecord, index: number, entry: Entry): RunRe
 
 /** Ends a run whose record has its outcome. A child is kept until its parent has stored that. */
 export function finished(run: Run, nowMs: number): Run {
-  const record = { ...run.record, endedMs: nowMs, problem: undefined }
+  const record = {
+    ...run.record,
+    endedMs: nowMs,
+    problem: undefined,
+    place: undefined,
+    isThrottled: undefined,
+  }
   const dueMs = record.parent ? NEVER_MS : nowMs + record.retentionMs
   return { ...run, owner: undefined, takeovers: 0, dueMs, record }
 }

@@ -1,13 +1,9 @@
 // The statements on children that commit together with a write of their parent.
 import { randomUUID } from 'node:crypto'
-import type { ChildrenWrite, Run } from '../core/index.ts'
+import type { ChildrenWrite } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 import { RUN_SQL } from './dialects.ts'
-import { insertOf, Parameters } from './table.ts'
-
-/** Most rows of one statement, and the length of their inputs from which it takes no further one. */
-const ROWS_MAX = 128
-const INPUT_LENGTH_MAX = 512 * 1024
+import { batchesOf, insertOf, Parameters, ROWS_MAX } from './table.ts'
 
 export async function writeChildren(
   { table, dialect }: WorkflowDatabase,
@@ -25,18 +21,4 @@ export async function writeChildren(
     const isChild = RUN_SQL[dialect].hasKey(table, parameters, write.keys.slice(from, from + ROWS_MAX))
     await query(`update ${table} set ${assignments} where ${isChild}`, parameters.values)
   }
-}
-
-function* batchesOf(runs: readonly Run[]): Generator<readonly Run[]> {
-  let batch: Run[] = []
-  let length = 0
-  for (const run of runs) {
-    batch.push(run)
-    length += run.record.input.length
-    if (batch.length < ROWS_MAX && length < INPUT_LENGTH_MAX) continue
-    yield batch
-    batch = []
-    length = 0
-  }
-  if (batch.length > 0) yield batch
 }

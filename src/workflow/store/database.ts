@@ -42,19 +42,25 @@ export class WorkflowDatabase {
   readonly dialect: SqlDialect
   /** The qualified name of `fenbu_workflow`. */
   readonly table: string
-  readonly clock: DatabaseClock = new DatabaseClock(nodeClock)
+  readonly clock: DatabaseClock
   /** SQLite has one writer, and some clients fail or block the event loop instead of waiting for it. */
   readonly #writer: Semaphore | undefined
 
-  private constructor(local: LocalDatabase, table: string) {
+  private constructor(local: LocalDatabase, table: string, clock: DatabaseClock) {
     this.local = local
+    this.clock = clock
     this.dialect = local.orm.dialect
     this.table = table
     this.#writer = this.dialect === 'sqlite' ? new Semaphore(nodeTimers, 1) : undefined
   }
 
-  /** Fails with `OPTION_INVALID`, `ENGINE_TABLE_MISSING` or `TX_UNAVAILABLE`. */
-  static async open(where: string, client: unknown, options: LocalOptions): Promise<WorkflowDatabase> {
+  /** Fails with `OPTION_INVALID`, `ENGINE_TABLE_MISSING` or `TX_UNAVAILABLE`. Two clients of one database share their `clock`. */
+  static async open(
+    where: string,
+    client: unknown,
+    options: LocalOptions,
+    clock: DatabaseClock = new DatabaseClock(nodeClock),
+  ): Promise<WorkflowDatabase> {
     const local = await LocalDatabase.open(where, client, options, [TABLE])
     const { dialect } = local.orm
 
@@ -64,7 +70,7 @@ export class WorkflowDatabase {
       // The schema is fixed now, because the application may change the `search_path` of a connection later.
       const session = await local.open(signal)
       const schema = local.schema ? `"${local.schema}"` : await TABLE_SQL[dialect].schemaOf?.(session, TABLE)
-      const database = new WorkflowDatabase(local, schema ? `${schema}.${TABLE}` : TABLE)
+      const database = new WorkflowDatabase(local, schema ? `${schema}.${TABLE}` : TABLE, clock)
 
       const table = { name: database.table, columns: columnsOf(dialect), index: `(${INDEXED_COLUMNS})` }
       await database.retrying(() => ensureTable(local, session, { ...table, module: 'workflow' }), signal)

@@ -10,7 +10,7 @@ import { writeResultOf } from '../../platform/orm/internal.ts'
 import { UNLOCKED as MYSQL_UNLOCKED, TABLE_SQL } from '../../platform/sql/internal.ts'
 import type { RunKey, Write } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
-import { changingColumnsOf, Parameters, RUN_COLUMNS, type RunRow } from './table.ts'
+import { changingColumnsOf, Parameters, type RowUpdate, RUN_COLUMNS, type RunRow } from './table.ts'
 
 export interface RunSql {
   /** Suffix of a query that locks its rows and skips locked ones. A standby refuses it. */
@@ -27,13 +27,13 @@ export interface RunSql {
   hasKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string
   /** Whether the function of that name sends one statement, and so needs no transaction. */
   isOneStatement(operation: 'replace' | 'claim', database: WorkflowDatabase): boolean
-  /** Runs an `insert`. False if the primary key or the mutex exists. */
-  insert(query: Query, text: string, values: readonly string[]): Promise<boolean>
+  /** Runs an `insert` of `count` rows. False if a primary key or a mutex exists; MySQL then inserts none of the others. */
+  insert(query: Query, text: string, values: readonly string[], count?: number): Promise<boolean>
   /**
    * False if the row no longer has the expected stamp. The row stays locked until the commit, so no worker can take it over.
    * PostgreSQL therefore rolls back if the commit does not arrive within `commitMs`. MySQL keeps the transaction's idle limit.
    */
-  replace(query: Query, table: string, write: Write, commitMs?: number): Promise<boolean>
+  replace(query: Query, table: string, update: RowUpdate, commitMs?: number): Promise<boolean>
   /** Updates and returns the earliest due rows that no other transaction has locked. */
   claim(query: Query, table: string, claim: ClaimSql): Promise<readonly RunRow[]>
   /** Deletes a batch of the rows in a state that were due before a time. True if more may be left. */
@@ -82,15 +82,15 @@ const MYSQL: RunSql = {
     }
   },
 
-  async replace(query, table, write) {
-    const { name, id, stamp } = write.run
-    const written = writeResultOf(await query(...updateOf(hasPlainKey, table, write, '')))
+  async replace(query, table, update) {
+    const { key, columns } = update
+    const written = writeResultOf(await query(...updateOf(hasPlainKey, table, update, '')))
     if (written) return written.count > 0
 
     const rows = await query(`select stamp from ${table} where name = $1 and id = $2 and stamp = $3`, [
-      name,
-      id,
-      stamp,
+      key.name,
+      key.id,
+      columns.stamp,
     ])
     return rows.length > 0
   },
@@ -99,21 +99,21 @@ const MYSQL: RunSql = {
   async claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
     const isDue = `${isInQueue} and ${isClaimable} and due_ms <= ${dueByMs}`
     const { values } = parameters
-    const byKey = `${table} force index (primary)`
+    const primary = `${table} force index (primary)`
     const earliest = `select name, id from ${table} where ${isDue} order by due_ms limit ${limit + SPARE_CANDIDATES}`
     const candidates = [...(await query<RunKey>(earliest, values))]
 
     const locked: RunKey[] = []
     while (candidates.length > 0 && locked.length < limit) {
       const isNext = parameters.isAnyOf(candidates.splice(0, limit - locked.length))
-      const lock = `select name, id from ${byKey} where ${isNext} and ${isDue} limit ${limit} ${MYSQL_UNLOCKED}`
+      const lock = `select name, id from ${primary} where ${isNext} and ${isDue} limit ${limit} ${MYSQL_UNLOCKED}`
       locked.push(...(await query<RunKey>(lock, values)))
     }
     if (locked.length === 0) return []
 
     const isLocked = parameters.isAnyOf(locked)
-    await query(`update ${byKey} set ${assignments} where ${isLocked}`, values)
-    return query(`select ${RUN_COLUMNS} from ${byKey} where ${isLocked} limit ${limit}`, values)
+    await query(`update ${primary} set ${assignments} where ${isLocked}`, values)
+    return query(`select ${RUN_COLUMNS} from ${primary} where ${isLocked} limit ${limit}`, values)
   },
 }
 
@@ -179,11 +179,11 @@ function withReturning(
     lockedColumns: RUN_COLUMNS,
     isOneStatement: () => true,
 
-    insert: async (query, text, values) =>
-      (await query(`${text} on conflict do nothing returning ${written()}`, values)).length > 0,
+    insert: async (query, text, values, count = 1) =>
+      (await query(`${text} on conflict do nothing returning ${written()}`, values)).length === count,
 
-    replace: async (query, table, write, commitMs) =>
-      (await query(...updateOf(hasKey, table, write, `returning ${written(commitMs)}`))).length > 0,
+    replace: async (query, table, update, commitMs) =>
+      (await query(...updateOf(hasKey, table, update, `returning ${written(commitMs)}`))).length > 0,
   }
 }
 
@@ -229,13 +229,46 @@ function postgresWritten(commitMs?: number): string {
 function updateOf(
   hasKey: RunSql['hasKey'],
   table: string,
-  { run, expected }: Write,
+  { key, columns, expected }: RowUpdate,
   suffix: string,
 ): readonly [string, readonly string[]] {
   const parameters = new Parameters()
-  const assignments = Object.entries(changingColumnsOf(run)).map(
-    ([column, value]) => `${column} = ${parameters.of(value)}`,
-  )
-  const isUnchanged = `${hasKey(table, parameters, [run])} and stamp = ${parameters.of(expected)}`
+  const assignments = Object.entries(columns).map(([column, value]) => `${column} = ${parameters.of(value)}`)
+  const isUnchanged = `${hasKey(table, parameters, [key])} and stamp = ${parameters.of(expected)}`
   return [`update ${table} set ${assignments} where ${isUnchanged} ${suffix}`, parameters.values]
+}
+
+/** Runs a function of `RunSql` outside of the application's transactions. */
+export function runAlone<Result>(
+  database: WorkflowDatabase,
+  operation: 'replace' | 'claim',
+  work: (query: Query) => Promise<Result>,
+  signal: AbortSignal,
+): Promise<Result> {
+  if (!RUN_SQL[database.dialect].isOneStatement(operation, database))
+    return database.transaction(work, signal)
+  return work((text, values = []) => database.query(text, values, signal))
+}
+
+/** Replaces the row of a run, and no other. False if it no longer has the expected stamp. */
+export function replaceRun(
+  { dialect, table }: WorkflowDatabase,
+  query: Query,
+  { run, expected }: Write,
+  commitMs?: number,
+): Promise<boolean> {
+  const update = { key: run, columns: changingColumnsOf(run), expected }
+  return RUN_SQL[dialect].replace(query, table, update, commitMs)
+}
+
+/** The part of a query after `from` that selects these runs, with its parameters. There is at least one key. */
+export function byKey(
+  { dialect, table }: WorkflowDatabase,
+  keys: readonly RunKey[],
+): { readonly source: string; readonly values: readonly string[] } {
+  const parameters = new Parameters()
+  return {
+    source: `${table} where ${RUN_SQL[dialect].hasKey(table, parameters, keys)}`,
+    values: parameters.values,
+  }
 }

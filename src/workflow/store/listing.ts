@@ -22,7 +22,7 @@ export interface VersionCount {
 }
 
 /** The ranges of the index on the state and the due time, in the order of a list. Each run is in one of them. */
-const RANGES = ['stuck', 'overdue', 'unread', 'live', 'done'] as const
+const RANGES = ['stuck', 'overdue', 'unread', 'live', 'parked', 'done'] as const
 
 /** `unexpected` is the range of the unexpected failures in the index on the queue. Its runs are in one of the others too. */
 type Range = (typeof RANGES)[number] | 'unexpected'
@@ -47,7 +47,7 @@ export async function countUnfinished(
     database.dialect
   ]
   const text = `select name, version, count(*) as unfinished, ${countOf('stuck')}, ${countOf('overdue')}
-from (select name, version, state, due_ms from ${database.table} ${hint} where state in ('live', 'stuck') order by state, due_ms) as unfinished_runs
+from (select name, version, state, due_ms from ${database.table} ${hint} where state in ('live', 'parked', 'stuck') order by state, due_ms) as unfinished_runs
 group by name, version order by name, version`
 
   const rows = await database.queryRange<VersionCount>(text, [], signal)
@@ -214,7 +214,7 @@ function orderOf(range: Range): string {
 function isInRangeSql(range: Range, nowMs: number): string {
   if (range === 'unexpected') return hasFailedSinceSql(0)
   if (range === 'live') return `state = 'live' and due_ms >= ${nowMs - OVERDUE_MS}`
-  return range === 'done' ? `state = 'done'` : hasProblemSql(range, nowMs)
+  return range === 'done' || range === 'parked' ? `state = '${range}'` : hasProblemSql(range, nowMs)
 }
 
 /** Expresses a state of `statusOf` in the columns of the table. */
@@ -230,7 +230,7 @@ function selectionOf(
     case 'unread':
       return { ranges: [state], conditions: [] }
     case 'queued':
-      return { ranges: ['overdue', 'live'], conditions: ['outcome is null', `due_ms <= ${nowMs}`] }
+      return { ranges: ['overdue', 'live', 'parked'], conditions: ['outcome is null', `due_ms <= ${nowMs}`] }
     case 'running':
       return { ranges: ['live'], conditions: ['outcome is null', `due_ms > ${nowMs}`, 'owner is not null'] }
     case 'waiting':

@@ -1,11 +1,10 @@
 import { randomUUID } from 'node:crypto'
-import { isFenbuError, unlessCode, withTimeout } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
 import {
   NEVER_MS,
   notRestartable,
   parentToWake,
-  RECORD_FORMATS,
+  placeFreedBy,
   type Run,
   type RunKey,
   restarted,
@@ -18,9 +17,21 @@ import { warnOfReplayedFailures } from '../warnings.ts'
 import { writeChildren } from './children.ts'
 import type { DatabaseClock } from './clock.ts'
 import { backOff, type Query, type WorkflowDatabase } from './database.ts'
-import { RUN_SQL, type RunSql } from './dialects.ts'
+import { byKey, RUN_SQL, type RunSql, replaceRun, runAlone } from './dialects.ts'
 import { queryWithLockTimeout } from './lock-timeout.ts'
-import { insertOf, keyOf, Parameters, RUN_COLUMNS, type RunRow, runOf, unindexed } from './table.ts'
+import { passPlaceOn } from './places.ts'
+import {
+  insertOf,
+  keyOf,
+  Parameters,
+  QUEUES_PER_DEFINITION,
+  RUN_COLUMNS,
+  type RunRow,
+  runOf,
+  THROTTLED,
+  unindexed,
+} from './table.ts'
+import { Turns } from './turns.ts'
 
 /** The runs of a queue that a worker may claim. */
 export interface Claimable {
@@ -37,8 +48,6 @@ export interface Due {
 }
 
 const FINISHED = ['done', 'unread'] as const
-/** Longest time for which a change keeps the next one waiting, in ms, because its connection may be silent. */
-const TURN_MS = 1_000
 
 /** Reads and writes the rows of runs. */
 export class RunStore {
@@ -46,8 +55,7 @@ export class RunStore {
   readonly clock: DatabaseClock
   readonly #sql: RunSql
   readonly #table: string
-  /** By run: the end of the last turn of `changeInTurn`. */
-  readonly #lastChanges = new Map<string, Promise<unknown>>()
+  readonly #changes = new Turns()
 
   constructor(database: WorkflowDatabase) {
     this.database = database
@@ -66,24 +74,10 @@ export class RunStore {
     return this.#insert(queryWithLockTimeout(this.database, signal), run)
   }
 
-  /** Inserts a run in the application's transaction. If its id is taken, it returns the run with that id instead. */
-  async insertWithin(query: Query, run: Run): Promise<Run | undefined> {
-    const { source, values } = this.#byKey([run])
-    const text = `select ${RUN_COLUMNS} from ${source} ${this.#sql.readLatest}`
-
-    // The sweep may delete the other run between the two statements.
-    for (let attempt = 1; attempt <= 2; attempt++) {
-      if (await this.#insert(query, run)) return undefined
-      const [row] = await query<RunRow>(text, values)
-      if (row) return runOf(row)
-    }
-    throw workflowError('WORKFLOW_UNAVAILABLE', `${runLabel(run)} exists, but the transaction cannot read it`)
-  }
-
   /** False if the row no longer has the expected stamp. `commitMs` applies if further rows change with it. */
   replace(write: Write, signal: AbortSignal, commitMs?: number): Promise<boolean> {
-    if (!parentToWake(write.run.record) && !write.children)
-      return this.#alone('replace', (query) => this.replaceWithin(query, write), signal)
+    if (!parentToWake(write.run.record) && !write.children && !write.freed)
+      return runAlone(this.database, 'replace', (query) => this.replaceWithin(query, write), signal)
 
     return this.database.transaction(
       (query) => this.#replaceWithRelatives(query, write, signal, commitMs),
@@ -92,12 +86,12 @@ export class RunStore {
   }
 
   replaceWithin(query: Query, write: Write, commitMs?: number): Promise<boolean> {
-    return this.#sql.replace(query, this.#table, write, commitMs)
+    return replaceRun(this.database, query, write, commitMs)
   }
 
   /** Reads a run in a transaction that is about to replace it. */
   async readWithin(query: Query, key: RunKey): Promise<Run | undefined> {
-    const { source, values } = this.#byKey([key])
+    const { source, values } = byKey(this.database, [key])
     const [row] = await query<RunRow>(
       `select ${RUN_COLUMNS} from ${source} ${this.#sql.readToReplace}`,
       values,
@@ -110,7 +104,7 @@ export class RunStore {
    * another transaction has the lock, the caller waits without a connection.
    */
   async read(key: RunKey, signal: AbortSignal): Promise<Run | undefined> {
-    const { source, values } = this.#byKey([key])
+    const { source, values } = byKey(this.database, [key])
     const text = `select ${RUN_COLUMNS}, ${this.database.timeColumn},
   (select stamp from ${source} ${this.#sql.lockOrSkip}) as locked_stamp from ${source}`
 
@@ -128,7 +122,7 @@ export class RunStore {
 
   /** Reads a run without a lock, for display. Only its absence is checked on the primary. */
   async find(key: RunKey, signal: AbortSignal): Promise<Run | undefined> {
-    const { source, values } = this.#byKey([key])
+    const { source, values } = byKey(this.database, [key])
     const text = `select ${RUN_COLUMNS}, ${this.database.timeColumn} from ${source}`
     const row = await this.database.queryWithTime<RunRow>(text, values, signal)
     return row ? runOf(row) : this.read(key, signal)
@@ -136,7 +130,7 @@ export class RunStore {
 
   /** Reads runs on the primary without a lock. There is at least one key. */
   async findAll(keys: readonly RunKey[], signal: AbortSignal): Promise<readonly (Run | undefined)[]> {
-    const { source, values } = this.#byKey(keys)
+    const { source, values } = byKey(this.database, keys)
     const text = this.database.onPrimary(`select ${RUN_COLUMNS} from ${source} limit ${keys.length}`)
     const rows = new Map(
       (await this.database.query<RunRow>(text, values, signal)).map((row) => [keyOf(row), row]),
@@ -156,7 +150,7 @@ export class RunStore {
     type: 'cancelled' | 'completed',
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { source, values } = this.#byKey(keys)
+    const { source, values } = byKey(this.database, keys)
     const text = this.database.onPrimary(`select outcome from ${source} limit ${keys.length}`)
     const rows = await this.database.query<{ outcome: string | null }>(text, values, signal)
     return rows.some(({ outcome }) => outcome === type)
@@ -182,7 +176,8 @@ export class RunStore {
       const changed = change(found, this.clock.nowMs())
       if (changed === found) return found
       const run = { ...changed, stamp: randomUUID() }
-      return (await replace({ run, expected: found.stamp })) ? run : undefined
+      const freed = placeFreedBy(found.record, run.record)
+      return (await replace({ run, expected: found.stamp, freed })) ? run : undefined
     }
 
     const found = known ?? (await this.read(key, signal))
@@ -191,7 +186,7 @@ export class RunStore {
     if (written) return written
 
     // An owner that is nearer to the database would win every further race, so the row stays locked from the read to the write.
-    const { source, values } = this.#byKey([key])
+    const { source, values } = byKey(this.database, [key])
     const lock = `select ${this.#sql.lockedColumns} from ${source} ${this.#sql.lockOrSkip}`
     for (let conflicts = 0; ; conflicts++) {
       const run = await this.database.transaction(async (query) => {
@@ -206,16 +201,7 @@ export class RunStore {
 
   /** Like `change`, after the earlier calls for that run. Of concurrent writes, all but one would conflict. */
   changeInTurn(key: RunKey, change: (run: Run, nowMs: number) => Run, signal: AbortSignal): Promise<Run> {
-    const id = keyOf(key)
-    const previous = this.#lastChanges.get(id) ?? Promise.resolve()
-    const changed = previous.then(() => this.change(key, change, signal))
-
-    const ended: Promise<void> = previous.then(async () => {
-      await withTimeout<unknown>(nodeTimers, TURN_MS, Promise.allSettled([changed]), () => {})
-      if (this.#lastChanges.get(id) === ended) this.#lastChanges.delete(id)
-    })
-    this.#lastChanges.set(id, ended)
-    return changed
+    return this.#changes.run(keyOf(key), () => this.change(key, change, signal))
   }
 
   /** Like `change`, for a restart, with which a tick takes the mutex of its schedule again. */
@@ -256,7 +242,7 @@ export class RunStore {
     // The queues of a definition share a column, because PostgreSQL allows only 1,664 of them.
     const columns: string[] = []
     while (earliest.length > 0)
-      columns.push(`${this.#sql.joined(earliest.splice(0, RECORD_FORMATS.length))} as due${columns.length}`)
+      columns.push(`${this.#sql.joined(earliest.splice(0, QUEUES_PER_DEFINITION))} as due${columns.length}`)
 
     const text = this.database.onPrimary(`select ${this.database.timeColumn}, ${columns}`)
     const row = await this.database.queryWithTime<Record<string, unknown>>(text, parameters.values, signal)
@@ -279,13 +265,15 @@ export class RunStore {
     const isInQueue = `queue = ${parameters.of(queue)}`
     const isClaimable = isClaimableSql(parameters, claimable)
 
+    const endsParking = queue.startsWith(THROTTLED) ? `, state = 'live'` : ''
+
     // `takeovers` comes first, because in MySQL an assignment sees the earlier ones.
     const token = parameters.of(randomUUID())
     const assignments = `takeovers = takeovers + case when owner is null then 0 else 1 end,
-  owner = ${token}, stamp = ${token}, due_ms = ${this.clock.nowMs() + leaseMs}`
+  owner = ${token}, stamp = ${token}, due_ms = ${this.clock.nowMs() + leaseMs}${endsParking}`
 
     const claim = { parameters, isInQueue, isClaimable, dueByMs: claimable.dueByMs, assignments, limit }
-    return this.#alone('claim', (query) => this.#sql.claim(query, this.#table, claim), signal)
+    return runAlone(this.database, 'claim', (query) => this.#sql.claim(query, this.#table, claim), signal)
   }
 
   /** The rows of those runs that exist. The record of an unfinished one is left out, and is null. */
@@ -293,7 +281,7 @@ export class RunStore {
     keys: readonly RunKey[],
     signal: AbortSignal,
   ): Promise<readonly (RunRow | (RunKey & { readonly record: null }))[]> {
-    const { source, values } = this.#byKey(keys)
+    const { source, values } = byKey(this.database, keys)
     const columns = RUN_COLUMNS.replace(
       'record',
       `case when state in ('done', 'unread') then record end as record`,
@@ -310,25 +298,6 @@ export class RunStore {
     return false
   }
 
-  /** The part of a query after `from` that selects these runs, with its parameters. */
-  #byKey(keys: readonly RunKey[]): { readonly source: string; readonly values: readonly string[] } {
-    const parameters = new Parameters()
-    return {
-      source: `${this.#table} where ${this.#sql.hasKey(this.#table, parameters, keys)}`,
-      values: parameters.values,
-    }
-  }
-
-  /** Runs a function of `RunSql` outside of the application's transactions. */
-  #alone<Result>(
-    operation: 'replace' | 'claim',
-    work: (query: Query) => Promise<Result>,
-    signal: AbortSignal,
-  ): Promise<Result> {
-    if (!this.#sql.isOneStatement(operation, this.database)) return this.database.transaction(work, signal)
-    return work((text, values = []) => this.database.query(text, values, signal))
-  }
-
   #insert(query: Query, run: Run): Promise<boolean> {
     return this.#sql.insert(query, ...insertOf(this.#table, [run]))
   }
@@ -341,6 +310,7 @@ export class RunStore {
     commitMs?: number,
   ): Promise<boolean> {
     if (!(await this.replaceWithin(query, write, commitMs))) return false
+    if (write.freed) await passPlaceOn(this.database, query, write.run.name, write.freed)
     if (write.children) await writeChildren(this.database, query, write.children)
 
     const parent = parentToWake(write.run.record)

@@ -54,6 +54,19 @@ export async function healthOf(
   }
 }
 
+/** The id of the unfinished tick, if it has made the latest `count` ticks be skipped. */
+export async function blockingTickOf(
+  database: WorkflowDatabase,
+  name: string,
+  count: number,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const text = `select id from ${database.table} where mutex = $1`
+  const rows = await latestRows(database, name, count, signal)
+  if (rows.length < count || rows.some(({ outcome }) => outcome !== 'skipped')) return undefined
+  return (await database.query<{ id: string }>(text, [name], signal))[0]?.id
+}
+
 async function latestRows(
   database: WorkflowDatabase,
   name: string,

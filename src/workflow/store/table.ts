@@ -1,11 +1,15 @@
 // The table `fenbu_workflow`, and the conversion between its rows and runs.
 
+import { createHash } from 'node:crypto'
 import type { SqlDialect } from '../../platform/engines/index.ts'
 import type { ModuleTables } from '../../platform/sql/index.ts'
 import { indexed, inEachDialect } from '../../platform/sql/index.ts'
 import { TABLE_SQL } from '../../platform/sql/internal.ts'
 import {
+  awaitedLimitOf,
   formatOf,
+  heldPlaceOf,
+  isParked,
   mutexOf,
   RECORD_FORMATS,
   type Run,
@@ -19,6 +23,14 @@ import {
 
 export const TABLE = 'fenbu_workflow'
 export const INDEXED_COLUMNS = 'state, due_ms'
+/** The beginning of the values of `throttledQueueOf`. */
+export const THROTTLED = 'throttled'
+/** Number of queues that a worker polls for each definition. */
+export const QUEUES_PER_DEFINITION: number = RECORD_FORMATS.length + 1
+
+/** Most rows of one statement, and the length of their inputs from which it takes no further one. */
+export const ROWS_MAX = 128
+const INPUT_LENGTH_MAX = 512 * 1024
 
 /** The table as `fenbu schema` prints and creates it. */
 export const WORKFLOW_TABLES: ModuleTables = inEachDialect((dialect) => [
@@ -63,30 +75,62 @@ export function runOf(row: RunRow): Run {
 
 export type ColumnValues = Readonly<Record<string, string | number | undefined>>
 
+/** The new values of a row's columns, which replace the old ones if its stamp is still `expected`. */
+export interface RowUpdate {
+  readonly key: RunKey
+  readonly columns: ColumnValues & { readonly stamp: string }
+  readonly expected: string
+}
+
 /** The columns that a write replaces. `state`, `outcome`, `queue` and `mutex` repeat parts of the record for the sake of queries. */
-export function changingColumnsOf(run: Run): ColumnValues {
+export function changingColumnsOf(run: Run): RowUpdate['columns'] {
   const format = formatOf(run.record)
+  const place = heldPlaceOf(run.record)
   return {
     version: run.version,
     format,
-    state: stateOf(run.record),
+    state: isParked(run) ? 'parked' : stateOf(run.record),
     outcome: run.record.outcome?.type,
-    queue: run.record.endedMs === undefined ? queueOf(run, format) : failureKeyOf(run),
+    queue: run.record.endedMs === undefined ? unfinishedQueueOf(run, format) : failureKeyOf(run),
     due_ms: run.dueMs,
     owner: run.owner,
     stamp: run.stamp,
     takeovers: run.takeovers,
-    mutex: mutexOf(run),
+    mutex: place ? placeMutexOf(keyHashOf(run.name, place.key), place.index) : mutexOf(run),
     record: asciiJsonOf(run.record),
   }
 }
 
 /** The statement that inserts at least one run, with its parameters. */
 export function insertOf(table: string, runs: readonly Run[]): readonly [string, readonly string[]] {
+  return insertOfRows(
+    table,
+    runs.map((run) => ({ name: run.name, id: run.id, ...changingColumnsOf(run) })),
+  )
+}
+
+export function insertOfRows(
+  table: string,
+  rows: readonly ColumnValues[],
+): readonly [string, readonly string[]] {
   const parameters = new Parameters()
-  const rows = runs.map((run) => ({ name: run.name, id: run.id, ...changingColumnsOf(run) }))
   const tuples = rows.map((row) => `(${Object.values(row).map((value) => parameters.of(value))})`)
   return [`insert into ${table} (${Object.keys(rows[0] ?? {})}) values ${tuples}`, parameters.values]
+}
+
+/** Divides new runs among statements. */
+export function* batchesOf(runs: readonly Run[]): Generator<readonly Run[]> {
+  let batch: Run[] = []
+  let length = 0
+  for (const run of runs) {
+    batch.push(run)
+    length += run.record.input.length
+    if (batch.length < ROWS_MAX && length < INPUT_LENGTH_MAX) continue
+    yield batch
+    batch = []
+    length = 0
+  }
+  if (batch.length > 0) yield batch
 }
 
 /**
@@ -95,6 +139,33 @@ export function insertOf(table: string, runs: readonly Run[]): readonly [string,
  */
 export function queueOf({ name, version }: Pick<Run, 'name' | 'version'>, format: number): string {
   return `${format} ${version} ${name}`
+}
+
+/** The column `queue` of the runs that wait for `perSecond`. */
+export function throttledQueueOf({ name, version }: Pick<Run, 'name' | 'version'>): string {
+  return `${THROTTLED} ${version} ${name}`
+}
+
+/** Stands for a key of `perKey` in the columns, which could not hold it together with the name. */
+export function keyHashOf(name: string, key: string): string {
+  return createHash('sha256').update(`${name}\0${key}`).digest('base64url')
+}
+
+/** The column `queue` of the runs that wait for a place. No worker polls it. */
+export function parkedQueueOf(keyHash: string): string {
+  return `parked ${keyHash}`
+}
+
+/** The column `mutex` of the run that has a place. Its unique index enforces the limit. */
+export function placeMutexOf(keyHash: string, index: number): string {
+  return `place ${keyHash} ${index}`
+}
+
+function unfinishedQueueOf(run: Run, format: number): string {
+  const { place } = run.record
+  const limit = awaitedLimitOf(run.record)
+  if (limit === 'perSecond') return throttledQueueOf(run)
+  return place && limit === 'perKey' ? parkedQueueOf(keyHashOf(run.name, place.key)) : queueOf(run, format)
 }
 
 /** The condition for the runs with a `reportedFailureMs` from `sinceMs` on. It is one range of the index on `queue`. */
@@ -147,7 +218,7 @@ export class Parameters {
 
 function recordOf(row: RunRow): RunRecord {
   if (!RECORD_FORMATS.includes(Number(row.format))) {
-    const text = `${runLabel(row)} has the format ${row.format}, and this version of fenbu reads ${RECORD_FORMATS.join(' and ')}: upgrade it`
+    const text = `${runLabel(row)} has the format ${row.format}, and this version of fenbu reads 1 to ${RECORD_FORMATS.at(-1)}: upgrade it`
     throw workflowError('WORKFLOW_RECORD_UNREADABLE', text)
   }
   try {

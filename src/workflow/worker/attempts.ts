@@ -18,8 +18,10 @@ import {
 import type { ActionCall, FlowCall } from '../flow.ts'
 import type { Spans } from '../spans.ts'
 import type { RunStore } from '../store/run-store.ts'
+import type { Turns } from '../store/turns.ts'
 import { decode, encodeResult, storedErrorOf } from '../values.ts'
 import { isAnswer, readableErrorOf } from './failures.ts'
+import type { LateStatements } from './late-statements.ts'
 import type { RunningFunction } from './running-function.ts'
 import type { Steps } from './steps.ts'
 import type { Transactions } from './transactions.ts'
@@ -27,6 +29,9 @@ import type { Transactions } from './transactions.ts'
 /** The parts of a worker that all of its executions share. */
 export interface AttemptTools {
   readonly store: RunStore
+  readonly statements: LateStatements
+  /** By key of `perKey`. */
+  readonly admissions: Turns
   readonly steps: Steps
   readonly transactions: Transactions
   readonly spans: Spans | undefined

@@ -7,7 +7,7 @@ import {
   unreachable,
   withTimeout,
 } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
 import { log, TaskLog } from '../../platform/telemetry/index.ts'
 import {
   type Attempt,
@@ -22,8 +22,11 @@ import {
   workflowError,
 } from '../core/index.ts'
 import { withDeadline } from '../store/database.ts'
+import { storedErrorOf } from '../values.ts'
 import { warnOfLateRenewal } from '../warnings.ts'
+import { admit, needsAdmission } from './admission.ts'
 import { Attempts, type AttemptTools } from './attempts.ts'
+import type { Statement } from './late-statements.ts'
 import { type Definition, RunningFunction } from './running-function.ts'
 
 const READ_BACKOFF_MS = 50
@@ -37,7 +40,8 @@ export class Driver {
   readonly claimed: Run
   /** The error of the last statement, until a write gets an answer. */
   problem: unknown
-  readonly #owned: OwnedRun
+  #owned: OwnedRun
+  readonly #definition: Definition
   readonly #tools: AttemptTools
   readonly #function: RunningFunction
   readonly #attempts: Attempts
@@ -49,10 +53,13 @@ export class Driver {
   #failures = 0
   /** Runs until a statement is answered, also across the failures that the timeout of a full pool causes. */
   #waitWarning: Timer | undefined
+  /** The monotonic time at which a scheduled job times out. */
+  #timeoutAtMs = Number.POSITIVE_INFINITY
 
   constructor(claimed: Run, definition: Definition, world: WorkerWorld, tools: AttemptTools) {
     this.claimed = claimed
     this.#owned = new OwnedRun(claimed, world)
+    this.#definition = definition
     this.#tools = tools
     this.#function = new RunningFunction(claimed, definition)
     this.#attempts = new Attempts(claimed, this.#function, tools)
@@ -67,12 +74,16 @@ export class Driver {
     return this.#function.thrown
   }
 
-  /** Resolves with the row that the execution has left, or with undefined if it has lost or abandoned the run. */
+  /** Resolves with the row that the execution has left, or with undefined if it has parked, lost or abandoned the run. */
   async run(): Promise<Run | undefined> {
     const { signal } = this.#abandoned
-    const execution = execute(this.#owned)
     const freeConnection = this.#tools.transactions.keepConnectionFree()
+    let timeLimit: Timer | undefined
     try {
+      if (needsAdmission(this.claimed, this.#definition) && !(await this.#admit())) return undefined
+      timeLimit = this.#limitTime()
+
+      const execution = execute(this.#owned)
       let command = execution.next().value
       while (command.type !== 'stop') {
         const reply = await this.#carryOut(command)
@@ -86,6 +97,7 @@ export class Driver {
       if (!signal.aborted) throw error
     } finally {
       freeConnection?.()
+      timeLimit?.cancel()
       this.#waitWarning?.cancel()
     }
 
@@ -112,6 +124,33 @@ export class Driver {
     this.#function.requestStop(reason)
   }
 
+  async #admit(): Promise<boolean> {
+    const send = this.#untilAnswered.bind(this)
+    const admitted = await admit(this.claimed, this.#definition, send, this.#tools.admissions)
+    if (admitted === undefined) return false
+
+    this.#owned = new OwnedRun(admitted.run, this.#owned.world)
+    this.#function.defect = admitted.defect
+    return true
+  }
+
+  /** The job is told to stop, but its run fails without waiting for that, because it may hang. */
+  #limitTime(): Timer | undefined {
+    const { timeoutMs } = this.#definition
+    if (timeoutMs === undefined) return undefined
+
+    this.#timeoutAtMs = nodeClock.monotonicMs() + timeoutMs
+    return nodeTimers.after(timeoutMs, () => {
+      this.#timeoutAtMs = Number.POSITIVE_INFINITY
+
+      // Compensations have their own limits, and must not be stopped.
+      if (this.#owned.record.outcome) return
+      const error = workflowError('WORKFLOW_TIMEOUT', `the job has passed its timeoutMs of ${timeoutMs}`)
+      this.#owned.timeOut({ ...storedErrorOf(error), isDeclared: false })
+      this.#function.requestStop(error)
+    })
+  }
+
   #interruption(predicate: string): Error {
     return workflowError('WORKFLOW_INTERRUPTED', `this process ${predicate} ${runLabel(this.claimed)}`)
   }
@@ -134,18 +173,19 @@ export class Driver {
 
   #carryOut(command: Exclude<Command, { type: 'stop' }>): Promise<unknown> | undefined {
     const { signal } = this.#abandoned
-    const { store } = this.#tools
     switch (command.type) {
       case 'write':
         return this.#write(command)
       case 'read':
-        return this.#untilAnswered((deadline) => store.read(this.claimed, deadline))
+        return this.#untilAnswered((store, deadline) => store.read(this.claimed, deadline))
       case 'read-children':
-        return this.#untilAnswered((deadline) => store.findAll(command.keys, deadline))
+        return this.#untilAnswered((store, deadline) => store.findAll(command.keys, deadline))
       case 'check-ancestors':
-        return this.#untilAnswered((deadline) => store.hasAnyOutcome(command.keys, 'cancelled', deadline))
+        return this.#untilAnswered((store, deadline) =>
+          store.hasAnyOutcome(command.keys, 'cancelled', deadline),
+        )
       case 'change-child':
-        return this.#untilAnswered((deadline) =>
+        return this.#untilAnswered((store, deadline) =>
           unlessCode(
             store.change(command.key, command.change, deadline, command.known),
             'WORKFLOW_NOT_FOUND',
@@ -155,8 +195,11 @@ export class Driver {
         return this.#begin(this.#function.resume(command.settlement))
       case 'call':
         return this.#begin(this.#attempts.step(command))
-      case 'await':
-        return withTimeout(nodeTimers, command.timeoutMs, this.#work, () => undefined, signal)
+      case 'await': {
+        const remainingMs = Math.max(1, Math.ceil(this.#timeoutAtMs - nodeClock.monotonicMs()))
+        const timeoutMs = Math.min(command.timeoutMs, remainingMs)
+        return withTimeout(nodeTimers, timeoutMs, this.#work, () => undefined, signal)
+      }
       case 'transact':
         return this.#attempts.transaction(command)
       case 'sleep':
@@ -168,8 +211,8 @@ export class Driver {
 
   async #write(write: Extract<Command, { type: 'write' }>): Promise<boolean> {
     try {
-      const isWritten = await this.#statement((signal) =>
-        this.#tools.store.replace(write, signal, this.#tools.leaseMs),
+      const isWritten = await this.#statement((store, signal) =>
+        store.replace(write, signal, this.#tools.leaseMs),
       )
       this.#failures = 0
       this.problem = undefined
@@ -182,10 +225,10 @@ export class Driver {
   }
 
   /** Keeps trying during an outage, because giving up would lose the result of the last step. */
-  async #untilAnswered<Result>(send: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+  async #untilAnswered<Result>(statement: Statement<Result>): Promise<Result> {
     for (;;) {
       try {
-        return await this.#statement(send)
+        return await this.#statement(statement)
       } catch (error) {
         if (isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error
         this.#failed(error)
@@ -204,13 +247,15 @@ export class Driver {
    * A renewal that is given up loses its place in the queue of a busy pool, so the first time limit is long. It still leaves a sixth
    * of the lease to renew it on another connection, in case the first one is silent. The limit then doubles.
    */
-  async #statement<Result>(send: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+  async #statement<Result>(statement: Statement<Result>): Promise<Result> {
     // A renewal begins with two thirds of the lease left, so this warns before the lease expires.
     const warningMs = Math.max(WARNING_MS_MIN, Math.ceil(this.#tools.leaseMs / 3))
     this.#waitWarning ??= nodeTimers.after(warningMs, () => warnOfLateRenewal(this.claimed, warningMs))
 
     const firstMs = Math.max(STATEMENT_MS_MIN, Math.ceil(this.#tools.leaseMs / 2))
     const timeoutMs = backoffMs(firstMs, STATEMENT_MS_MAX, this.#failures)
+    const send = (signal: AbortSignal): Promise<Result> =>
+      this.#tools.statements.send(statement, this.leaseEndMs, signal)
     const result = await withDeadline('storing a run', send, timeoutMs, this.#abandoned.signal)
 
     this.#waitWarning?.cancel()

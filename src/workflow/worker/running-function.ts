@@ -31,6 +31,10 @@ export interface Definition extends Pick<Run, 'name' | 'version'> {
   readonly hasRetryOption: boolean
   /** Most of its runs that this process executes at once. Infinity if only the limit of the process applies. */
   readonly concurrency: number
+  readonly perKey?: { readonly key: (input: unknown) => unknown; readonly limit: number } | undefined
+  readonly perSecond?: number | undefined
+  /** The time limit of each execution of a scheduled job, in ms. */
+  readonly timeoutMs?: number | undefined
 }
 
 /** A step or a transaction with the application's functions. Their last argument is the call or the transaction. */

@@ -13,41 +13,35 @@ import { TaskLog, warn, warnOfUnfinishedWork } from '../../platform/telemetry/in
 import {
   parentToWake,
   pendingChildren,
-  RECORD_FORMATS,
   type Run,
   type RunKey,
   runLabel,
   TakeoverGrace,
+  throttled,
   type WorkerWorld,
 } from '../core/index.ts'
 import type { Settings } from '../options.ts'
 import type { Spans } from '../spans.ts'
+import { takePermits } from '../store/rates.ts'
 import type { Claimable, Due, RunStore } from '../store/run-store.ts'
-import { queueOf, runOf } from '../store/table.ts'
+import { type RunRow, runOf } from '../store/table.ts'
+import { Turns } from '../store/turns.ts'
 import { workflowTask } from '../tasks.ts'
 import type { AttemptTools } from './attempts.ts'
 import { Driver } from './driver.ts'
+import { LateStatements } from './late-statements.ts'
 import type { Definition } from './running-function.ts'
+import { isLimited, roomOf, type Share, shareKeyOf, shareOf } from './share.ts'
 import { Steps } from './steps.ts'
 import { Transactions } from './transactions.ts'
 
 export interface WorkerOptions extends Settings {
+  /** The runs as `leaseClient` reaches them. */
+  readonly leaseStore: RunStore | undefined
   readonly spans: Spans | undefined
   readonly isTesting: boolean
   /** Called when an execution has released its run and its slot. `thrown` is the value that its function has thrown. */
   onReleased(claimed: Run, released: Run, thrown: unknown): void
-}
-
-/** A definition with its use of this worker. */
-interface Share {
-  readonly definition: Definition
-  /** One queue for each format. */
-  readonly queues: readonly string[]
-  executing: number
-  /** Slots of the claims and inserts in flight. */
-  reserved: number
-  /** The due time of its first waiting run at the last poll. */
-  firstDueMs?: number | undefined
 }
 
 /** Time after the drain for returning the leases of rolled-back transactions, in ms. */
@@ -94,6 +88,8 @@ export class Worker {
       store,
       spans,
       leaseMs,
+      statements: new LateStatements(store, options.leaseStore, leaseMs),
+      admissions: new Turns(),
       steps: new Steps(),
       transactions: new Transactions(client, store, leaseMs),
     }
@@ -136,8 +132,7 @@ export class Worker {
         definition.version,
         withReloadAdvice('one that is not defined yet for this name'),
       )
-    const queues = RECORD_FORMATS.map((format) => queueOf(definition, format))
-    this.#shares.set(shareKeyOf(definition), { definition, queues, executing: 0, reserved: 0 })
+    this.#shares.set(shareKeyOf(definition), shareOf(definition))
     this.#pollWithin(0)
   }
 
@@ -154,6 +149,14 @@ export class Worker {
   /** For `fenbu/testing`, where skipped time would look like an outage of the database. */
   takeOverWithoutGrace(): void {
     this.#grace = undefined
+  }
+
+  /** The form in which a new run is stored. One that a worker would only throttle saves that claim and that write. */
+  prepared(run: Run): Run {
+    const definition = this.#shares.get(shareKeyOf(run))?.definition
+    return definition?.perSecond !== undefined && definition.perKey === undefined
+      ? throttled(run, run.dueMs)
+      : run
   }
 
   /** Inserts a new run. With a free slot, the same statement claims it. False if its id or its mutex is taken. */
@@ -219,10 +222,19 @@ export class Worker {
     return Math.min(this.#delay.ms, Math.max(0, nextMs - this.#world.nowMs()))
   }
 
+  /** The queues with claimable runs, the earliest first. Throttled runs are due when their rate may permit one. */
   async findDue(dueByMs: number, signal: AbortSignal): Promise<readonly Due[]> {
     if (!this.#canClaim) return []
-    const queues = [...this.#shares.values()].flatMap((share) => share.queues)
-    return this.#store.findDue(queues, this.#claimable(dueByMs), signal)
+    const shares = [...this.#shares.values()]
+    const queues = shares.flatMap((share) => share.queues)
+    const found = await this.#store.findDue(queues, this.#claimable(dueByMs), signal)
+
+    const nowMs = this.#world.nowMs()
+    const waiting = shares.filter(({ permittedMs }) => permittedMs > nowMs)
+    const permittedMs = new Map(waiting.map((share) => [share.throttledQueue, share.permittedMs]))
+    return found
+      .map(({ queue, dueMs }) => ({ queue, dueMs: Math.max(dueMs, permittedMs.get(queue) ?? dueMs) }))
+      .sort((a, b) => a.dueMs - b.dueMs)
   }
 
   /** Resolves when no run is being claimed or executed. */
@@ -319,17 +331,24 @@ export class Worker {
     if (limit === 0 || !this.#canClaim) return 0
 
     return this.#withSlots(share, limit, async () => {
+      const permitted = queue === share.throttledQueue ? await this.#takePermits(share, limit, signal) : limit
+      if (permitted === 0) return 0
+
       const claimable = this.#claimable(this.#world.nowMs())
-      const rows = await this.#store.claim(queue, claimable, limit, this.#options.leaseMs, signal)
-      for (const row of rows) {
-        try {
-          this.#execute(share, runOf(row))
-        } catch (error) {
-          warnOfFailure(row, error)
-        }
-      }
+      const rows = await this.#store.claim(queue, claimable, permitted, this.#options.leaseMs, signal)
+      for (const run of inOrderOfStart(rows)) this.#execute(share, run)
       return rows.length
     })
+  }
+
+  async #takePermits(share: Share, wanted: number, signal: AbortSignal): Promise<number> {
+    const { name, perSecond } = share.definition
+    if (perSecond === undefined) return wanted
+
+    const { count, nextMs } = await takePermits(this.#store.database, name, perSecond, wanted, signal)
+    share.permittedMs = nextMs
+    if (count === 0) this.#pollWithin(Math.max(0, nextMs - this.#world.nowMs()))
+    return count
   }
 
   async #withSlots<Result>(share: Share, slots: number, work: () => Promise<Result>): Promise<Result> {
@@ -360,7 +379,7 @@ export class Worker {
 
       this.#drivers.delete(driver)
       share.executing--
-      if (isLimited(share)) this.#pollWithin(0)
+      if (isLimited(share) || claimed.record.place) this.#pollWithin(0)
       this.#onSlotFreed()
       if (released === undefined) return
       this.noteDue(released)
@@ -374,21 +393,21 @@ export class Worker {
   }
 }
 
-function shareKeyOf({ name, version }: Pick<Run, 'name' | 'version'>): string {
-  return `${version} ${name}`
-}
-
 function isSliceOver(elapsedMs: number, operations: number): boolean {
   return elapsedMs >= SLICE_MS && operations >= SLICE_OPERATIONS
 }
 
-function isLimited({ definition }: Share): boolean {
-  return Number.isFinite(definition.concurrency)
-}
-
-/** Number of further runs that the limit of a definition admits. */
-function roomOf({ definition, executing, reserved }: Share): number {
-  return Math.max(0, definition.concurrency - executing - reserved)
+/** A claim returns its rows in any order. The runs of one key ask for their places in the order of their executions. */
+function inOrderOfStart(rows: readonly RunRow[]): readonly Run[] {
+  const runs: Run[] = []
+  for (const row of rows) {
+    try {
+      runs.push(runOf(row))
+    } catch (error) {
+      warnOfFailure(row, error)
+    }
+  }
+  return runs.sort((a, b) => a.record.startedMs - b.record.startedMs || (a.id < b.id ? -1 : 1))
 }
 
 /** One damaged row must not affect other runs. It is claimed and reported again whenever its lease expires. */

@@ -22,6 +22,7 @@ export const reasons = {
     ...members('rpc RpcServer', 'drain reloadTls'),
     ...members('transaction Transactions', 'open participant service step stopRecovery'),
     ...members('workflow Workflows', 'define handle schedule'),
+    ...members('workflow OpenedWorkflows', 'define handle'),
   ],
   'it only calls a method that has a row': [
     ...members('app App', 'broadcast ids invoke lock provide queue topic transaction'),

@@ -3,7 +3,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { RunStore } from '../../../src/workflow/store/run-store.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing, openShop } from '../../platform/orm/databases.ts'
 import { codeOf, latch, recordLog } from '../setup.ts'
 import { expectConsistent, openChecker } from './checker.ts'
 import { postgresUrl, serializableUrl } from './deployments.ts'
@@ -115,3 +115,28 @@ it('polls for 1,000 definitions within the column limit of PostgreSQL', async ()
   for (let index = 0; index < 1_000; index++) workflows.define(`order${index}`, () => index)
   expect(await workflows.handle('order999').result(1)).toBe(999)
 })
+
+it.each(['postgres', 'mysql'])(
+  'on %s, no run stays parked when workers park runs and free places at once',
+  async (dialect) => {
+    const { another } = await openShop('driver', dialect)
+    const active = new Map()
+    const handles = []
+    for (let workers = 0; workers < 3; workers++) {
+      const workflows = await closing(openWorkflows((await another()).client, { pollMs: 20 }))
+      async function sync(_, key) {
+        active.set(key, (active.get(key) ?? 0) + 1)
+        await new Promise(setImmediate)
+        const seen = active.get(key)
+        active.set(key, seen - 1)
+        return seen
+      }
+      handles.push(workflows.define('sync', sync, { perKey: { key: (key) => key, limit: 2 } }))
+    }
+
+    // Each key has so few runs that its last holder often ends while its last run is being parked.
+    const ids = [...Array(150).keys()]
+    await Promise.all(ids.map((id) => handles[id % 3].start(id, Math.floor(id / 5))))
+    expect(Math.max(...(await Promise.all(ids.map((id) => handles[0].result(id)))))).toBeLessThanOrEqual(2)
+  },
+)

@@ -11,12 +11,12 @@ import type { Task } from './worker-main.ts'
 /** From here a bundle finds the drivers. */
 const CACHE = 'node_modules/.cache'
 
-/** Bundles `worker-main.ts`, and returns a function that starts it. The processes are killed after the test. */
-export async function workerProcesses(url: string, poolSize = 3) {
+/** Bundles a worker's program, and returns a function that starts it. The processes are killed after the test. */
+export async function workerProcesses(url: string, poolSize = 3, main = 'worker-main.ts') {
   await mkdir(CACHE, { recursive: true })
   const directory = await mkdtemp(join(CACHE, 'workflow-worker-'))
   onTestFinished(() => rm(directory, { recursive: true }))
-  const program = await bundleInto(directory, join(import.meta.dirname, 'worker-main.ts'), {
+  const program = await bundleInto(directory, join(import.meta.dirname, main), {
     plugins: [],
     sourcemap: false,
   })

@@ -1,4 +1,6 @@
 // Reads the limits of the pools of drivers and ORMs.
+import { identityOf } from '../../frameworks/index.ts'
+import type { Orm } from '../../orm/internal.ts'
 
 export interface PoolSettings {
   /** Undefined if the client does not show it, as Kysely and Prisma do not. */
@@ -40,4 +42,16 @@ export function settingsOf({ options, config, max, maxSize }: Pool): PoolSetting
 /** The drivers accept a number as text, such as that of an environment variable. */
 function positive(value: unknown): number | undefined {
   return Number(value) > 0 ? Math.ceil(Number(value)) : undefined
+}
+
+/** True if two clients are known to take their connections from one pool. */
+export function sharesPool(first: LocalClient, second: LocalClient): boolean {
+  const poolOf = ({ client, orm }: LocalClient): object =>
+    identityOf(orm.checkout ? driverPoolOf(orm.checkout[0]) : Object(client))
+  return poolOf(first) === poolOf(second)
+}
+
+interface LocalClient {
+  readonly client: unknown
+  readonly orm: Pick<Orm, 'checkout'>
 }

@@ -23,6 +23,8 @@ const OPERATION_COLUMNS = [
   'COMPENSATION',
   'RESULT OR ERROR',
 ]
+/** Most runs that are named as the holders of places. */
+const HOLDERS_MAX = 10
 const SIGNAL_COLUMNS = ['SIGNAL', 'SENT', 'READ', 'VALUE']
 
 const CONDITIONS: Readonly<Record<RunAction['type'], string>> = {
@@ -73,6 +75,8 @@ export function printRun(run: RunReport): void {
     id: run.id,
     workflow: `${run.name}, version ${run.version}`,
     state: run.state,
+    key: run.key,
+    waits: waitText(run),
     parent: run.parent && `${run.parent.id} of ${run.parent.name}`,
     continued: run.continuations && `${run.continuations} times`,
     progress: progress !== undefined && jsonOf(progress),
@@ -109,6 +113,16 @@ export function printRun(run: RunReport): void {
   }
 }
 
+function waitText({ waitsFor, holders = [] }: RunReport): string | undefined {
+  if (waitsFor === undefined) return undefined
+  if (waitsFor === 'perSecond') return 'for the rate limit perSecond'
+
+  const more = holders.length > HOLDERS_MAX ? `, and ${holders.length - HOLDERS_MAX} more` : ''
+  const named =
+    holders.length > 0 ? `; they are taken by ${holders.slice(0, HOLDERS_MAX).join(', ')}${more}` : ''
+  return `for one of the places that perKey gives its key${named}`
+}
+
 function childrenText({ name, ids }: NonNullable<OperationStatus['children']>): string {
   const range = ids.length > 1 ? `${ids[0]} to ${ids.at(-1)}` : (ids[0] ?? 'none')
   return `${range} of ${name}`
@@ -119,7 +133,8 @@ function countRow({ name, version, unfinished, stuck, overdue }: VersionCount): 
 }
 
 function runRow(run: RunSummary): readonly string[] {
-  const { id, name, version, state, operation = '-', attention = '-' } = run
+  const { id, name, version, waitsFor, operation = '-', attention = '-' } = run
+  const state = waitsFor ? `${run.state} (${waitsFor})` : run.state
   const problem = run.problem?.code ?? (attention === 'unread' ? 'unread signal' : attention)
   return [id, name, version, state, operation, timeOf(run.startedAt), timeOf(run.dueAt), problem].map(String)
 }

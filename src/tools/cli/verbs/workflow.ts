@@ -30,14 +30,14 @@ Examples:
   fenbu workflow signal A-17 paid '{"cents":1999}' --url postgres://localhost/shop
   fenbu workflow resolve A-17 --url postgres://localhost/shop      only show the repair, and the command that records it
 
-These commands are experimental. They change only the stored run; the workers of the application execute it.`
+These commands change only the stored run; the workers of the application execute it.`
 
 const reads = () => import('./workflow-reads.ts')
 const changes = () => import('./workflow-changes.ts')
 
 export function workflowCommand(): Command {
   return new Command('workflow')
-    .description('Inspect and repair the runs of workflows and schedules (experimental).')
+    .description('Inspect and repair the runs of workflows and schedules.')
     .addHelpText('after', EXAMPLES)
     .addCommand(
       subcommand(

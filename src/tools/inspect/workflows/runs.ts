@@ -90,7 +90,7 @@ export async function findRuns(
 }
 
 function rowOf(database: string, run: RunSummary): RunRow {
-  const { name: workflow, id, version, state, attention } = run
+  const { name: workflow, id, version, state, attention, waitsFor } = run
   return {
     database,
     workflow,
@@ -98,6 +98,7 @@ function rowOf(database: string, run: RunSummary): RunRow {
     version,
     state,
     attention,
+    waitsFor,
     problem: shortError(run.problem ?? (run.error && { ...run.error, data: undefined })),
     startedMs: run.startedAt?.getTime(),
   }
@@ -107,6 +108,7 @@ function detailOf(database: string, run: RunReport, flags: CommandFlags): RunDet
   return {
     ...rowOf(database, { ...run, error: undefined }),
     parent: run.parent && { workflow: run.parent.name, id: run.parent.id },
+    holders: run.holders?.slice(0, EXAMPLES_MAX),
     continuations: run.continuations,
     dueMs: run.dueAt?.getTime(),
     endedMs: run.endedAt?.getTime(),

@@ -1,4 +1,4 @@
-import { forEach, until } from '../../cell.js'
+import { forEach, uniqueName, until } from '../../cell.js'
 import { openWorkflows } from '../../setups/sql.js'
 import { abortListener, awaited, decline, retried } from '../kinds.js'
 
@@ -11,7 +11,7 @@ const running = (run) => async (fn) => {
 
 export const rows = {
   function: awaited(
-    ['workflow Workflows.define(run)'],
+    ['workflow Workflows.define(run)', 'workflow OpenedWorkflows.define(run)'],
     running((_flow, fn) => fn()),
     { gate: ['throws an object whose getters throw'] },
   ),
@@ -32,6 +32,19 @@ export const rows = {
         return () => use().catch(({ message }) => message)
       }),
     }),
+  ),
+  'key of perKey': retried(
+    ['workflow PerKeyOptions.key'],
+    async (key) => {
+      const { workflows } = await openWorkflows()
+      const runs = workflows.define(uniqueName(), () => {}, { perKey: { key, limit: 1 } })
+      return async () => {
+        const id = uniqueName()
+        await runs.start(id)
+        return runs.result(id)
+      }
+    },
+    { good: () => 'acme' },
   ),
   'scheduled job': {
     covers: ['workflow Workflows.schedule(job)'],

@@ -19,6 +19,17 @@ export const rows = {
       }
     },
   },
+  'scheduled job': {
+    covers: ['workflow ScheduleOptions.timeoutMs'],
+    conditions: ['timeout'],
+    codes: ['WORKFLOW_TIMEOUT'],
+    async open() {
+      const { run, blocked, unblock } = blockingWork()
+      const { workflows } = await openWorkflows()
+      const job = workflows.schedule('report', '0 0 29 2 *', run, { timeoutMs: TIMEOUT_MS })
+      return { call: async () => job.result(await job.trigger()), blocked, unblock }
+    },
+  },
   ...onEach(SQL_SERVERS, 'flow.transaction', {
     covers: ['workflow AttemptOptions.timeoutMs'],
     conditions: ['timeout'],

@@ -51,6 +51,23 @@ export const rows = {
       return { run }
     },
   },
+  'runs with a new key, which are parked and throttled': {
+    covers: ['workflow WorkflowHandle.startAll'],
+    needs: ['postgres'],
+    async open() {
+      const { workflows } = await openWorkflows('postgres')
+      const runs = workflows.define('sync', ignore, {
+        perKey: { key: (key) => key, limit: 1 },
+        perSecond: 10_000,
+      })
+      async function run(key) {
+        const ids = [`${key}a`, `${key}b`]
+        await runs.startAll(ids.map((id) => [id, key]))
+        await Promise.all(ids.map((id) => runs.result(id)))
+      }
+      return { run }
+    },
+  },
   'interruptible steps with a listener': {
     covers: ['workflow Flow.step'],
     needs: ['postgres'],

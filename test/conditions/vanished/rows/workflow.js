@@ -95,7 +95,10 @@ const caller = (statement, from, call) => async (scenario) => {
 
 export const rows = onEngines({
   'first start': { covers: ['workflow openWorkflows'], run: firstStart(open) },
-  claim: { covers: ['workflow Workflows.define'], run: worker({ statement: UPDATE }) },
+  claim: {
+    covers: ['workflow Workflows.define', 'workflow OpenedWorkflows.define'],
+    run: worker({ statement: UPDATE }),
+  },
   'result of a step': {
     covers: ['workflow Flow.step'],
     run: worker({ parent: (flow, arm) => flow.step('ship', () => arm(WRITE)) }),

@@ -153,6 +153,8 @@ function Run({ run }: { readonly run: RunDetail }): VNode {
             [t.services.version, run.version],
             [t.transactions.database, names(run.database)],
             [words.parent, run.parent && linkTo({ ...run.parent, database: run.database })],
+            [words.waitsFor, run.waitsFor && words.limits[run.waitsFor]],
+            [words.holders, run.holders?.map((id) => [linkTo({ ...run, id }), ' '])],
             [words.continuations, run.continuations],
             [words.progress, progress && <ValueText value={progress} />],
             [t.overview.problem, causeOf(run)],
@@ -280,11 +282,12 @@ function stateOf(state: State): VNode {
   return badge(TONES[state] ?? 'neutral', t.workflows.states[state])
 }
 
-export function stateOfRun({ state, attention }: RunRow): ComponentChildren {
+export function stateOfRun({ state, attention, waitsFor }: RunRow): ComponentChildren {
   return [
     stateOf(state),
     ' ',
     attention && attention !== state && badge('warning', t.workflows.attention[attention]),
+    waitsFor && badge('neutral', waitsFor),
   ]
 }
 

@@ -1,0 +1,138 @@
+// The methods `start` and `startAll`.
+import { randomUUID } from 'node:crypto'
+import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
+import { type Run, runLabel, started, workflowError } from './core/index.ts'
+import { idOf } from './options.ts'
+import type { Runtime } from './runtime.ts'
+import { type Query, request } from './store/database.ts'
+import { insertBatch, insertWithin } from './store/starts.ts'
+import { batchesOf } from './store/table.ts'
+import { encode, isEqual } from './values.ts'
+import { checkNotInTransaction } from './worker/transactions.ts'
+import type { WorkflowHandle } from './workflows.ts'
+
+const PAIRS = 'an array or another iterable of pairs [id, input]'
+
+export function startsOf<Input, Client>(
+  { store, worker, settings, spans }: Runtime,
+  name: string,
+  version: number,
+): Pick<WorkflowHandle<Input, unknown, Client>, 'start' | 'startAll'> {
+  const { database, clock } = store
+
+  /** Returns the function that creates the runs of one call, which all have the same time and trace. */
+  function runMaker(where: string): (id: unknown, value: unknown) => Run {
+    const shared = { version, retentionMs: settings.retentionMs, trace: spans?.current() }
+    const nowMs = clock.nowMs()
+    return (id, value) => {
+      const key = { name, id: idOf(where, id) }
+      const input = encode(`the input of ${runLabel(key)}`, value)
+      return worker.prepared(started({ ...key, ...shared, input, uid: randomUUID() }, nowMs))
+    }
+  }
+
+  /** Returns the run that has the id already, if there is one. */
+  async function insertAlone(run: Run, signal: AbortSignal): Promise<Run | undefined> {
+    // The sweep may delete the other run between the two statements.
+    while (!(await worker.start(run, signal))) {
+      const existing = await store.read(run, signal)
+      if (existing) return existing
+    }
+    return undefined
+  }
+
+  /** Returns the function that inserts a batch. Outside of a transaction, each batch commits by itself and has its own time limit. */
+  async function batchInserter(
+    where: string,
+    tx: unknown,
+  ): Promise<(runs: readonly Run[]) => Promise<readonly Run[]>> {
+    if (tx !== undefined) {
+      const { query } = await database.local.within(where, tx)
+      return async (runs) => {
+        const stored = await insertBatch(database, query, runs, (run) => insertWithin(database, query, run))
+        worker.expectCommit()
+        return stored
+      }
+    }
+
+    checkNotInTransaction(where, store)
+    return (runs) =>
+      request(where, async (signal) => {
+        const query: Query = (text, values = []) => database.query(text, values, signal)
+        const stored = await insertBatch(database, query, runs, (run) => insertAlone(run, signal))
+        if (runs[0]) worker.noteDue(runs[0])
+        return stored
+      })
+  }
+
+  return {
+    async start(id, value, options = {}) {
+      const where = `${name}.start`
+      checkKnownOptions(where, options, ['tx'])
+      const run = runMaker(where)(id, value)
+
+      let existing: Run | undefined
+      if (options.tx === undefined) {
+        checkNotInTransaction(where, store)
+        existing = await request(where, (signal) => insertAlone(run, signal))
+      } else {
+        const { query } = await database.local.within(where, options.tx)
+        existing = await insertWithin(database, query, run)
+        worker.expectCommit()
+      }
+      if (existing && !isRepeat(run, existing)) {
+        const text = `${runLabel(run)} exists with another input: give the new run another id, or repeat the same input`
+        throw workflowError('WORKFLOW_ID_REUSED', text)
+      }
+    },
+
+    async startAll(pairs, options = {}) {
+      const where = `${name}.startAll`
+      checkKnownOptions(where, options, ['tx'])
+      const runs = runsById(where, pairs, runMaker(where))
+      const insert = await batchInserter(where, options.tx)
+
+      // Calls with common ids lock them in the same order, and so cannot deadlock.
+      const ordered = [...runs.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
+      const reused: Run[] = []
+      for (const batch of batchesOf(ordered))
+        for (const stored of await insert(batch)) {
+          const run = runs.get(stored.id)
+          if (run && !isRepeat(run, stored)) reused.push(run)
+        }
+
+      const [first] = reused
+      if (first === undefined) return
+      const text = `${where}: ${reused.length} of ${runs.size} ids exist with another input, such as that of ${runLabel(first)}, and the other runs were started: give those runs other ids, or repeat the same inputs`
+      throw workflowError('WORKFLOW_ID_REUSED', text, { outcome: 'executed' })
+    },
+  }
+}
+
+/** Checks all pairs before any is stored. */
+function runsById(
+  where: string,
+  pairs: Iterable<unknown>,
+  runOf: (id: unknown, value: unknown) => Run,
+): ReadonlyMap<string, Run> {
+  if (typeof pairs !== 'object' || typeof pairs?.[Symbol.iterator] !== 'function')
+    throw invalidOption(where, 'runs', pairs, PAIRS)
+
+  const runs = new Map<string, Run>()
+  for (const pair of pairs) {
+    if (!Array.isArray(pair) || pair.length > 2)
+      throw invalidOption(where, 'an item of runs', pair, 'a pair [id, input]')
+    const run = runOf(pair[0], pair[1])
+    const earlier = runs.get(run.id)
+    if (earlier && !isRepeat(run, earlier)) {
+      const text = `${where}: ${runLabel(run)} is given twice with different inputs, so no run was started: give each run its own id`
+      throw workflowError('WORKFLOW_ID_REUSED', text)
+    }
+    runs.set(run.id, run)
+  }
+  return runs
+}
+
+function isRepeat(run: Run, { record }: Run): boolean {
+  return isEqual(record.continued?.firstInput ?? record.input, run.record.input)
+}

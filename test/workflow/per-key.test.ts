@@ -1,0 +1,192 @@
+import { expect, it, vi } from 'vitest'
+import { WorkflowOperator } from '../../src/workflow/internal.ts'
+import { codeOf, DAY_MS, Declined, HOUR_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
+
+/** The key is the first letter of the id. A run notes its beginning, and ends as its signal says. */
+function defineSync(workflows, limit, begun = []) {
+  const sync = workflows.define(
+    'sync',
+    async (flow) => {
+      await flow.step('begin', () => void begun.push(flow.id))
+      const end = await flow.waitFor('end')
+      if (end === 'fail') throw Declined('refused')
+      if (end === 'bug') null.field
+    },
+    limit && { perKey: { key: (id) => id[0], limit } },
+  )
+
+  /** Gives each run its own start time. */
+  async function start(...ids) {
+    for (const id of ids) {
+      await sync.start(id, id)
+      await workflows.advance(1)
+    }
+  }
+  async function end(id, how = 'complete') {
+    await sync.signal(id, 'end', how)
+    await workflows.advance(1)
+  }
+  return { sync, begun, start, end }
+}
+
+it('a waiting run keeps its place, and each kind of end passes it to the run that was started first', async () => {
+  const workflows = await open()
+  const { sync, begun, start, end } = defineSync(workflows, 2)
+  await start('a9', 'a8', 'a7', 'a6', 'a5', 'a4', 'a3', 'b1')
+  await workflows.advance(DAY_MS)
+  expect(begun).toEqual(['a9', 'a8', 'b1'])
+  expect(workflows.problems).toEqual([])
+  const status = await sync.status('a7')
+  expect(status).toMatchObject({ state: 'queued', waitsFor: 'perKey', key: 'a', isOverdue: false })
+  expect(status.dueAt).toBeUndefined()
+
+  await end('a9')
+  await end('a8', 'fail')
+  await sync.cancel('a5')
+  await sync.cancel('a7')
+  await workflows.advance(0)
+  expect(begun.slice(3)).toEqual(['a7', 'a6', 'a4'])
+  expect(await codeOf(sync.result('a5'))).toBe('WORKFLOW_CANCELLED')
+})
+
+it('a stuck run keeps its place until it is cancelled, and the operator sees who waits for it', async () => {
+  recordWarnings()
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  const { sync, begun, start, end } = defineSync(workflows, 1)
+  await start('a1', 'a2')
+  await end('a1', 'bug')
+  await workflows.advance(HOUR_MS)
+  expect([begun, workflows.problems]).toEqual([['a1'], [expect.stringContaining('"a1" of "sync" is stuck')]])
+
+  const operator = await WorkflowOperator.open(db, undefined)
+  const { signal } = new AbortController()
+  expect(await operator.report({ name: 'sync', id: 'a2' }, signal)).toMatchObject({ holders: ['a1'] })
+  expect(await operator.counts(signal)).toMatchObject([{ unfinished: 2, stuck: 1, overdue: 0 }])
+  expect(await operator.list({}, 10, signal)).toMatchObject([{ id: 'a1' }, { id: 'a2', waitsFor: 'perKey' }])
+
+  await sync.cancel('a1')
+  await workflows.advance(0)
+  expect(begun).toEqual(['a1', 'a2'])
+})
+
+it('a parked run accepts a signal, and a restarted one needs a place again', async () => {
+  recordWarnings()
+  const workflows = await open()
+  const send = vi.fn().mockRejectedValueOnce(new Error('down')).mockResolvedValue('sent')
+  const mail = workflows.define(
+    'mail',
+    async (flow) => [await flow.step('send', () => send()), await flow.waitFor('end')],
+    { perKey: { key: () => 7n, limit: 1 }, retry: { attempts: 1 } },
+  )
+  await mail.startAll([[1], [2]])
+  await workflows.advance(1)
+  await mail.restart(1)
+  await workflows.advance(1)
+  await mail.signal(1, 'end', true)
+  await workflows.advance(1)
+  expect(await mail.status(1)).toMatchObject({ waitsFor: 'perKey', key: '7' })
+
+  await mail.signal(2, 'end', true)
+  expect(await mail.result(1)).toEqual(['sent', true])
+})
+
+it('children and continuations share the places, and a cancelled parent frees them', async () => {
+  const workflows = await open()
+  const begun = []
+  const child = workflows.define(
+    'child',
+    async (flow, { name, round }) => {
+      await flow.step('begin', () => void begun.push(`${name}${round}`))
+      await flow.sleep('work', HOUR_MS)
+      if (round === 1) return flow.continueWith({ name, round: 2 })
+    },
+    { perKey: { key: ({ round }) => round, limit: 1 } },
+  )
+  const inputs = (names) => [...names].map((name) => ({ name, round: 1 }))
+  const parent = workflows.define('parent', (flow, names) => flow.all('work', child, inputs(names)))
+
+  await parent.start(1, 'abc')
+  await workflows.advance(2.5 * HOUR_MS)
+  await parent.start(2, 'd')
+  await workflows.advance(1)
+  expect(begun).toEqual(['a1', 'a2', 'b1'])
+
+  await parent.cancel(1)
+  await workflows.advance(1)
+  expect(begun.slice(3)).toEqual(['d1'])
+  expect(await codeOf(parent.result(1))).toBe('WORKFLOW_CANCELLED')
+})
+
+it.each([
+  ['raises', 4, 4],
+  ['lowers', 1, 1],
+  ['removes', undefined, 6],
+])('a deploy that %s the limit applies it to the parked runs', async (_, limit, inProgress) => {
+  const db = memoryDatabase()
+  const before = await open(db)
+  await defineSync(before, 2).start('a1', 'a2', 'a3', 'a4', 'a5', 'a6', 'a7', 'a8')
+  await before.close()
+
+  const after = await open(db)
+  const { begun, end } = defineSync(after, limit)
+  await after.advance(HOUR_MS)
+  await end('a2')
+  await end('a1')
+  expect(begun.toSorted()).toEqual(['a3', 'a4', 'a5', 'a6', 'a7', 'a8'].slice(0, inProgress))
+})
+
+it('the next run fills the place of a deleted one with a parked run, and skips a damaged one', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  const { begun, start } = defineSync(workflows, 1)
+  await start('a1', 'a2', 'a3')
+  db.exec(`delete from fenbu_workflow where id = 'a1'; update fenbu_workflow set record = '' where id = 'a2'`)
+  await start('a4')
+  expect(begun).toEqual(['a1', 'a3'])
+})
+
+it.each([
+  ['throws', (input) => input.account.id],
+  ['returns undefined', (input) => input.account],
+  ['is async', async () => Promise.reject(new Error('down'))],
+])('a key function that %s makes the run stuck, until a deploy corrects it', async (_, key) => {
+  recordWarnings()
+  const db = memoryDatabase()
+  const run = vi.fn()
+  const before = await open(db)
+  await before.define('sync', run, { perKey: { key, limit: 1 } }).start(1, {})
+  await before.advance(0)
+  expect(before.problems).toEqual([expect.stringMatching(/WORKFLOW_FUNCTION_INVALID.*perKey.key/)])
+  expect(run).not.toHaveBeenCalled()
+  await before.close()
+
+  const after = await open(db)
+  after.define('sync', run, { perKey: { key: () => 'all', limit: 1 } })
+  await after.advance(HOUR_MS)
+  expect(run).toHaveBeenCalledOnce()
+})
+
+it('a run has format 3 only until its end', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  const { start, end } = defineSync(workflows, 1)
+  await start('a1', 'a2')
+  await end('a1')
+  const rows = db.prepare('select format from fenbu_workflow order by id').all()
+  expect(rows.map(({ format }) => format)).toEqual([1, 3])
+})
+
+it.each([
+  [{ perKey: { key: () => 1 } }, 'perKey.limit'],
+  [{ perKey: { key: () => 1, limit: 1_001 } }, 'perKey.limit'],
+  [{ perKey: { key: 'account', limit: 1 } }, 'perKey.key'],
+  [{ perKey: { key: () => 1, limit: 1, order: 'fifo' } }, 'order'],
+  [{ perKey: 1 }, 'perKey'],
+  [{ perSecond: 0 }, 'perSecond'],
+  [{ perSecond: Number.NaN }, 'perSecond'],
+  [{ perSecond: '5' }, 'perSecond'],
+])('define refuses %j', async (options, name) => {
+  const workflows = await open()
+  expect(() => workflows.define('sync', () => {}, options)).toThrow(name)
+})
