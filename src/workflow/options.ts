@@ -33,7 +33,7 @@ export interface WorkflowsOptions {
    */
   readonly leaseMs?: number
   /**
-   * A second client of the same database, such as a pool of two connections, which nothing else uses. A lease whose renewal is late
+   * A second client of the same database, such as a pool of two connections with a short connect timeout, which nothing else uses. A lease whose renewal is late
    * is also renewed through it. Default: none, so connections that are all held or silent can make a step run twice. Not for SQLite.
    */
   readonly leaseClient?: object | undefined
@@ -77,7 +77,7 @@ export interface PerKeyOptions<Input> {
 /** Options of `schedule`. */
 export interface ScheduleOptions extends Omit<DefineOptions, 'perKey' | 'perSecond'> {
   /**
-   * Time after which a running job is told to stop through `flow.signal`, and its tick fails with `WORKFLOW_TIMEOUT`, in milliseconds.
+   * Time after which a running job and its step are told to stop through their signals, and its tick fails with `WORKFLOW_TIMEOUT`, in milliseconds.
    * It begins anew after a crash, a sleep, a wait or the delay of a retry. Default: no limit.
    */
   readonly timeoutMs?: number | undefined

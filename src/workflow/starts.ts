@@ -92,7 +92,7 @@ export function startsOf<Input, Client>(
       const runs = runsById(where, pairs, runMaker(where))
       const insert = await batchInserter(where, options.tx)
 
-      // Calls with common ids lock them in the same order, and so cannot deadlock.
+      // Calls with common ids lock them in the same order. Only InnoDB can still deadlock, when a duplicate rolls a statement back.
       const ordered = [...runs.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
       const reused: Run[] = []
       for (const batch of batchesOf(ordered))

@@ -36,7 +36,7 @@ export function warnOfLeaseClient(error: unknown): void {
 }
 
 export function warnOfSkippedTicks(run: RunKey, count: number): void {
-  const text = `is still unfinished, and the last ${count} ticks of its schedule were skipped for it: if it hangs, cancel it and give the schedule a timeoutMs, or else choose a longer interval or overlap: 'allow'`
+  const text = `is still unfinished, and the last ${count} ticks of its schedule were skipped for it: see what it waits for with fenbu workflow show, and cancel it if it hangs; the options timeoutMs and overlap can prevent this`
   warnOfRun(run, 'skipped', text)
 }
 

@@ -26,7 +26,7 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     id: 'workflow keeps a place beyond a lowered limit',
     file: `${CORE}/parking.ts`,
-    find: '(index < limit || journal.length > 0)',
+    find: '(index < limit || journal.length > 0 || continued)',
     replace: 'true',
     why: 'A key with a backlog would keep its old limit.',
     tests: PER_KEY,

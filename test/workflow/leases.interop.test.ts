@@ -4,7 +4,7 @@ import { connect, createServer } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
-import { closing, openShop } from '../platform/orm/databases.ts'
+import { closing, openShop, restrictedUrl } from '../platform/orm/databases.ts'
 import { openDatabase } from './faults/databases.ts'
 import { latch, memoryDatabase, recordWarnings } from './setup.ts'
 
@@ -138,6 +138,27 @@ it('a leaseClient that could not renew the leases is refused', async () => {
   )
   await expect(openWorkflows(memoryDatabase(), { leaseClient: memoryDatabase() })).rejects.toThrow('SQLite')
 })
+
+it.each(['postgres', 'mysql'])('on %s, a leaseClient that may only read is refused', async (dialect) => {
+  const shop = await openShop('driver', dialect)
+  await closing(openWorkflows(shop.client))
+  const url = await readingUrl(dialect, shop)
+  const leaseClient = (await closing(openDatabase(url))).client
+  await expect(openWorkflows(shop.client, { leaseClient })).rejects.toThrow(
+    /leaseClient cannot update a run .*denied/,
+  )
+})
+
+async function readingUrl(dialect, shop) {
+  const url = await restrictedUrl(dialect, shop)
+  const { username, pathname } = new URL(url)
+  await shop.query(
+    dialect === 'postgres'
+      ? `revoke update on fenbu_workflow from ${username}`
+      : `revoke update on ${pathname.slice(1)}.* from ${username}@'127.0.0.1'`,
+  )
+  return url
+}
 
 /** After `silenceOpen`, the open connections carry nothing and stay open, while new ones work. */
 async function startRelay(url) {

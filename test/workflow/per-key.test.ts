@@ -1,6 +1,7 @@
+import { once } from 'node:events'
 import { expect, it, vi } from 'vitest'
 import { WorkflowOperator } from '../../src/workflow/internal.ts'
-import { codeOf, DAY_MS, Declined, HOUR_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
+import { codeOf, DAY_MS, Declined, HOUR_MS, latch, memoryDatabase, open, recordWarnings } from './setup.ts'
 
 /** The key is the first letter of the id. A run notes its beginning, and ends as its signal says. */
 function defineSync(workflows, limit, begun = []) {
@@ -189,4 +190,29 @@ it.each([
 ])('define refuses %j', async (options, name) => {
   const workflows = await open()
   expect(() => workflows.define('sync', () => {}, options)).toThrow(name)
+})
+
+it.each([
+  ['ends', true],
+  ['hangs for two leases', false],
+])('a cancelled plain job keeps its place until its function %s', async (_, ends) => {
+  const workflows = await open(undefined, { leaseMs: 300 })
+  const [begun, ended] = [latch(), latch()]
+  const states = []
+  async function run({ id, signal }) {
+    if (id === 'next') return
+    begun.resolve()
+    await once(signal, 'abort')
+    await new Promise(setImmediate)
+    states.push((await sync.status('first')).state)
+    if (ends) ended.resolve()
+    await ended
+  }
+  const sync = workflows.define('sync', run, { perKey: { key: () => 'acme', limit: 1 } })
+  await sync.startAll([['first'], ['next']])
+  await begun
+  await sync.cancel('first')
+
+  await sync.result('next')
+  expect([states, await codeOf(sync.result('first'))]).toEqual([['compensating'], 'WORKFLOW_CANCELLED'])
 })

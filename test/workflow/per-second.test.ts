@@ -117,3 +117,17 @@ it.each([
   await after.advance(2_000)
   expect(begun).toHaveLength(10)
 })
+
+it('runs that were stuck before their first operation wait for the rate after the repair', async () => {
+  recordWarnings()
+  const workflows = await open()
+  const begun = []
+  let account
+  const options = { perSecond: 0.01, perKey: { key: (id) => `${account.name} ${id}`, limit: 1 } }
+  await defineSms(workflows, options, begun).sms.startAll(pairs(20).map(([id]) => [id, id]))
+  await workflows.advance(1)
+
+  account = { name: 'acme' }
+  await workflows.advance(MINUTE_MS)
+  expect(begun).toHaveLength(1)
+})

@@ -4,6 +4,7 @@ import type { Operation, Procedure, Request, Settlement } from './commands.ts'
 import { performContinuation } from './continuation.ts'
 import { Effect } from './effects.ts'
 import { labelOf, reasonOf } from './entries.ts'
+import { RENEWALS_PER_LEASE } from './leases.ts'
 import { excessOf } from './limits.ts'
 import type { OwnedRun } from './owned-run.ts'
 import { type Defect, mayHaveEffect, needsCompensation, type RunRecord } from './run.ts'
@@ -11,6 +12,8 @@ import { performWait } from './waits.ts'
 
 /** Takeovers without progress at which a run becomes stuck. */
 const TAKEOVERS_MAX = 10
+/** Renewals for which a cancelled run keeps its place of `perKey` while its function is still running. */
+const PLACE_RENEWALS_MAX = 2 * RENEWALS_PER_LEASE
 
 /**
  * Executes a claimed run until it waits, is stuck, has finished or is lost to another worker. The workflow function starts from
@@ -98,9 +101,11 @@ function* resume(run: OwnedRun, index: number, settlement?: Settlement): Procedu
   if (!isNeededFrom(0)) return undefined
 
   yield { type: 'resume', settlement }
-  for (;;) {
+
+  // The function may do its work outside of any operation, and the next run of its key must not begin beside that.
+  for (let renewalsLeft = run.record.place ? PLACE_RENEWALS_MAX : 0; ; ) {
     const request = yield* run.awaitOrRenew<Request>()
-    if (request || !isNeededFrom(index)) return request
+    if (request || (!isNeededFrom(index) && renewalsLeft-- === 0)) return request
   }
 }
 

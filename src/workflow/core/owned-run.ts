@@ -133,6 +133,11 @@ export class OwnedRun {
 
   /** Like `tryStore`, before an effect. True if the effect may begin. */
   *tryAnnounce(record: RunRecord, busyMs: number): Procedure<boolean> {
+    if (this.#mustFail) {
+      yield* this.#storeTimeout()
+      return false
+    }
+
     // Each execution makes progress before it gives up its slot, so runs cannot pass a slot around for ever.
     const heldMs = this.world.nowMs() - this.#claimedMs
     const dueMs = this.hasProgressed ? this.world.requeueAtMs(this.#run, heldMs, this.#operations) : undefined
@@ -141,7 +146,7 @@ export class OwnedRun {
     const isStored = yield* this.tryStore(record, busyMs)
 
     // If this process has stalled since the write, another worker may have taken the run over.
-    return isStored && this.world.nowMs() < this.leaseEndMs
+    return isStored && this.world.nowMs() < this.leaseEndMs && !this.#mustFail
   }
 
   /** The write that stores a record within the application's transaction. Pass it to `committed` if that commits. */

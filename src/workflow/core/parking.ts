@@ -21,9 +21,9 @@ export function needsPlace(record: RunRecord, limit: number): boolean {
 }
 
 /** After a deploy has lowered the limit, a run keeps a place beyond it only if it has begun an operation. */
-export function keptIndexOf({ place, journal }: RunRecord, limit: number): number | undefined {
+export function keptIndexOf({ place, journal, continued }: RunRecord, limit: number): number | undefined {
   const index = place?.index
-  return index !== undefined && (index < limit || journal.length > 0) ? index : undefined
+  return index !== undefined && (index < limit || journal.length > 0 || continued) ? index : undefined
 }
 
 /** Undefined takes the place away. */
@@ -43,9 +43,9 @@ export function unparked(run: Run, index: number, nowMs: number): Run {
   return { ...withPlace(run, place && { ...place, index }), dueMs: nowMs }
 }
 
-/** False if the function has not run yet. A plain job stores nothing before its end, so after a crash it begins again. */
-export function hasBegun({ journal, continued, outcome, problem }: RunRecord): boolean {
-  return journal.length > 0 || continued !== undefined || outcome !== undefined || problem !== undefined
+/** False if the function has not run yet. A plain job stores nothing before its end, so after a crash or a defect it begins again. */
+export function hasBegun({ journal, continued, outcome }: RunRecord): boolean {
+  return journal.length > 0 || continued !== undefined || outcome !== undefined
 }
 
 /** Releases a run to the queue from which workers claim only as many runs as `perSecond` permits. */

@@ -1,4 +1,4 @@
-import { optionError, shown } from '../../platform/base/index.ts'
+import { isFenbuError, optionError, shown, shownError } from '../../platform/base/index.ts'
 import { sharesPool } from '../../platform/sql/internal.ts'
 import type { WorkflowsOptions } from '../options.ts'
 import { request, WorkflowDatabase } from './database.ts'
@@ -43,5 +43,16 @@ export async function openLeaseDatabase(
     throw refusal(
       `uses ${shown(found)}, and the client ${shown(expected)}: give both the same database and schema`,
     )
+
+  // The first late statement may come weeks later, so an update of no row checks the privileges now.
+  const update = `update ${lease.table} set stamp = stamp where name = $1 and id = $1`
+  await request(where, (signal) =>
+    lease.query(update, [''], signal).catch((error: unknown) => {
+      if (isFenbuError(error)) throw error
+      throw refusal(
+        `cannot update a run (${shownError(error)}): give it the privileges and the server of the client`,
+      )
+    }),
+  )
   return lease
 }

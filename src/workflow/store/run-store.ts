@@ -265,7 +265,9 @@ export class RunStore {
     const isInQueue = `queue = ${parameters.of(queue)}`
     const isClaimable = isClaimableSql(parameters, claimable)
 
-    const endsParking = queue.startsWith(THROTTLED) ? `, state = 'live'` : ''
+    const endsParking = queue.startsWith(THROTTLED)
+      ? `, state = case when state = 'stuck' then state else 'live' end`
+      : ''
 
     // `takeovers` comes first, because in MySQL an assignment sees the earlier ones.
     const token = parameters.of(randomUUID())

@@ -89,7 +89,7 @@ export function changingColumnsOf(run: Run): RowUpdate['columns'] {
   return {
     version: run.version,
     format,
-    state: isParked(run) ? 'parked' : stateOf(run.record),
+    state: isParked(run) && !run.record.problem ? 'parked' : stateOf(run.record),
     outcome: run.record.outcome?.type,
     queue: run.record.endedMs === undefined ? unfinishedQueueOf(run, format) : failureKeyOf(run),
     due_ms: run.dueMs,

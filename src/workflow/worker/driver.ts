@@ -148,6 +148,7 @@ export class Driver {
       const error = workflowError('WORKFLOW_TIMEOUT', `the job has passed its timeoutMs of ${timeoutMs}`)
       this.#owned.timeOut({ ...storedErrorOf(error), isDeclared: false })
       this.#function.requestStop(error)
+      this.#attempts.stop(error)
     })
   }
 
