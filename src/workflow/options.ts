@@ -77,8 +77,8 @@ export interface PerKeyOptions<Input> {
 /** Options of `schedule`. */
 export interface ScheduleOptions extends Omit<DefineOptions, 'perKey' | 'perSecond'> {
   /**
-   * Time after which a running job and its step are told to stop through their signals, and its tick fails with `WORKFLOW_TIMEOUT`, in milliseconds.
-   * It begins anew after a crash, a sleep, a wait or the delay of a retry. Default: no limit.
+   * Time after which a running job is told to stop through `flow.signal`, and its tick fails with `WORKFLOW_TIMEOUT`, in milliseconds.
+   * A running step ends first. The time begins anew after a crash, a sleep, a wait or the delay of a retry. Default: no limit.
    */
   readonly timeoutMs?: number | undefined
   /** The IANA time zone of the expression, such as `Asia/Shanghai`. Default `UTC`. */

@@ -58,7 +58,7 @@ export interface RunStatus {
   readonly signals: readonly SignalStatus[]
 }
 
-/** One operation of a run. That of a cancelled run may have stayed `running` or `waiting`. */
+/** One operation of a run. That of a run that was cancelled or has timed out may have stayed `running` or `waiting`. */
 export interface OperationStatus {
   readonly kind: 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all'
   readonly name: string

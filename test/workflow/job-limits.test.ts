@@ -48,11 +48,12 @@ it.each(['step', 'transaction'])(
   },
 )
 
-it('the time limit aborts the signal of a step that has a longer one, and the step is not retried', async () => {
+it('the time limit aborts the signal of an interruptible step that has a longer one, and the step is not retried', async () => {
   recordWarnings()
   const workflows = await open()
   const action = vi.fn(({ signal }) => once(signal, 'abort'))
-  const run = (flow) => flow.step('export', action, { timeoutMs: HOUR_MS, retry: { exhausted: 'stuck' } })
+  const run = (flow) =>
+    flow.step('export', action, { interruptible: true, timeoutMs: HOUR_MS, retry: { exhausted: 'stuck' } })
   const job = workflows.schedule('report', RARELY, run, { timeoutMs: 1_000 })
 
   expect(await codeOf(job.result(await job.trigger()))).toBe('WORKFLOW_TIMEOUT')

@@ -58,7 +58,6 @@ export class Attempts {
   /** Aborts the attempt in flight. */
   #current: AbortController | undefined
   #interruption: Error | undefined
-  #stopped: AbortController | undefined
 
   constructor(run: Run, running: RunningFunction, tools: AttemptTools) {
     this.#run = run
@@ -115,12 +114,6 @@ export class Attempts {
     this.#current?.abort(reason)
   }
 
-  /** Like `interrupt`, but admits the compensations that follow. */
-  stop(reason: Error): void {
-    this.#stopped = this.#current
-    this.#current?.abort(reason)
-  }
-
   async #attempt(call: Call, work: (signal: AbortSignal) => Promise<Encoded>): Promise<Attempt> {
     const { operation, context } = this.#function.effectAt(call.index)
     const { spans } = this.#tools
@@ -155,7 +148,7 @@ export class Attempts {
       // An ORM may report a lost connection while the application's work is still running.
       if (isTransaction) current.abort(error)
       if (error instanceof DefectError) return { type: 'defect', defect: error.defect }
-      if (hasStopped || this.#interruption || this.#stopped === current) return { type: 'interrupted' }
+      if (hasStopped || this.#interruption) return { type: 'interrupted' }
 
       const reason = this.#reasonOf(error, operation.kind)
       if (reason === 'transient' || (reason === 'final' && !isAction))

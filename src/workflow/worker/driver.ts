@@ -134,7 +134,7 @@ export class Driver {
     return true
   }
 
-  /** The job is told to stop, but its run fails without waiting for that, because it may hang. */
+  /** The timeout acts like a cancellation: the run waits for a step that is running, but not for the function itself. */
   #limitTime(): Timer | undefined {
     const { timeoutMs } = this.#definition
     if (timeoutMs === undefined) return undefined
@@ -143,12 +143,11 @@ export class Driver {
     return nodeTimers.after(timeoutMs, () => {
       this.#timeoutAtMs = Number.POSITIVE_INFINITY
 
-      // Compensations have their own limits, and must not be stopped.
+      // The compensations of a failed or cancelled run must not be stopped.
       if (this.#owned.record.outcome) return
       const error = workflowError('WORKFLOW_TIMEOUT', `the job has passed its timeoutMs of ${timeoutMs}`)
       this.#owned.timeOut({ ...storedErrorOf(error), isDeclared: false })
       this.#function.requestStop(error)
-      this.#attempts.stop(error)
     })
   }
 
