@@ -201,10 +201,11 @@ export class OwnedRun {
         ? { dueMs: NEVER_MS }
         : { dueMs: this.world.nowMs() + delayMs, takeovers: 0 }
 
+    yield* this.#storeTimeout()
     while (this.record.outcome?.type === outcome?.type)
       yield* this.#tryWrite({ ...this.#run, ...retry, owner: undefined, record: { ...this.record, problem } })
 
-    // The run was cancelled meanwhile, and its compensations must not wait for the backoff.
+    // The run was cancelled or has timed out meanwhile, and its compensations must not wait for the backoff.
     return yield* this.release()
   }
 
