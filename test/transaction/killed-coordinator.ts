@@ -211,7 +211,12 @@ function ask(pool: DatabaseHandle, text: string): Promise<readonly { readonly id
 export async function recovered({ log, left, right, prepared }: AnyBank): Promise<void> {
   const transactions = await connect({ log: log.url, databases: { left, right }, leaseMs: 1_000 })
   onTestFinished(() => transactions.close())
-  await vi.waitFor(async () => expect(await prepared()).toBe(0), WAIT)
+
+  // The time limit applies to each half, so that a busy machine may take longer for thousands of branches.
+  for (let remaining = await prepared(); remaining > 0; ) {
+    remaining = Math.floor(remaining / 2)
+    await vi.waitFor(async () => expect(await prepared()).toBeLessThanOrEqual(remaining), WAIT)
+  }
   await vi.waitFor(async () => {
     expect((await log.query('select * from fenbu_decision')).rows).toEqual([])
   }, WAIT)

@@ -5,10 +5,11 @@ import { effort } from '../../effort.ts'
 import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
 import { closing } from '../../platform/orm/databases.ts'
 import { openDatabase } from './databases.ts'
+import type { Limits } from './limited-main.ts'
 import { workerProcesses } from './worker-process.ts'
 
 const RUNS = Math.ceil(360 * effort)
-const LIMITS = { limit: 3, perSecond: 30 }
+const LIMITS: Limits = { limit: 3, perSecond: 30 }
 const KILLS = 3
 
 it.each(['postgres', 'mysql'])('on %s, both limits hold while three workers are killed', async (dialect) => {
@@ -19,7 +20,7 @@ it.each(['postgres', 'mysql'])('on %s, both limits hold while three workers are 
   const ids = [...Array(RUNS).keys()]
   await sync.startAll(ids.map((id) => [id, id % 4 === 0 ? `small ${id % 8}` : 'large']))
 
-  const newWorker = await workerProcesses(url, 4, 'limited-worker.ts')
+  const newWorker = await workerProcesses(url, 4, 'limited-main.ts')
   const startWorker = () => {
     const worker = newWorker()
     worker.begin(LIMITS)

@@ -3,9 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { openDatabase } from './databases.ts'
 
+export interface Limits {
+  readonly limit: number
+  readonly perSecond: number
+}
+
 const [url, poolSize] = process.argv.slice(2)
 process.on('disconnect', () => process.exit(1))
-process.once('message', async ({ limit, perSecond }) => {
+process.once('message', async ({ limit, perSecond }: Limits) => {
   const { client, query } = await openDatabase(url, Number(poolSize))
   const workflows = await openWorkflows(client, { leaseMs: 1_000, pollMs: 50, concurrency: 6 })
   const options = { timeoutMs: 3_000, retry: { attempts: 100, delayMs: 10 } }
