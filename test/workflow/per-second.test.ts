@@ -122,7 +122,7 @@ it('runs that were stuck before their first operation wait for the rate after th
   recordWarnings()
   const workflows = await open()
   const begun = []
-  let account
+  let account = null
   const options = { perSecond: 0.01, perKey: { key: (id) => `${account.name} ${id}`, limit: 1 } }
   await defineSms(workflows, options, begun).sms.startAll(pairs(20).map(([id]) => [id, id]))
   await workflows.advance(1)

@@ -182,7 +182,10 @@ export class Effect {
       // This is no progress, so the backoff of the stuck run grows with each further attempt.
       run.amend(this.#index, { ...entry, state })
       const message = `${labelOf(entry)} has used up its attempts, and is retried until it succeeds (${reasonOf(error)})`
-      yield* run.markStuck({ code: 'WORKFLOW_RETRIES_EXHAUSTED', message })
+
+      // The workers that an earlier problem has excluded must retry too, because they may be the only ones left.
+      const triedBy = run.record.problem?.workers && []
+      yield* run.markStuck({ code: 'WORKFLOW_RETRIES_EXHAUSTED', message }, triedBy)
     }
     if (reason === 'final' || failures >= attempts)
       return run.progress(this.#index, { ...entry, state: 'failed', endedMs: nowMs })

@@ -18,3 +18,8 @@ it('each effect remains once or is undone, with faults, signals and cancellation
   }
   expect(shortfallsOf(workflowModel, tally.summary())).toEqual([])
 })
+
+it('a worker in which a result was lost retries the step after it has failed in another', () => {
+  const plan = randomPlan(workflowModel, 'swarm', 950_477_785)
+  expect(new Simulation(workflowModel, plan).run().violation).toBeUndefined()
+})
