@@ -16,7 +16,7 @@ export interface Permits {
   readonly nextMs: number
 }
 
-/** Takes up to `wanted` permits. Those that nobody has taken in time are lost, so no burst follows an outage. */
+/** Takes up to `wanted` permits. Those that no worker has taken in time are lost, so no burst follows an outage. */
 export function permitsAt(
   nowMs: number,
   lastMs: number | undefined,

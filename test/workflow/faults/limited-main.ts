@@ -24,6 +24,7 @@ process.once('message', async ({ limit, perSecond }: Limits) => {
     const seen = await flow.step(
       'count',
       async () => {
+        // This stands for the work of a step, so that the runs of one key overlap.
         await sleep(20)
         return (await query(`select id from active where account = '${account}'`)).length
       },
