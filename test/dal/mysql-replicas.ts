@@ -152,6 +152,19 @@ export function mysqlReplicas(engine) {
       })
     })
 
+    it('commits a write, and reads it on the replica, on servers with autocommit = 0', async () => {
+      const setAutocommit = (value) =>
+        Promise.all(shared.set.servers.map((server) => server.query(`set global autocommit = ${value}`)))
+      await setAutocommit(0)
+      onTestFinished(() => setAutocommit(1))
+
+      const { db } = open()
+      await untilOnReplica(db)
+      const { n } = await read(db)
+      await add(db)
+      await expect.poll(() => read(db)).toEqual({ server: 'replica', n: n + 1 })
+    })
+
     it('repeats on the primary the read and the stream that wait for a silent replica', async () => {
       const relay = await startRelay(made, shared.replica.applicationUrl)
       const { db } = open({ replicas: [relay.url] }, dialect, { connectTimeoutMs: 1_000 })
@@ -169,8 +182,6 @@ export function mysqlReplicas(engine) {
       const { n } = await read(db)
       await set.switchOver()
       await primary.query('update shop.counter set n = -1')
-      // An operator does this before a former primary of MariaDB becomes a replica.
-      if (engine === 'MariaDB') await primary.query('set global gtid_slave_pos = @@gtid_binlog_pos')
 
       await expect.poll(() => own.replicas[0].problem).toMatch(/transactions that the primary lacks/)
       expect(await read(db)).toEqual({ server: 'replica', n })

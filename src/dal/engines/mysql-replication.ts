@@ -15,12 +15,24 @@ const byServer = (mariadb: string, mysql: string): string => `/*M! ${mariadb} */
 /** MariaDB gives a GTID to every transaction in its binary log. */
 const SETTINGS = `@@log_bin + 0, ${byServer("'ON'", '@@global.gtid_mode')}`
 
-/** After `reset master`, MariaDB's `gtid_current_pos` can stay at the last replicated transaction in spite of new writes. */
-const POSITION = `select @@global.server_id, ${DATABASE}, ${byServer('@@gtid_binlog_pos', '@@global.gtid_executed')},
+/** Joins positions of MariaDB, any of which may be empty. */
+const union = (...positions: readonly string[]): string =>
+  `concat_ws(',', ${positions.map((position) => `nullif(${position}, '')`)})`
+
+/**
+ * After `reset master`, MariaDB's `gtid_current_pos` can stay at the last replicated transaction in spite of new writes.
+ * Without `log_slave_updates`, its binary log lacks what the server has applied as a replica.
+ */
+const MARIADB_WRITTEN = union('@@gtid_binlog_pos', `if(@@log_slave_updates, '', @@gtid_current_pos)`)
+const POSITION = `select @@global.server_id, ${DATABASE}, ${byServer(MARIADB_WRITTEN, '@@global.gtid_executed')},
   ${MYSQL_IS_READ_ONLY}, ${SETTINGS}`
 
-/** Both variables advance only when the transaction is visible to reads. */
-const REPLAY = `select ${DATABASE}, ${byServer('@@gtid_slave_pos', '@@global.gtid_executed')}, @@innodb_read_only + 0`
+/**
+ * These variables include a replicated transaction only when it is visible to reads. `gtid_current_pos` adds those that
+ * a former primary has written itself.
+ */
+const MARIADB_APPLIED = union('@@gtid_slave_pos', '@@gtid_current_pos')
+const REPLAY = `select ${DATABASE}, ${byServer(MARIADB_APPLIED, '@@global.gtid_executed')}, @@innodb_read_only + 0`
 
 export const mysqlReplication: ReplicationSupport = {
   async checkPrimary(session) {

@@ -348,7 +348,9 @@ async function openDriverPool(
   zone: Zone,
 ) {
   const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
-  const settings = [`time_zone = '${zone.text}'`]
+
+  // On a server with `autocommit = 0`, a single write would never commit, and reads would keep their first snapshot.
+  const settings = ['autocommit = 1', `time_zone = '${zone.text}'`]
   if (lockTimeoutMs !== undefined)
     for (const name of ['innodb_lock_wait_timeout', 'lock_wait_timeout'])
       settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)

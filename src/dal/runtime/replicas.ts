@@ -298,7 +298,7 @@ export class Replicas {
 
   #whyUnused({ replay, isAhead }: Replica): string {
     if (isAhead)
-      return 'it has transactions that the primary lacks; check that it replicates that, and rebuild it if a failover has lost them'
+      return 'it has transactions that the primary lacks; check that it replicates that. Rebuild it if a failover has lost them; if they are errant GTIDs of maintenance, commit an empty transaction with each on the primary'
     if (replay?.history === undefined || replay.history === this.#history)
       return 'it has not reached any position of the primary; check that it replicates that'
     return `it is on ${replay.history}, and the primary on ${this.#history}; check that it replicates that. Without pg_read_all_stats, the role sees a new timeline only after the replica's next restartpoint`
