@@ -22,12 +22,15 @@ export function startsOf<Input, Client>(
 
   /** Returns the function that creates the runs of one call, which all have the same time and trace. */
   function runMaker(where: string): (id: unknown, value: unknown) => Run {
-    const shared = { version, retentionMs: settings.retentionMs, trace: spans?.current() }
+    const { retentionMs } = settings
+    const trace = spans?.current()
     const nowMs = clock.nowMs()
     return (id, value) => {
       const key = { name, id: idOf(where, id) }
       const input = encode(`the input of ${runLabel(key)}`, value)
-      return worker.prepared(started({ ...key, ...shared, input, uid: randomUUID() }, nowMs))
+      return worker.prepared(
+        started({ name, id: key.id, version, retentionMs, trace, input, uid: randomUUID() }, nowMs),
+      )
     }
   }
 

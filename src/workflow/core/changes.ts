@@ -28,7 +28,8 @@ export type RunStart = Pick<Run, 'name' | 'id' | 'version'> &
 
 /** Creates the row of a run that is due now. */
 export function started({ name, id, version, ...given }: RunStart, nowMs: number): Run {
-  const record = { ...given, revision: 0, startedMs: nowMs, journal: [], signals: [] }
+  // On Node 20, properties after a spread take longer than all the rest of a start.
+  const record = Object.assign(given, { revision: 0, startedMs: nowMs, journal: [], signals: [] })
   const run = { name, id, version, dueMs: nowMs, owner: undefined, stamp: given.uid, takeovers: 0, record }
   return withinLimits(run, 'its input')
 }
