@@ -1,19 +1,15 @@
 // The advice of the guide that needs an engine or a large batch.
 import { expect, it } from 'vitest'
-import { codeBlocks } from '../docs/markdown.ts'
 import { openShop } from '../platform/orm/databases.ts'
 import { codeOf, Declined, open } from './setup.ts'
 
-const AsyncFunction = (async () => {}).constructor
-
-it('the loops of the guide start 20,000 runs, and none waits for the pool', async () => {
+it('startAll starts 20,000 runs, and none waits for the pool', async () => {
   const { client, query } = await openShop('driver', 'postgres')
-  const { code } = codeBlocks('docs/guide/workflow.md').find(({ code }) => code.includes('startPending'))
   const mail = (await open(client)).handle('mail')
   let connections = 0
   client.on('acquire', () => (connections = Math.max(connections, client.totalCount)))
 
-  await new AsyncFunction('users', 'mail', code)([...Array(20_000).keys()], mail)
+  await mail.startAll(Array.from({ length: 20_000 }, (_, user) => [`monday-${user}`, { user }]))
   expect(await query('select count(*)::int from fenbu_workflow')).toEqual([{ count: 20_000 }])
   expect(connections).toBeLessThan(10)
 }, 300_000)
