@@ -1,6 +1,6 @@
-import type { MqClient, Topic, TopicOptions } from '../mq/index.ts'
+import type { OpenedMqClient, OpenedQueue, OpenedTopic, QueueOptions, TopicOptions } from '../mq/index.ts'
 import { invalidOption } from '../platform/base/index.ts'
-import type { EventTopic, Transactions, TransactionsOptions } from '../transaction/index.ts'
+import type { OutboxDestination, Transactions, TransactionsOptions } from '../transaction/index.ts'
 import { appError } from './errors.ts'
 
 /**
@@ -9,42 +9,58 @@ import { appError } from './errors.ts'
 export interface AppTransactionsOptions extends Omit<TransactionsOptions, 'topics'> {
   /**
    * Topics that `tx.publish` accepts. Those of `mq` are given by name or with their options, and `app.topic(name)` returns their
-   * handles. An `EventTopic`, such as the result of `kafkaTopic`, is its own handle and needs no `mq`.
+   * handles. An `EventTopic`, such as the result of `kafkaTopic`, is its own handle and needs no `mq`. A queue is given as
+   * `{ queue: name }` with its options, and `app.queue(name)` returns its handle.
    */
-  readonly topics?: readonly (string | ({ readonly name: string } & TopicOptions) | EventTopic)[]
+  readonly topics?: readonly (NamedDestination | OutboxDestination)[]
 }
+
+type NamedDestination =
+  | string
+  | ({ readonly name: string } & TopicOptions)
+  | ({ readonly queue: string } & QueueOptions)
 
 export interface AppTransactions {
   readonly client: Transactions
   /** The topics of `mq`. */
-  readonly topics: readonly Topic<unknown>[]
+  readonly topics: readonly OpenedTopic<unknown>[]
+  /** The queues of `mq`. */
+  readonly queues: readonly OpenedQueue<unknown>[]
 }
 
 /** Imports the transaction module lazily, since most applications do not use it. */
 export async function openTransactions(
   { topics: wanted = [], ...options }: AppTransactionsOptions,
-  mq: MqClient | undefined,
+  mq: OpenedMqClient | undefined,
 ): Promise<AppTransactions> {
   if (!Array.isArray(wanted))
     throw invalidOption('connect', 'transactions.topics', wanted, 'a list of names or topics')
-  const topics = wanted
-    .filter((topic) => !isEventTopic(topic))
-    .map((topic) => {
-      if (mq === undefined)
-        throw appError(
-          'APP_NOT_CONNECTED',
-          'transactions.topics need a message broker: name it in connect({ mq: URL, … })',
-        )
-      const { name, ...more } = typeof topic === 'string' ? { name: topic } : { ...topic }
-      return mq.topic(name, more)
-    })
-  const { connect } = await import('../transaction/index.ts')
-  return {
-    client: await connect({ ...options, topics: [...topics, ...wanted.filter(isEventTopic)] }),
-    topics,
+
+  const topics: OpenedTopic<unknown>[] = []
+  const queues: OpenedQueue<unknown>[] = []
+  for (const entry of wanted.filter((each): each is NamedDestination => !isHandle(each))) {
+    if (mq === undefined)
+      throw appError(
+        'APP_NOT_CONNECTED',
+        'transactions.topics need a message broker: name it in connect({ mq: URL, … })',
+      )
+
+    const named = typeof entry === 'string' ? { name: entry } : { ...entry }
+    if ('queue' in named) {
+      const { queue, ...more } = named
+      queues.push(mq.queue(queue, more))
+    } else {
+      const { name, ...more } = named
+      topics.push(mq.topic(name, more))
+    }
   }
+
+  const { connect } = await import('../transaction/index.ts')
+  const client = await connect({ ...options, topics: [...topics, ...queues, ...wanted.filter(isHandle)] })
+  return { client, topics, queues }
 }
 
-function isEventTopic(topic: unknown): topic is EventTopic {
-  return typeof Object(topic).publish === 'function'
+function isHandle(entry: unknown): entry is OutboxDestination {
+  const { publish, send } = Object(entry)
+  return typeof publish === 'function' || typeof send === 'function'
 }

@@ -2,13 +2,13 @@ import {
   awaitUndo,
   checkKnownOptions,
   checkOptions,
-  describeError,
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
 } from '../platform/base/index.ts'
-import { isLogging, log, UserHook, warn } from '../platform/telemetry/index.ts'
+import { describedWithStack, isLogging, log, UserHook, warn } from '../platform/telemetry/index.ts'
 import type { MessageProperties } from '../protocols/amqp/index.ts'
+import type { ChannelClient } from './admin/channel-client.ts'
 import {
   type ConnectionSetup,
   closedError,
@@ -20,6 +20,8 @@ import type { Batcher } from './consuming/batcher.ts'
 import type { Delivery, MessageContext } from './consuming/delivery.ts'
 import { OrderedConsumer } from './consuming/ordered-consumer.ts'
 import { QueueConsumer } from './consuming/queue-consumer.ts'
+import { DeadLetterCalls } from './dead-letter-calls.ts'
+import type { DeadLetterMethods } from './dead-letters.ts'
 import { mqClientError } from './errors.ts'
 import { HandlerTimeout } from './failures/handler-timeout.ts'
 import { IsolationMutex } from './failures/isolation.ts'
@@ -39,6 +41,8 @@ import type { Target } from './publishing/outgoing-message.ts'
 import { Publisher } from './publishing/publisher.ts'
 import { IS_VALIDATED } from './publishing/topic-check.ts'
 import { RecentSet } from './recent-set.ts'
+import { MessageClock } from './testing/message-clock.ts'
+import type { ClientActivity } from './testing/test-servers.ts'
 import type { QueueLayout } from './topology/queue-layout.ts'
 import type { SubscriptionClaim } from './topology/subscription-claim.ts'
 import type { Declaration, TopologyLink } from './topology/topology.ts'
@@ -68,6 +72,9 @@ export interface Consumer {
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
+
+/** The result of `consume` and `subscribe`. Its dead letters can be reached until the client closes. */
+export interface OpenedConsumer<Body = unknown> extends Consumer, DeadLetterMethods<Body> {}
 
 /** A request by a queue or topic handle to start a consumer. */
 export interface ConsumerSetup {
@@ -109,10 +116,12 @@ export class ClientCore {
   readonly consumers: Set<BaseConsumer> = new Set()
   /** The reply queues of other clients for which the confirm of a reply is overdue. */
   readonly stalledReplyQueues: Set<string> = new Set()
+  readonly deadLetterCalls: DeadLetterCalls
   readonly stamp: Stamp
   readonly world: MqClientWorld
   /** Random id of this client; the prefix of its message ids. */
   readonly id: string
+  readonly #messageClock: MessageClock
   readonly #options: ResolvedMqClientOptions
   readonly #spans: MessageSpans | undefined = messageSpans()
   readonly #replyConsumers = new Set<BaseConsumer>()
@@ -125,9 +134,17 @@ export class ClientCore {
   #stopping: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #takesReplies = true
+  /** Calls of `onDead` that have not ended. Only `settle` of a test server waits for them. */
+  #runningHooks = 0
   #hasWarnedOfOneCopy = false
 
-  constructor(url: MqUrl, options: ResolvedMqClientOptions, world: MqClientWorld) {
+  /** `newClient` creates another client with the same URL and options. */
+  constructor(
+    url: MqUrl,
+    options: ResolvedMqClientOptions,
+    world: MqClientWorld,
+    newClient: () => ChannelClient,
+  ) {
     this.#options = options
     this.world = world
     this.id = Array.from({ length: 4 }, () => world.random.uint32().toString(36)).join('')
@@ -137,12 +154,19 @@ export class ClientCore {
     this.raw = new RecoveringConnection(setup, world)
     this.publisher = new Publisher(this.publishing, options, world)
     this.publishing.addListener(this.publisher)
+    this.deadLetterCalls = new DeadLetterCalls(newClient, world.timers)
+
+    this.#messageClock = new MessageClock(url, world, () => this.#activity())
+    for (const connection of [this.publishing, this.consuming])
+      connection.addListener({ opened: () => this.#messageClock.join(), refused: () => {} })
+
     const idPrefix = `${this.id}-`
     let messages = 0
     this.stamp = {
       application: options.name,
       nextMessageId: () => `${idPrefix}${++messages}`,
       wallMs: () => world.clock.wallMs(),
+      skippedMs: () => this.#messageClock.skippedMs,
     }
   }
 
@@ -322,7 +346,10 @@ export class ClientCore {
         attempt: delivery.attempt,
         error,
       })
-      ON_DEAD.call(() => onDead(error, delivery.context))
+
+      this.#runningHooks++
+      const result = ON_DEAD.call(() => onDead(error, delivery.context))
+      void Promise.allSettled([result]).then(() => this.#runningHooks--)
     }
     const { layout, batcher } = setup
     const all = {
@@ -336,6 +363,7 @@ export class ClientCore {
       connection: this.consuming,
       publisher: this.publisher,
       isolation: this.#isolation,
+      messageClock: this.#messageClock,
       world: this.world,
     }
     const consumer = options.isOrdered
@@ -373,6 +401,15 @@ export class ClientCore {
     return (delivery) => spans.handled(queue, delivery, () => handle(delivery, limit))
   }
 
+  #activity(): Omit<ClientActivity, 'retryWaits'> {
+    const { waitingMessages, counters } = this.publisher
+    const unsubscribed = this.applicationConsumers.filter((consumer) => consumer.isSubscribing)
+    const pending = unsubscribed.map(({ queue }) => `a consumer of "${queue}" is not connected`)
+    if (waitingMessages > 0) pending.push(`${waitingMessages} sent message(s) are not confirmed`)
+    if (this.#runningHooks > 0) pending.push('a call of onDead has not ended')
+    return { pending, sent: counters.confirmed + counters.failed }
+  }
+
   async #end(consumer: BaseConsumer): Promise<void> {
     this.#claims.delete(consumer)
     this.#batchers.get(consumer)?.setFlushing(true)
@@ -392,7 +429,7 @@ export class ClientCore {
     const idleSinceMs = clock.monotonicMs()
     await this.stopConsuming()
     this.#takesReplies = false
-    await this.#endAll(this.#replyConsumers)
+    await Promise.all([this.#endAll(this.#replyConsumers), this.deadLetterCalls.close()])
 
     // The confirms were already outstanding while the consumers waited for a silent broker.
     const silentMs = this.consuming.link?.closeDeadline.silentMs ?? 0
@@ -401,6 +438,7 @@ export class ClientCore {
     await Promise.all(
       [this.publishing, this.consuming, this.raw].map((connection) => connection.close(silentMs)),
     )
+    this.#messageClock.leave()
   }
 }
 
@@ -441,7 +479,7 @@ function warnOfDead(queue: string): (error: unknown, message: MessageContext) =>
     if (isLogging()) return
     warn(`message ${messageId} failed and was moved to queue "${queue}.dead"`, {
       type: 'FenbuDeadLetter',
-      detail: describeError(error),
+      detail: describedWithStack(error),
     })
   }
 }

@@ -1,9 +1,10 @@
 import { booleanOption, checkKnownOptions, invalidOption, isFenbuError } from '../platform/base/index.ts'
 import type { FieldValue } from '../protocols/amqp/index.ts'
-import type { ClientCore, Consumer } from './client-core.ts'
+import type { ClientCore, Consumer, OpenedConsumer } from './client-core.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './consuming/batcher.ts'
 import { checkedHandler } from './consuming/checked-handler.ts'
 import type { Delivery, MessageContext } from './consuming/delivery.ts'
+import type { DeadLetter, DeadLetterMethods } from './dead-letters.ts'
 import { nonRetryable } from './failures/retry-errors.ts'
 import { type DeliveryHandler, MessageFormat } from './messages/message-format.ts'
 import {
@@ -17,6 +18,7 @@ import { tableOption } from './messages/table-option.ts'
 import { shortText } from './options.ts'
 import { TARGET, type Target } from './publishing/outgoing-message.ts'
 import { type Requests, replyWithFailure, replyWithResult } from './publishing/requests.ts'
+import { QUEUE_CHECK, type QueueCheck } from './publishing/topic-check.ts'
 import { RawQueue } from './raw-queue.ts'
 import { DelayLadder } from './topology/delay-ladder.ts'
 import { type QueueBinding, resolveBindings } from './topology/exchanges.ts'
@@ -76,12 +78,20 @@ export interface Queue<Body, Reply = unknown> {
   consumeBatches(handler: BatchHandler<Body>, options?: BatchOptions): Promise<Consumer>
 }
 
+/** The result of `queue`. It and its consumers also reach their dead letters. */
+export interface OpenedQueue<Body, Reply = unknown> extends Queue<Body, Reply>, DeadLetterMethods<Body> {
+  /** Starts a consumer, which then recovers by itself. Rejects with the broker's refusal or `MQ_UNREACHABLE`. */
+  consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<OpenedConsumer<Body>>
+  /** As `consume`, with several messages for each call of the handler. In an ordered queue they have different keys. */
+  consumeBatches(handler: BatchHandler<Body>, options?: BatchOptions): Promise<OpenedConsumer<Body>>
+}
+
 /** Length of the longest suffix of a derived queue name: `.retry.2147483647`. */
 const SUFFIX_BYTES_MAX = 17
 const WHEN_FULL: readonly WhenFull[] = ['refuse', 'dead-letter', 'drop-oldest']
 
 /** Implements `Queue` on the default exchange, with the name of the queue or partition as the routing key. */
-export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
+export class QueueHandle<Body, Reply> implements OpenedQueue<Body, Reply> {
   readonly name: string
   readonly #core: ClientCore
   readonly #requests: Requests
@@ -138,7 +148,16 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
         return delayMs > 0 ? ladder.entry(delayMs) : plain
       },
     }
-    Object.assign(this, { [TARGET]: this.#target })
+    const check: QueueCheck = {
+      isOrdered,
+      connectionProblem: () => core.publishing.problem,
+      bodyBytes: (json, keyAndDelay) => {
+        // Refuses a name that is too long for the queues of a delay.
+        this.#target.destination(keyAndDelay)
+        return this.#format.bodyBytes(json)
+      },
+    }
+    Object.assign(this, { [QUEUE_CHECK]: check, [TARGET]: this.#target })
   }
 
   send(body: Body, options?: SendOptions): Promise<void> {
@@ -149,11 +168,17 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     return (await this.#requests.request(this.#target, this.#format, body, options)) as Reply
   }
 
-  async consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<Consumer> {
+  async consume(
+    handler: MessageHandler<Body, Reply>,
+    options?: ConsumeOptions,
+  ): Promise<OpenedConsumer<Body>> {
     return await this.#consume(checkedHandler(this.#target.name, handler), options)
   }
 
-  async consumeBatches(handler: BatchHandler<Body>, options: BatchOptions = {}): Promise<Consumer> {
+  async consumeBatches(
+    handler: BatchHandler<Body>,
+    options: BatchOptions = {},
+  ): Promise<OpenedConsumer<Body>> {
     const batcher = new Batcher(
       this.#target.name,
       checkedHandler(this.#target.name, handler),
@@ -161,6 +186,18 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
       this.#core.world,
     )
     return await this.#consume(batcher.handle, batcher.consumeOptions, batcher)
+  }
+
+  deadLetters(options?: Parameters<DeadLetterMethods<Body>['deadLetters']>[0]): Promise<DeadLetter<Body>[]> {
+    return this.#deadLetterMethods.deadLetters(options)
+  }
+
+  replayDead(options?: Parameters<DeadLetterMethods<Body>['replayDead']>[0]): Promise<number> {
+    return this.#deadLetterMethods.replayDead(options)
+  }
+
+  dropDead(options?: Parameters<DeadLetterMethods<Body>['dropDead']>[0]): Promise<number> {
+    return this.#deadLetterMethods.dropDead(options)
   }
 
   /** For other modules of fenbu; not part of `Queue`. */
@@ -172,12 +209,16 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     })
   }
 
-  #consume(
+  get #deadLetterMethods(): DeadLetterMethods<Body> {
+    return this.#core.deadLetterCalls.methodsOf(this.name, this.#format)
+  }
+
+  async #consume(
     handler: DeliveryHandler<Body>,
     options?: ConsumeOptions,
     batcher?: Batcher<Body>,
-  ): Promise<Consumer> {
-    return this.#core.consume(
+  ): Promise<OpenedConsumer<Body>> {
+    const consumer = await this.#core.consume(
       {
         queue: this.name,
         declaration: this.#declaration,
@@ -191,6 +232,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
       },
       options,
     )
+    return { ...consumer, ...this.#deadLetterMethods }
   }
 
   async #answer(delivery: Delivery, handled: unknown): Promise<void> {

@@ -6,4 +6,10 @@ export {
 } from './messages/key-and-delay.ts'
 export { resolveHeaders } from './messages/message-headers.ts'
 export { sentBodyOf } from './messages/sent-bodies.ts'
-export { IS_VALIDATED, TOPIC_CHECK, type TopicCheck } from './publishing/topic-check.ts'
+export {
+  IS_VALIDATED,
+  QUEUE_CHECK,
+  type QueueCheck,
+  TOPIC_CHECK,
+  type TopicCheck,
+} from './publishing/topic-check.ts'

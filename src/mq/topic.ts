@@ -6,7 +6,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import type { ClientCore, Consumer } from './client-core.ts'
+import type { ClientCore, Consumer, OpenedConsumer } from './client-core.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './consuming/batcher.ts'
 import { checkedHandler } from './consuming/checked-handler.ts'
 import { type DeliveryHandler, MessageFormat } from './messages/message-format.ts'
@@ -93,12 +93,28 @@ export interface Topic<Event> {
   ): Promise<Consumer>
 }
 
+/** The result of `topic`. Its consumers also reach the dead letters of their subscriptions. */
+export interface OpenedTopic<Event> extends Topic<Event> {
+  /** See `Topic.subscribe`. */
+  subscribe(
+    subscriber: string,
+    handler: MessageHandler<Event>,
+    options?: SubscribeOptions,
+  ): Promise<OpenedConsumer<Event>>
+  /** As `subscribe`, with several events for each call of the handler. */
+  subscribeBatches(
+    subscriber: string,
+    handler: BatchHandler<Event>,
+    options?: SubscribeOptions & BatchOptions,
+  ): Promise<OpenedConsumer<Event>>
+}
+
 /** Bytes reserved for `:` and for the suffix of a derived queue name. */
 const SUFFIX_BYTES_MAX = 18
 const WHEN_FULL: readonly WhenFull[] = ['dead-letter', 'drop-oldest']
 
 /** Implements `Topic` on an exchange, with one bound queue per subscriber. */
-export class TopicHandle<Event> implements Topic<Event> {
+export class TopicHandle<Event> implements OpenedTopic<Event> {
   readonly name: string
   readonly ordered: boolean
   /** Undefined if the application has not chosen. */
@@ -189,7 +205,7 @@ export class TopicHandle<Event> implements Topic<Event> {
     subscriber: string,
     handler: MessageHandler<Event>,
     options: SubscribeOptions = {},
-  ): Promise<Consumer> {
+  ): Promise<OpenedConsumer<Event>> {
     return await this.#subscribe(subscriber, handler, checkedHandler(this.#where, handler), options)
   }
 
@@ -197,18 +213,18 @@ export class TopicHandle<Event> implements Topic<Event> {
     subscriber: string,
     handler: BatchHandler<Event>,
     options: SubscribeOptions & BatchOptions = {},
-  ): Promise<Consumer> {
+  ): Promise<OpenedConsumer<Event>> {
     const batcher = new Batcher(this.#where, checkedHandler(this.#where, handler), options, this.#core.world)
     return await this.#subscribe(subscriber, handler, batcher.handle, batcher.consumeOptions, batcher)
   }
 
-  #subscribe(
+  async #subscribe(
     subscriber: string,
     ownHandler: MessageHandler<Event> | BatchHandler<Event>,
     handler: DeliveryHandler<Event>,
     given: SubscribeOptions,
     batcher?: Batcher<Event>,
-  ): Promise<Consumer> {
+  ): Promise<OpenedConsumer<Event>> {
     const where = this.#where
     checkOptions(where, given)
     const {
@@ -263,7 +279,7 @@ export class TopicHandle<Event> implements Topic<Event> {
     const lifetime = lifetimeOf(where, expires, deadExpiresMs, layout)
     // A dead-letter queue that exists with other arguments should be refused now, not when the first message fails.
     const deadSteps = temporaryDeadQueue(name, lifetime)?.steps ?? []
-    return this.#core.consume(
+    const consumer = await this.#core.consume(
       {
         queue: name,
         declaration: {
@@ -279,6 +295,7 @@ export class TopicHandle<Event> implements Topic<Event> {
       },
       options,
     )
+    return { ...consumer, ...this.#core.deadLetterCalls.methodsOf<Event>(name, this.#format) }
   }
 }
 

@@ -4,8 +4,8 @@ import type { QueueOptions, TopicOptions } from '../mq/index.ts'
 import { checkKnownOptions, invalidOption, optionError } from '../platform/base/index.ts'
 import type { AnyServiceDefinition, ServiceOptions } from '../rpc/index.ts'
 import type {
-  EventTopic,
   InboxOptions,
+  OutboxDestination,
   OutboxOptions,
   StepFunctions,
   Transactions,
@@ -63,7 +63,7 @@ export interface FenbuFeatureOptions extends Pick<ModuleMetadata, 'imports'> {
   /**
    * Opens an `Outbox` for `topics`. `client` is the token of the ORM's client, such as `PrismaService` or `DataSource`,
    * from a global module or one in `imports`. `outbox.topics` has the tokens of further providers from there, each an
-   * `EventTopic` such as the result of `kafkaTopic`.
+   * `EventTopic` such as the result of `kafkaTopic`, or the `queueToken` of a queue of this call.
    */
   readonly outbox?: { readonly client: InjectionToken; readonly topics?: readonly InjectionToken[] } & Omit<
     OutboxOptions,
@@ -115,9 +115,13 @@ export function featureProviders(options: FenbuFeatureOptions): Provider[] {
       )
     }),
     ...queues.map((entry) => {
+      // Without options, `app.queue` returns the handle of `transactions.topics`.
       const { name, ...more } = typeof entry === 'string' ? { name: entry } : entry
       return handleProvider(queueToken(name), more, (app, resolved) =>
-        listedWith(resolved, app.queue(name, resolved)),
+        listedWith(
+          resolved,
+          Object.keys(resolved).length === 0 ? app.queue(name) : app.queue(name, resolved),
+        ),
       )
     }),
     ...topics.map((entry) => {
@@ -190,7 +194,7 @@ function outboxProvider(
   return {
     provide: FENBU_OUTBOX,
     inject: [Lifecycle, clientDependency(client), ...topicTokens],
-    useFactory: async (lifecycle: Lifecycle, orm: object, ...topics: EventTopic[]) => {
+    useFactory: async (lifecycle: Lifecycle, orm: object, ...topics: OutboxDestination[]) => {
       const { openOutbox } = await import('../transaction/index.ts')
       const outbox = await openOutbox(orm, { ...options, topics })
       lifecycle.addOutboxMetrics(orm, options.schema, outbox.metrics)

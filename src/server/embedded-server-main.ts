@@ -1,7 +1,8 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { FenbuError } from '../platform/base/index.ts'
-import type { FromEmbedded, SerializedError } from './embedded-server.ts'
+import type { FromEmbedded, SerializedError, ToEmbedded } from './embedded-server.ts'
 import type { ServerOptions } from './options.ts'
+import type { StandaloneServer } from './standalone-server.ts'
 import { startServer } from './start-server.ts'
 
 // Entry point of an embedded server's thread: starts the server, posts its address, and closes it on request.
@@ -13,7 +14,10 @@ serve().catch((error) => post({ type: 'refused', error: serializeError(error) })
 
 async function serve(): Promise<void> {
   const server = await startServer(workerData as ServerOptions)
-  port.on('message', () => void server.close().then(() => port.close()))
+  port.on('message', (message: ToEmbedded) => {
+    if (message === 'close') void server.close().then(() => port.close())
+    else post({ type: 'activity', activity: (server as StandaloneServer).mq?.activityAfter(message.skipMs) })
+  })
   server.onDeath((error) => post({ type: 'died', error: serializeError(error) }))
   const { url, host, port: at, amqpPort, managementPort } = server
   post({ type: 'ready', url, host, port: at, amqpPort, managementPort })

@@ -2,6 +2,7 @@ import type { Worker } from 'node:worker_threads'
 import { FenbuError, type Outcome } from '../platform/base/index.ts'
 import { startThread } from '../platform/installation/index.ts'
 import { LossListener } from '../platform/telemetry/shared.ts'
+import type { BrokerActivity } from './broker/internal.ts'
 import { serverError } from './errors.ts'
 import type { ServerOptions } from './options.ts'
 
@@ -11,7 +12,11 @@ const ON_DEATH = new LossListener('a listener of onDeath')
 export type FromEmbedded =
   | ({ readonly type: 'ready' } & ServerEndpoint)
   | { readonly type: 'died' | 'refused'; readonly error: SerializedError }
+  | { readonly type: 'activity'; readonly activity: BrokerActivity | undefined }
   | { readonly type: 'closed' }
+
+/** Messages to the server's thread. Each request for the broker's activity gets one answer, in order. */
+export type ToEmbedded = 'close' | { readonly skipMs: number }
 
 /** The address and ports of a server. */
 export interface ServerEndpoint {
@@ -32,6 +37,8 @@ export interface SerializedError {
 export interface EmbeddedServer extends ServerEndpoint {
   /** Registers a listener that is called once if the server stops unexpectedly. */
   onDeath(listener: (error: FenbuError) => void): void
+  /** Advances the due times of messages, and returns the broker's remaining work. Undefined without a broker. */
+  activityAfter(skipMs: number): Promise<BrokerActivity | undefined>
   /** Drains the server and ends its thread. */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
@@ -57,6 +64,7 @@ class EmbeddedThread implements EmbeddedServer {
   readonly #worker: Worker
   readonly #listeners: ((error: FenbuError) => void)[] = []
   readonly #ended: Promise<void>
+  readonly #activityRequests: ((activity: BrokerActivity | undefined) => void)[] = []
   #death: FenbuError | undefined
   #closing: Promise<void> | undefined
 
@@ -71,6 +79,7 @@ class EmbeddedThread implements EmbeddedServer {
           resolve()
         } else if (message.type === 'refused') reject(deserializeError(message.error))
         else if (message.type === 'died') this.#die(deserializeError(message.error))
+        else if (message.type === 'activity') this.#activityRequests.shift()?.(message.activity)
       })
       this.#worker.on('error', (cause) => {
         const error = serverError('SERVER_DIED', `the embedded server failed: ${String(cause)}`, { cause })
@@ -88,6 +97,11 @@ class EmbeddedThread implements EmbeddedServer {
   onDeath(listener: (error: FenbuError) => void): void {
     if (this.#death) ON_DEATH.watch(listener(this.#death))
     else this.#listeners.push(listener)
+  }
+
+  activityAfter(skipMs: number): Promise<BrokerActivity | undefined> {
+    this.#worker.postMessage({ skipMs } satisfies ToEmbedded)
+    return new Promise((resolve) => this.#activityRequests.push(resolve))
   }
 
   close(): Promise<void> {

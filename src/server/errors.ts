@@ -16,6 +16,7 @@ export type ServerErrorCode =
   | 'SERVER_FEATURE_UNAVAILABLE'
   | 'SERVER_START_FAILED'
   | 'SERVER_DIED'
+  | 'SERVER_NOT_SETTLED'
 
 /** Errors of starting and running a fenbu server. */
 export const SERVER_ERRORS: ErrorTable<ServerErrorCode> = {
@@ -100,6 +101,11 @@ export const SERVER_ERRORS: ErrorTable<ServerErrorCode> = {
     outcome: 'unknown',
     meaning: 'A running server stopped because of a disk failure or a bug.',
     remedy: 'Fix the cause and restart the server. Acknowledged data is on disk.',
+  },
+  SERVER_NOT_SETTLED: {
+    outcome: 'unknown',
+    meaning: 'The queues of a test server were still busy at the timeout of settle().',
+    remedy: 'Check the handlers of the queues that the message names, or raise timeoutMs.',
   },
 }
 

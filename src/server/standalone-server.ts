@@ -49,6 +49,11 @@ export class StandaloneServer extends BaseServer {
     return this.#management?.address.port
   }
 
+  /** Undefined if the broker does not run. */
+  get mq(): MqServer | undefined {
+    return this.#mq
+  }
+
   protected get amqpListener(): Listener | undefined {
     return this.#amqpListener
   }

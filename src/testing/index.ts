@@ -4,6 +4,8 @@ export { FaultProxy } from './fault-proxy.ts'
 export { type MockMethods, mockService } from './mock-service.ts'
 export {
   type Faults,
+  type OpenedTestServer,
+  type SettleOptions,
   startServer,
   type TestFeature,
   type TestServer,

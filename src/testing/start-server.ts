@@ -1,8 +1,10 @@
+import { registerTestServer, type TestServerEntry } from '../mq/testing/index.ts'
 import {
   booleanOption,
   checkKnownOptions,
   invalidOption,
   stringOption,
+  TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
 import { type EmbeddedServer, type ServerFeature, startEmbedded } from '../server/internal.ts'
@@ -85,7 +87,30 @@ export interface TestServer {
   [Symbol.asyncDispose](): Promise<void>
 }
 
+/** The result of `startServer`. */
+export interface OpenedTestServer extends TestServer {
+  /**
+   * Resolves when no queue with a consumer has a message that is due or unacknowledged, and this process's clients have no
+   * unconfirmed message. Rejects with `SERVER_NOT_SETTLED`, which names the queues that are still busy.
+   */
+  settle(options?: SettleOptions): Promise<void>
+}
+
+/** Options of `settle`. */
+export interface SettleOptions {
+  /**
+   * Time to skip, in ms. It advances delays, successive retries and the expiry of messages, in the broker and in this process's
+   * clients of it. It advances no heartbeat, session or handler timeout. Default 0.
+   */
+  readonly skipMs?: number
+  /** Time limit, in ms of real time. Default 4 000, so that the error comes before the usual timeout of a test. */
+  readonly timeoutMs?: number
+}
+
 const TICK_MS_DEFAULT = 200
+const SETTLE_MS_DEFAULT = 4_000
+/** Ten years. */
+const SKIP_MS_MAX = 3_660 * 24 * 3_600_000
 const PORTS = ['port', 'amqpPort', 'zookeeperPort', 'managementPort'] as const
 
 /**
@@ -98,7 +123,7 @@ const PORTS = ['port', 'amqpPort', 'zookeeperPort', 'managementPort'] as const
  * await server.faults.dropConnections()
  * ```
  */
-export async function startServer(options: TestServerOptions = {}): Promise<TestServer> {
+export async function startServer(options: TestServerOptions = {}): Promise<OpenedTestServer> {
   const where = 'startServer'
   checkKnownOptions(where, options, [
     'only',
@@ -182,7 +207,7 @@ interface Parts {
   readonly zookeeperPort: number
 }
 
-class ServerBehindFaults implements TestServer {
+class ServerBehindFaults implements OpenedTestServer {
   readonly url: string
   readonly zookeeperUrl: string
   readonly amqpUrl: string
@@ -191,7 +216,9 @@ class ServerBehindFaults implements TestServer {
   readonly port: number
   readonly faults: Faults
   readonly #parts: Parts
-  /** The end of the last reset. Resets and the close run one after the other. */
+  readonly #entry: TestServerEntry = { skippedMs: 0, clients: new Set() }
+  readonly #unregister: () => void
+  /** The end of the last `reset` or `settle`. These and the close run one after the other. */
   #idle: Promise<void> = Promise.resolve()
   #closing: Promise<void> | undefined
 
@@ -206,6 +233,27 @@ class ServerBehindFaults implements TestServer {
     this.port = port
     this.faults = proxy
     this.#parts = parts
+    this.#unregister = registerTestServer([port, amqpPort, zookeeperPort], this.#entry)
+  }
+
+  async settle(options: SettleOptions = {}): Promise<void> {
+    const where = 'settle'
+    checkKnownOptions(where, options, ['skipMs', 'timeoutMs'])
+    const skipMs = wholeNumberOption(where, 'skipMs', options.skipMs, 0, 0, SKIP_MS_MAX)
+    const timeoutMs = wholeNumberOption(
+      where,
+      'timeoutMs',
+      options.timeoutMs,
+      SETTLE_MS_DEFAULT,
+      1,
+      TIMER_MS_MAX,
+    )
+    if (this.#closing) throw invalidOption(where, 'the server', 'closed', 'a running server')
+
+    await this.#inTurn(async () => {
+      const { settle } = await import('./settle.ts')
+      await settle(this.#parts.server, this.#entry, { skipMs, timeoutMs })
+    })
   }
 
   async reset(): Promise<void> {
@@ -213,9 +261,7 @@ class ServerBehindFaults implements TestServer {
     if (data !== undefined)
       throw invalidOption('reset', 'data', data, 'none: a reset does not delete a given folder')
     if (this.#closing) throw invalidOption('reset', 'the server', 'closed', 'a running server')
-    const done = this.#idle.then(() => this.#reset())
-    this.#idle = done.catch(() => undefined)
-    await done
+    await this.#inTurn(() => this.#reset())
   }
 
   close(): Promise<void> {
@@ -227,10 +273,17 @@ class ServerBehindFaults implements TestServer {
     return this.close()
   }
 
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#idle.then(work)
+    this.#idle = done.catch(() => undefined)
+    return done
+  }
+
   async #reset(): Promise<void> {
     const { server: previous, start, proxy, management } = this.#parts
     const server = await start()
     this.#parts.server = server
+    this.#entry.skippedMs = 0
     proxy.target = server
     if (management) management.target = managementOf(server)
     const dropped = [proxy.dropConnections(), management?.dropConnections()]
@@ -245,6 +298,7 @@ class ServerBehindFaults implements TestServer {
 
   async #close(): Promise<void> {
     const { proxy, management, server } = this.#parts
+    this.#unregister()
     await Promise.all([proxy.close(), management?.close()])
     await server.close()
   }

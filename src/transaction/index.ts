@@ -18,12 +18,19 @@ export {
 export * from './deprecated.ts'
 export { TxAborted, TxOutcomeUnknown } from './errors.ts'
 export { type Inbox, type InboxDelivery, type InboxOptions, openInbox } from './local/inbox.ts'
-export { type Outbox, type OutboxOptions, openOutbox } from './local/outbox.ts'
+export {
+  type OpenedOutbox,
+  type Outbox,
+  type OutboxEvent,
+  type OutboxOptions,
+  openOutbox,
+} from './local/outbox.ts'
 export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'
 export type { EventTopic } from './outbox/event-topic.ts'
 export { kafkaBatchProducer } from './outbox/kafka/batch-producer.ts'
 export type { KafkaMessage, KafkaProducer } from './outbox/kafka/kafka-producer.ts'
 export { type KafkaTopicOptions, kafkaTopic } from './outbox/kafka/kafka-topic.ts'
+export type { OutboxDestination } from './outbox/queue-topic.ts'
 export type { PublishOptions } from './outbox/stored-event.ts'
 export { declarePoolReserve } from './pool-reserve.ts'
 export { PARTICIPANT_METHODS } from './remote/definition.ts'
@@ -40,7 +47,7 @@ export type {
 } from './resource/handle.ts'
 export type { HeldLocks } from './resource/resource-manager.ts'
 export { openSqlite, type SqliteClient, type SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
-export type { Transaction } from './run/transaction.ts'
+export type { OpenedTransaction, Transaction } from './run/transaction.ts'
 export { currentStep } from './saga/running-step.ts'
 export type { IdempotentContext, Step, StepCall, StepFunctions } from './saga/step.ts'
 export { stepHandler } from './saga/step-handler.ts'

@@ -12,6 +12,7 @@ import { isSameObject } from '../platform/frameworks/index.ts'
 import { checkLog } from './log/clients.ts'
 import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
 import type { EventTopic } from './outbox/event-topic.ts'
+import { type OutboxDestination, resolveTopics } from './outbox/queue-topic.ts'
 import { RELAY_OPTIONS, resolveRelayOptions } from './outbox/relay-options.ts'
 import type { DatabaseHandle, MysqlClient } from './resource/handle.ts'
 import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
@@ -44,8 +45,8 @@ export interface TransactionsOptions {
    * options.
    */
   readonly lastAgent?: string | undefined
-  /** Topics that `tx.publish` accepts. This process also publishes their events for dead processes. */
-  readonly topics?: readonly EventTopic[]
+  /** Topics and queues that `tx.publish` accepts. This process also publishes their events for dead processes. */
+  readonly topics?: readonly OutboxDestination[]
   /**
    * Largest message body that `publish` accepts, in bytes. Default 16 777 216, as in fenbu's broker and RabbitMQ 4. Above the
    * broker's limit, an event is committed and cannot be published.
@@ -122,7 +123,8 @@ export interface RunOptions {
 }
 
 export interface ResolvedTransactionsOptions
-  extends Required<Omit<TransactionsOptions, 'keys' | 'lastAgent' | 'schema'>> {
+  extends Required<Omit<TransactionsOptions, 'keys' | 'lastAgent' | 'schema' | 'topics'>> {
+  readonly topics: readonly EventTopic[]
   readonly schema?: string | undefined
   readonly lastAgent?: string | undefined
   readonly keys?: Required<KeysOptions>
@@ -150,7 +152,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     'schema',
     ...Object.keys(TIMES),
   ])
-  const { databases, lastAgent, topics = [] } = options
+  const { databases, lastAgent, topics: destinations = [] } = options
   const log = normalizeUrl<TransactionsOptions['log']>(options.log)
   checkLog(WHERE, log)
   const names = Object.keys(databases ?? {})
@@ -160,13 +162,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
       throw invalidOption(WHERE, 'the name of a database', name, 'up to 60 letters, digits, _ and -')
   if (lastAgent !== undefined && !names.includes(lastAgent))
     throw invalidOption(WHERE, 'lastAgent', lastAgent, `one of ${names.join(', ')}`)
-  if (!Array.isArray(topics) || topics.some((topic) => typeof topic?.publish !== 'function'))
-    throw invalidOption(
-      WHERE,
-      'topics',
-      topics,
-      'a list of topics of fenbu/mq, results of kafkaTopic or other EventTopic objects',
-    )
+  const topics = resolveTopics(WHERE, destinations, 0)
   checkTopicNames(WHERE, topics)
   const time = (name: keyof typeof TIMES, min: number): number =>
     wholeNumberOption(WHERE, name, options[name], TIMES[name], min, TIMER_MS_MAX)

@@ -6,6 +6,7 @@ import {
   FenbuError,
   isFenbuError,
   STORED_ERROR_LENGTH_MAX,
+  shortened,
   shownError,
 } from '../platform/base/index.ts'
 import { ByteWriter } from '../platform/bytes/index.ts'
@@ -16,7 +17,6 @@ import { bytesOf, type Defect, type Encoded, type StoredError, workflowError } f
 import { restoredOf, storableOf } from './driver-results.ts'
 import { describeUnstorable } from './unstorable.ts'
 
-const MESSAGE_LENGTH_MAX = 1_000
 const ERROR_DATA_BYTES_MAX = 16 * 1024
 
 /** Throws `WORKFLOW_VALUE_INVALID`. `what` names the value. */
@@ -71,12 +71,12 @@ export function storedErrorOf(thrown: unknown): StoredError {
     code = nestAnswerOf(thrown) ? 'RPC_HTTP_EXCEPTION' : undefined,
   } = Object(source) as Readonly<Record<string, unknown>>
   const replayed = {
-    name: typeof name === 'string' ? shortened(name) : 'Error',
-    message: shortened(typeof message === 'string' && message !== '' ? message : shownError(thrown)),
-    ...(typeof code === 'string' && { code: shortened(code) }),
+    name: typeof name === 'string' ? withinLimit(name) : 'Error',
+    message: withinLimit(typeof message === 'string' && message !== '' ? message : shownError(thrown)),
+    ...(typeof code === 'string' && { code: withinLimit(code) }),
     ...(Number.isFinite(code) && { code: Number(code) }),
     // The message of `fetch`, for example, says only "fetch failed".
-    ...(cause !== undefined && source === thrown && { cause: shortened(shownError(cause)) }),
+    ...(cause !== undefined && source === thrown && { cause: withinLimit(shownError(cause)) }),
   }
 
   // The stored message of a plain object says nothing, so its whole description takes the place of the causes.
@@ -124,6 +124,6 @@ export function dataOf(thrown: unknown): unknown {
   return data === undefined && isFenbuError(thrown) ? details : data
 }
 
-function shortened(text: string): string {
-  return text.length > MESSAGE_LENGTH_MAX ? `${text.slice(0, MESSAGE_LENGTH_MAX)}…` : text
+function withinLimit(text: string): string {
+  return shortened(text, STORED_ERROR_LENGTH_MAX)
 }

@@ -2,6 +2,7 @@ import type { ConfigurableBroker } from '../server/broker/embedded-broker.ts'
 import { describeAttempts } from './client-behaviour/attempts.ts'
 import { describeConnections } from './client-behaviour/connections.ts'
 import { describeConsumerTimeout } from './client-behaviour/consumer-timeout.ts'
+import { describeDeadLetters } from './client-behaviour/dead-letters.ts'
 import { describeExistingTopology } from './client-behaviour/existing-topology.ts'
 import { describeFailedMessages } from './client-behaviour/failed-messages.ts'
 import { describeLostConnections } from './client-behaviour/lost-connections.ts'
@@ -22,6 +23,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   describeFailedMessages(name, scene)
   describeAttempts(name, scene)
   describeRedeliveries(name, scene)
+  describeDeadLetters(name, scene)
   describeLostConnections(name, scene)
   describeTopics(name, scene)
   describeSubscriptions(name, scene)

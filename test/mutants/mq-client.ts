@@ -411,7 +411,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move pipelines the copies of one key',
-    file: 'src/tools/inspect/queues/transfer/copier.ts',
+    file: 'src/mq/admin/transfer/copier.ts',
     find: 'if (key !== undefined) this.#busyKeys.add(key)',
     replace: '',
     why: 'A full target refuses one message of a key and accepts the next.',
@@ -420,7 +420,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move requeues only part of a key',
-    file: 'src/tools/inspect/queues/transfer/source-queue.ts',
+    file: 'src/mq/admin/transfer/source-queue.ts',
     find: 'if (key !== undefined) this.#requeuedKeys.add(key)',
     replace: '',
     why: 'Messages near the delivery limit go behind the later ones of their key.',
@@ -447,7 +447,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq move acknowledges a rejected copy',
-    file: 'src/tools/inspect/queues/copies.ts',
+    file: 'src/mq/admin/copies.ts',
     find: 'if (isAck && !this.#wasReturned)',
     replace: 'if (!this.#wasReturned)',
     why: 'A full target queue loses messages.',

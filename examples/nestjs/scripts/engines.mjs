@@ -11,12 +11,19 @@ export async function startEngines() {
   const server = await startServer()
   process.env.FENBU_URL = server.url
   process.env.DECISION_LOG_URL = `${server.url}/shop`
+
+  const stopDatabases = await startDatabases()
+  return () => Promise.all([server.close(), stopDatabases()])
+}
+
+/** Like `startEngines`, without the fenbu server. A test starts that itself, so that it can call `settle`. */
+export async function startDatabases() {
   process.env.SESSION_SECRET = randomUUID()
   process.env.STOCK_TOKEN = randomUUID()
   // PGlite has one session, in which the statements of several connections would get mixed up.
   process.env.DATABASE_POOL_SIZE = '1'
 
-  const stops = [() => server.close()]
+  const stops = []
   for (const service of ['ORDERS', 'STOCK', 'DELIVERY']) {
     const db = await PGlite.create()
     const socket = new PGLiteSocketServer({ db, port: 0, maxConnections: 100 })

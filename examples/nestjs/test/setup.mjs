@@ -1,5 +1,5 @@
-import { startEngines } from '../scripts/engines.mjs'
+import { startDatabases } from '../scripts/engines.mjs'
 
 export default async function setup() {
-  globalThis.stopEngines = await startEngines()
+  globalThis.stopDatabases = await startDatabases()
 }

@@ -1,15 +1,16 @@
 import { randomUUID } from 'node:crypto'
 import { Agent } from 'node:http'
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { INestApplication, INestApplicationContext } from '@nestjs/common'
 import { Test } from '@nestjs/testing'
 import type { App } from 'fenbu'
-import { FENBU_APP, FENBU_WORKFLOWS } from 'fenbu/nestjs'
-import { type TestWorkflows, testWorkflows } from 'fenbu/testing'
-import { declarePoolReserve } from 'fenbu/transaction'
+import { FENBU_APP, FENBU_OUTBOX, FENBU_WORKFLOWS } from 'fenbu/nestjs'
+import { type OpenedTestServer, startServer, type TestWorkflows, testWorkflows } from 'fenbu/testing'
+import { declarePoolReserve, type Outbox } from 'fenbu/transaction'
 import request from 'supertest'
 import { DataSource } from 'typeorm'
 import type { Deliveries, Stock } from '../src/contract'
+import { Courier } from '../src/delivery/courier'
 import { DeliveryModule } from '../src/delivery/delivery.module'
 import { configure } from '../src/orders/configure'
 import { KeepAliveDrain } from '../src/orders/keep-alive-drain'
@@ -21,6 +22,7 @@ import { StockModule } from '../src/stock/stock.module'
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
 
+let server: OpenedTestServer
 let stock: INestApplicationContext
 let delivery: INestApplicationContext
 let orders: INestApplication
@@ -28,6 +30,10 @@ let workflows: TestWorkflows
 let ada: ReturnType<typeof request.agent>
 
 beforeAll(async () => {
+  server = await startServer()
+  process.env.FENBU_URL = server.url
+  process.env.DECISION_LOG_URL = `${server.url}/shop`
+
   stock = await (await Test.createTestingModule({ imports: [StockModule] }).compile()).init()
   delivery = await (await Test.createTestingModule({ imports: [DeliveryModule] }).compile()).init()
   const module = await Test.createTestingModule({ imports: [OrdersModule] })
@@ -44,6 +50,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const app of [orders, delivery, stock]) await app.close()
+  await server.close()
 })
 
 const order = (item: string, key = randomUUID()) =>
@@ -53,7 +60,9 @@ const show = async (id: string) => (await ada.get(`/orders/${id}`).expect(200)).
 const pieces = async () =>
   (await stock.get(DataSource).manager.findOneByOrFail(Item, { name: 'keyboard' })).pieces
 
-test('a repeated order takes its stock once, and is delivered after its payment', async () => {
+test('a repeated order takes its stock once, and is delivered after its payment although the courier is busy', async () => {
+  const busy = new Error('the courier is busy')
+  jest.spyOn(delivery.get(Courier), 'book').mockRejectedValueOnce(busy).mockRejectedValueOnce(busy)
   const before = await pieces()
   const key = randomUUID()
   const { body } = await order('keyboard', key).expect(201)
@@ -68,7 +77,10 @@ test('a repeated order takes its stock once, and is delivered after its payment'
   expect(await show(body.id)).toMatchObject({ status: 'paid', paymentId: 'card-1' })
   expect(await pieces()).toBe(before - 2)
 
-  while ((await show(body.id)).trackingNumber === null) await sleep(20)
+  // The event reaches the broker, and the booking is retried after 1 s and 10 s.
+  await orders.get<Outbox<DataSource>>(FENBU_OUTBOX).flush()
+  await server.settle({ skipMs: MINUTE_MS, timeoutMs: 30_000 })
+  expect((await show(body.id)).trackingNumber).toMatch(/^parcel-/)
 })
 
 test('an unpaid order gives its stock back, and a late payment is refused', async () => {

@@ -1,4 +1,11 @@
-import { abortable, awaitUndo, isFenbuError, LinkedSignal, sleep } from '../../platform/base/index.ts'
+import {
+  abortable,
+  awaitUndo,
+  isFenbuError,
+  LinkedSignal,
+  shownError,
+  sleep,
+} from '../../platform/base/index.ts'
 import { type EntryStatus, lockError, type QueueEntry, refusesTryLock, statusOf } from '../core/index.ts'
 import type { Expiry } from '../session/expiry.ts'
 import type { KeepAliveSession } from '../session/keep-alive-session.ts'
@@ -108,7 +115,11 @@ async function enqueue(
       if (isFenbuError(cause, 'LOCK_TABLE_UNUSABLE')) throw cause
       const isOverdue = options.isTry && world.clock.monotonicMs() > sentAt.monotonicMs + session.engine.ttlMs
       if (!isFenbuError(cause) || cause.outcome !== 'unknown' || isOverdue)
-        throw lockError('LOCK_UNREACHABLE', `${what}: the engine did not take the request`, { cause })
+        throw lockError(
+          'LOCK_UNREACHABLE',
+          `${what}: the engine did not take the request: ${shownError(cause)}`,
+          { cause },
+        )
       waitLimit.lastFailure = cause
       await waitLimit.await(sleep(world.timers, RETRY_MS))
     }

@@ -71,7 +71,11 @@ export class Candidate {
     this.#resigned.abort(reason)
     const ended = Promise.allSettled([this.#working]).then(() => {})
     this.#resigning ??= withTimeout(this.#world.timers, timeoutMs, ended, () =>
-      warnOfDrainTimeout('the work of a leader', timeoutMs),
+      warnOfDrainTimeout(
+        'the work of a leader',
+        timeoutMs,
+        'its lock is released: let the work stop when its signal aborts',
+      ),
     )
     return this.#resigning
   }

@@ -67,6 +67,8 @@ export class BrokerLink implements ConnectionHandler {
   product = ''
   /** Number of servers that hold a fenbu broker's durable queues; undefined for other brokers. */
   replicas: number | undefined
+  /** The broker's reason, while it has blocked publishers. */
+  blockedBy: string | undefined
   readonly topology: Topology
   readonly markers: MarkerChannel
   readonly liveness: Liveness
@@ -198,9 +200,14 @@ export class BrokerLink implements ConnectionHandler {
     if (name === 'connection.close') this.#refused(fields)
     else if (name === 'connection.close-ok') this.#connection.end()
     else if (this.#expected !== undefined) this.#continueHandshake(method)
-    else if (name === 'connection.blocked') this.#owner.blocked(fields.reason)
-    else if (name === 'connection.unblocked') this.#owner.blocked(undefined)
+    else if (name === 'connection.blocked') this.#blocked(fields.reason)
+    else if (name === 'connection.unblocked') this.#blocked(undefined)
     else throw mqError('MQ_COMMAND_INVALID', `received ${name}, which a broker must not send`)
+  }
+
+  #blocked(reason: string | undefined): void {
+    this.blockedBy = reason
+    this.#owner.blocked(reason)
   }
 
   #continueHandshake({ name, fields }: AnyMethod): void {

@@ -71,7 +71,6 @@ export class RecoveringConnection {
   /** The current link, open or still in its handshake. */
   #link: BrokerLink | undefined
   #isOpen = false
-  #blockedBy: string | undefined
   /** Consecutive failures, including connections that broke soon after opening. */
   #failures = 0
   #openedMs = 0
@@ -90,7 +89,7 @@ export class RecoveringConnection {
 
   get state(): ConnectionState {
     if (this.#isClosed) return 'closed'
-    if (this.#isOpen) return this.#blockedBy === undefined ? 'connected' : 'blocked'
+    if (this.#isOpen) return this.#link?.blockedBy === undefined ? 'connected' : 'blocked'
     return this.#attempt || this.#backoff || this.#link ? 'connecting' : 'idle'
   }
 
@@ -106,7 +105,7 @@ export class RecoveringConnection {
 
   /** The reason why the connection is down or blocked; undefined if it is neither. */
   get problem(): string | undefined {
-    if (this.#isOpen) return this.#blockedBy && `the broker is blocked: ${this.#blockedBy}`
+    if (this.#isOpen) return this.#link?.blockedBy && `the broker is blocked: ${this.#link.blockedBy}`
     return this.#problem?.message
   }
 
@@ -233,7 +232,6 @@ export class RecoveringConnection {
     this.#isOpen = true
     this.#log.connected()
     this.#product = link.product
-    this.#blockedBy = undefined
     this.#openedMs = this.#world.clock.monotonicMs()
     this.#problem = undefined
     this.#brokerClose = undefined
@@ -242,7 +240,6 @@ export class RecoveringConnection {
   }
 
   #blocked(reason: string | undefined): void {
-    this.#blockedBy = reason
     if (reason === undefined) for (const listener of this.#listeners) listener.unblocked?.()
     else for (const listener of this.#listeners) listener.blocked?.()
   }

@@ -78,6 +78,8 @@ export abstract class BaseConsumer implements ConnectionListener {
   /** Deliveries that have a slot, and start in the next microtask. */
   #starting: Start[] = []
   #wasAccepted = false
+  /** The link on which the consumer has subscribed, until an interruption. */
+  #subscribedOn: BrokerLink | undefined
   #closing: Promise<void> | undefined
   #isClosing = false
   /** Number of promises given to `track` that are pending. */
@@ -117,6 +119,11 @@ export abstract class BaseConsumer implements ConnectionListener {
     if (this.refusal) return describeProblem(this.refusal)
     if (link) return this.processor.problem ?? this.#topology.problem
     return problem ? `not connected: ${problem}` : 'not connected'
+  }
+
+  /** True while the consumer should receive messages, but has yet to subscribe on the current connection. */
+  get isSubscribing(): boolean {
+    return !this.#isClosing && !this.isPaused && (this.#subscribedOn?.isClosed ?? true)
   }
 
   opened(): void {
@@ -184,6 +191,7 @@ export abstract class BaseConsumer implements ConnectionListener {
   protected resubscribeLater(link: BrokerLink, reason: FenbuError): void {
     this.setup.onInterrupted?.()
     if (link.isClosed || this.#isClosing) return
+    this.#subscribedOn = undefined
     link.topology.forget(this.setup.declaration)
     this.refused(reason)
     this.#subscription.schedule(RESUBSCRIBE_DELAY_MS)
@@ -228,6 +236,7 @@ export abstract class BaseConsumer implements ConnectionListener {
   async #subscribe(link: BrokerLink): Promise<void> {
     await (this.#wasAccepted ? this.#topology.restore(link) : this.#topology.declare(link))
     await this.subscribe(link)
+    this.#subscribedOn = link
     this.accepted()
     if (!this.#isClosing) this.setup.onSubscribed?.()
   }
@@ -274,7 +283,12 @@ export abstract class BaseConsumer implements ConnectionListener {
     await this.#awaitBroker(this.stop())
     // A blocked copy can still arrive, and would be a duplicate if its original were returned.
     await this.#drain(timeoutMs, () => this.processor.whenPublished())
-    if (this.running > 0) warnOfDrainTimeout(`the handling of a message of "${this.queue}"`, timeoutMs)
+    if (this.running > 0)
+      warnOfDrainTimeout(
+        `the handling of a message of "${this.queue}"`,
+        timeoutMs,
+        'the message is delivered again: raise drainTimeoutMs to let the handler finish',
+      )
     this.processor.abandonAll()
     if (this.running > 0) runDetached(() => this.abortHandlers(closedError()))
     await this.#drain(SETTLE_TIMEOUT_MS)

@@ -29,7 +29,7 @@ export interface ConsumerChannelEvents {
 export async function openConsumerChannel(
   link: BrokerLink,
   queue: string,
-  { world }: ConsumerDependencies,
+  { world, messageClock }: ConsumerDependencies,
   processor: DeliveryProcessor,
   events: ConsumerChannelEvents,
 ): Promise<ConsumerChannel> {
@@ -54,7 +54,7 @@ export async function openConsumerChannel(
     channel,
     acknowledgements: new Acknowledgements(channel, link, world.clock),
     liveness: link.liveness,
-    clock: world.clock,
+    clock: messageClock,
     signal: guardListeners(handlers.signal),
     channelClosed: closed.signal,
   }

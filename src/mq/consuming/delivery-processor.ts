@@ -7,6 +7,7 @@ import {
   shownError,
   sleep,
 } from '../../platform/base/index.ts'
+import { reportedStall } from '../../platform/base/internal.ts'
 import { log, warn } from '../../platform/telemetry/index.ts'
 import type { FieldTable } from '../../protocols/amqp/index.ts'
 import type { RecoveringConnection } from '../connection/recovering-connection.ts'
@@ -20,6 +21,7 @@ import { type AttemptIdentity, RecentAttempts } from '../failures/recent-attempt
 import { retryDecisionOf } from '../failures/retry-errors.ts'
 import { type Failure, type MessageCopy, RetryPolicy } from '../failures/retry-policy.ts'
 import type { Publisher } from '../publishing/publisher.ts'
+import type { MessageClock } from '../testing/message-clock.ts'
 import type { Lifetime } from '../topology/temporary-queues.ts'
 import type { MqClientWorld } from '../world.ts'
 import type { Delivery } from './delivery.ts'
@@ -52,6 +54,7 @@ export interface ConsumerDependencies {
   readonly connection: RecoveringConnection
   readonly publisher: Publisher
   readonly isolation: IsolationMutex
+  readonly messageClock: MessageClock
   readonly world: MqClientWorld
 }
 
@@ -121,7 +124,7 @@ export class DeliveryProcessor {
     this.#policy = new RetryPolicy(
       setup.queue,
       setup.retryDelaysMs,
-      world.clock,
+      dependencies.messageClock,
       setup.deadArguments,
       setup.lifetime,
     )
@@ -137,7 +140,12 @@ export class DeliveryProcessor {
   }
 
   get problem(): string | undefined {
-    return this.#failed.held.problem ?? this.#blocked.problem ?? this.#markers.problem
+    return this.#failed.held.problem ?? this.#blocked.problem ?? this.#markers.problem ?? this.#poolProblem
+  }
+
+  get #poolProblem(): string | undefined {
+    const signals = new Set([...this.#executing.values()].map(({ delivery }) => delivery.signal))
+    return [...signals].map(reportedStall).find((text) => text !== undefined)
   }
 
   /** Messages that stay unacknowledged because their copy cannot be published. */

@@ -49,6 +49,7 @@ export interface DeliverySource {
   readonly channel: Channel
   readonly acknowledgements: Acknowledgements
   readonly liveness: Liveness
+  /** The clock of expiry times. */
   readonly clock: Clock
   /** The handlers' signal. */
   readonly signal: AbortSignal
@@ -304,7 +305,7 @@ class DeliveryContext implements MessageContext {
   }
 }
 
-function headersOf(table: FieldTable): MessageContext['headers'] {
+export function headersOf(table: FieldTable): MessageContext['headers'] {
   markReceivedRoutes(table)
   // `fromEntries` is several times slower, but an assignment to this name would replace the prototype.
   if (table.has('__proto__')) return Object.fromEntries(table)

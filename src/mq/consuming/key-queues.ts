@@ -1,4 +1,5 @@
-import type { Timer, Timers } from '../../platform/base/index.ts'
+import type { Timer } from '../../platform/base/index.ts'
+import type { MessageClock } from '../testing/message-clock.ts'
 import type { Delivery } from './delivery.ts'
 
 /** The deliveries of one key, oldest first. */
@@ -19,15 +20,17 @@ export class KeyQueues {
   running = 0
   /** Number of all deliveries here. */
   size = 0
-  readonly #timers: Timers
+  readonly #partition: string
+  readonly #clock: MessageClock
   readonly #onReady: () => void
   readonly #queues = new Map<string, KeyQueue>()
   /** In the order in which they became ready. */
   readonly #ready = new Set<KeyQueue>()
 
   /** `onReady` is called when a blocked key can continue. */
-  constructor(timers: Timers, onReady: () => void) {
-    this.#timers = timers
+  constructor(partition: string, clock: MessageClock, onReady: () => void) {
+    this.#partition = partition
+    this.#clock = clock
     this.#onReady = onReady
   }
 
@@ -69,7 +72,12 @@ export class KeyQueues {
     }
     const delayMs = delivery.takeRetryDelayMs()
     if (delayMs === undefined) delivery.onAck = unblock
-    else queue.retry = this.#timers.after(delayMs, unblock)
+    else
+      queue.retry = this.#clock.afterRetryDelay(
+        delayMs,
+        () => ({ queue: this.#partition, deliveries: queue.deliveries.length }),
+        unblock,
+      )
   }
 
   /** Forgets the deliveries of a channel that has closed. */

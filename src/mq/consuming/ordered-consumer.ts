@@ -67,7 +67,7 @@ export class OrderedConsumer extends BaseConsumer {
     super(setup, dependencies)
     const idle = (queue: string): Partition => ({
       queue,
-      keys: new KeyQueues(dependencies.world.timers, () => this.dispatch()),
+      keys: new KeyQueues(queue, dependencies.messageClock, () => this.dispatch()),
       current: undefined,
       opening: undefined,
       isActive: false,

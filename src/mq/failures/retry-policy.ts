@@ -1,9 +1,4 @@
-import {
-  type Clock,
-  describeError,
-  isFenbuError,
-  STORED_ERROR_LENGTH_MAX,
-} from '../../platform/base/index.ts'
+import { describeError, isFenbuError, STORED_ERROR_LENGTH_MAX } from '../../platform/base/index.ts'
 import {
   EMPTY_TABLE,
   type FieldTable,
@@ -21,10 +16,10 @@ import {
   withHeaders,
 } from '../messages/message-headers.ts'
 import type { Destination } from '../publishing/outgoing-message.ts'
+import type { MessageClock } from '../testing/message-clock.ts'
 import { partitionName } from '../topology/partitions.ts'
 import { type Lifetime, temporaryDeadQueue, temporaryRetryQueue } from '../topology/temporary-queues.ts'
 import { durableQueue, waitingQueueArguments } from '../topology/topology.ts'
-import { advancingWallMs } from './advancing-clock.ts'
 import { expiresAtMs } from './expiry.ts'
 import type { RetryDecision } from './retry-errors.ts'
 
@@ -58,7 +53,7 @@ export const SHORTEST_DELAY_MS = 1
 export class RetryPolicy {
   readonly #queue: string
   readonly #delaysMs: readonly number[]
-  readonly #clock: Clock
+  readonly #clock: MessageClock
   readonly #retryQueues: readonly Destination[]
   readonly #dead: Destination
   readonly #lifetime: Lifetime | undefined
@@ -66,7 +61,7 @@ export class RetryPolicy {
   constructor(
     queue: string,
     retryDelaysMs: readonly number[],
-    clock: Clock,
+    clock: MessageClock,
     deadArguments: FieldTable = EMPTY_TABLE,
     lifetime?: Lifetime,
   ) {
@@ -75,7 +70,7 @@ export class RetryPolicy {
     this.#delaysMs = retryDelaysMs
     this.#clock = clock
     // A frozen clock advances from its first reading, which must precede the wait of a delayed message.
-    advancingWallMs(clock)
+    clock.advancingWallMs()
     this.#retryQueues = retryDelaysMs.map((delayMs) => retryQueue(queue, delayMs, lifetime))
     this.#dead = deadQueue(queue, deadArguments, lifetime)
   }
@@ -88,7 +83,7 @@ export class RetryPolicy {
     const { headers } = properties
     if (headers === undefined || (isOrdered && key !== undefined)) return 0
     const dueMs = Math.max(timeOf(headers.get(HEADER.RETRY_AT)), timeOf(headers.get(HEADER.DUE_AT)))
-    return dueMs > 0 ? dueMs - advancingWallMs(this.#clock) : 0
+    return dueMs > 0 ? dueMs - this.#clock.advancingWallMs() : 0
   }
 
   /** A copy that waits for the largest power of two of seconds within `earlyMs`, so that few queues serve all delays. */
@@ -130,7 +125,7 @@ export class RetryPolicy {
     const properties = copyOf(delivery, ATTEMPT_HEADERS, [
       [HEADER.ERROR, describeError(failure.error, STORED_ERROR_LENGTH_MAX)],
       [HEADER.ATTEMPT, attempt],
-      [HEADER.RETRY_AT, Math.floor(advancingWallMs(this.#clock)) + delayMs],
+      [HEADER.RETRY_AT, Math.floor(this.#clock.advancingWallMs()) + delayMs],
       ...this.#expiryHeader(delivery),
     ])
     return { destination: this.#retryQueue(delayMs), properties }

@@ -33,6 +33,8 @@ export interface Stamp {
   readonly application: string | undefined
   nextMessageId(): string
   wallMs(): number
+  /** See `MessageClock.skippedMs`. */
+  skippedMs(): number
 }
 
 /** The application's handler gets only the first two arguments. */
@@ -152,7 +154,7 @@ export class MessageFormat {
         priority,
         'none with a key or a delay, which depend on the order in the queue',
       )
-    const dueMs = nowMs + Math.ceil(delayMs / 1_000) * 1_000
+    const dueMs = nowMs + this.#stamp.skippedMs() + Math.ceil(delayMs / 1_000) * 1_000
     const expiring =
       expiresMs === undefined ? all : withHeaders(all, [[HEADER.EXPIRES_AT, dueMs + expiresMs]])
     if (delayMs > 0) return delayed(this.#where, expiring, dueMs)
@@ -246,6 +248,17 @@ export class MessageFormat {
       return decodeBody(codec, body, sender)
     } catch (cause) {
       return this.#undecodable(message, cause)
+    }
+  }
+
+  /** See `DeadLetter.body`. Never rejects, because a body that fails here may be the reason for its dead letter. */
+  async bodyOfDeadLetter(message: ReceivedMessage): Promise<unknown> {
+    let body: unknown
+    try {
+      body = await this.decode(message, senderOf(message.properties))
+      return this.hasSchema ? await this.#checked(copyOf(body)) : body
+    } catch {
+      return body
     }
   }
 

@@ -1,3 +1,4 @@
+import { shortened } from '../../platform/base/index.ts'
 import type { FieldTable, FieldValue, MessageProperties } from '../../protocols/amqp/index.ts'
 import { tableOption } from './table-option.ts'
 
@@ -135,11 +136,11 @@ export function isDeadLetter(properties: MessageProperties): boolean {
 /** Length of the error text beside headers that leave no room for more: all headers must fit into one frame. */
 const SHORT_ERROR_CHARS = 50
 
-/** Returns a copy of the properties with only the start of the error text; undefined if there is no more than that. */
+/** Returns a copy of the properties with only the two ends of the error text; undefined if there is no more than that. */
 export function withShortError(properties: MessageProperties): MessageProperties | undefined {
   const text = properties.headers?.get(HEADER.ERROR)
   if (typeof text !== 'string' || text.length <= SHORT_ERROR_CHARS) return undefined
-  return withHeaders(properties, [[HEADER.ERROR, text.slice(0, SHORT_ERROR_CHARS)]])
+  return withHeaders(properties, [[HEADER.ERROR, shortened(text, SHORT_ERROR_CHARS)]])
 }
 
 /** Returns a copy of the properties with added headers. */

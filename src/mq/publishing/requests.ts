@@ -4,6 +4,7 @@ import {
   isFenbuError,
   isThenable,
   propertyOf,
+  shortened,
   shownError,
   TIMER_MS_MAX,
   type Timer,
@@ -271,7 +272,7 @@ export function publishReply(
 
 /** The requester learns the error, but not its causes. */
 function failureHeaders(error: unknown): FieldTable {
-  const headers = new Map<string, FieldValue>([[HEADER.ERROR, shownError(error).slice(0, ERROR_CHARS_MAX)]])
+  const headers = new Map<string, FieldValue>([[HEADER.ERROR, shortened(shownError(error), ERROR_CHARS_MAX)]])
   const code = codeOf(error)
   return code === undefined ? headers : headers.set(HEADER.ERROR_CODE, code)
 }

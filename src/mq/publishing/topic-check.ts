@@ -4,6 +4,12 @@ import type { SendOptions } from '../messages/message-options.ts'
 /** The property of a topic that holds its `TopicCheck`. Registered, because a topic may come from another copy of fenbu. */
 export const TOPIC_CHECK: unique symbol = Symbol.for('fenbu.mq.topicCheck')
 
+/**
+ * The property of a queue that holds its `QueueCheck`. It differs from `TOPIC_CHECK`, so that an application's own wrapper,
+ * `{ ...queue, publish }`, remains a topic.
+ */
+export const QUEUE_CHECK: unique symbol = Symbol.for('fenbu.mq.queueCheck')
+
 /** A send option that skips the schema, for an event that has passed `TopicCheck.bodyBytes`. Earlier releases ignore it. */
 export const IS_VALIDATED: unique symbol = Symbol.for('fenbu.mq.isValidated')
 
@@ -24,4 +30,9 @@ export interface TopicCheck {
     keyAndDelay: KeyAndDelay,
     headers?: SendOptions['headers'],
   ): number | Promise<number>
+}
+
+/** Like `TopicCheck`, for a message that is sent to a queue. */
+export interface QueueCheck extends TopicCheck {
+  readonly isOrdered: boolean
 }

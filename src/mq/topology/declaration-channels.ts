@@ -6,6 +6,8 @@ export interface DeclarationChannelsSetup {
   readonly timers: Timers
   openChannel(): Promise<Channel>
   warn(problem: string): void
+  /** The broker's reason, while it has blocked this connection. It then reads no request. */
+  blockedBy(): string | undefined
   hasMetChannelLimit(): boolean
   /** True if the subject does not depend on a single node. */
   isReplicated(subject: string): boolean
@@ -49,7 +51,7 @@ export class DeclarationChannels {
   /** Describes the stalled requests for these subjects, by default for all; undefined if there is none. */
   problem(subjects: readonly string[] = [...this.#stalled]): string | undefined {
     const stalled = new Set(subjects.filter((subject) => this.#stalled.has(subject)))
-    return stalled.size === 0 ? undefined : unanswered([...stalled].join(', '))
+    return stalled.size === 0 ? undefined : this.#unanswered([...stalled].join(', '))
   }
 
   /** Runs `work` on a channel that nothing else uses meanwhile. Rejects as `work` does, and with `MQ_…`. */
@@ -87,7 +89,7 @@ export class DeclarationChannels {
     try {
       if (!channel?.isOpen) channel = await this.#setup.openChannel()
       timer = timers.after(STALL_MS, () => {
-        timer = timers.after(WARNING_MS, () => this.#setup.warn(unanswered(subject)))
+        timer = timers.after(WARNING_MS, () => this.#setup.warn(this.#unanswered(subject)))
         this.#stalled.add(subject)
         this.#dispatch()
       })
@@ -114,8 +116,13 @@ export class DeclarationChannels {
       request.reject(error)
     }
   }
-}
 
-function unanswered(subjects: string): string {
-  return `the broker does not answer requests for ${subjects}; check whether one of its nodes is down`
+  #unanswered(subjects: string): string {
+    const reason = this.#setup.blockedBy()
+    const cause =
+      reason === undefined
+        ? 'check whether one of its nodes is down'
+        : `it has blocked publishers (${reason}), so free its memory or disk`
+    return `the broker does not answer requests for ${subjects}; ${cause}`
+  }
 }

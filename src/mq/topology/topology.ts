@@ -58,6 +58,7 @@ interface SharedSteps {
 /** The part of a `BrokerLink` that declarations use. */
 export interface TopologyLink {
   readonly replicas: number | undefined
+  readonly blockedBy?: string | undefined
   channel(handlers: ChannelHandlers): Promise<Channel>
 }
 
@@ -125,6 +126,7 @@ export class Topology {
       timers: world.unrefTimers,
       openChannel: () => link.channel({}),
       warn: warnOfTopology,
+      blockedBy: () => link.blockedBy,
       hasMetChannelLimit: () => history.hasMetChannelLimit,
       isReplicated: (subject) => subject.startsWith('exchange') || this.#quorumQueues.has(subject),
     })

@@ -21,6 +21,8 @@ const FIELDS_MAX = 10
 const CAUSED_BY = '; caused by '
 const AND = '; and '
 const CUT = '...'
+/** The share of a shortened text that comes from its beginning. */
+const BEGINNING_SHARE = 0.6
 
 /** One error of a description, with the words that connect it to the previous one. */
 interface Reason {
@@ -73,7 +75,7 @@ export function reasonsOf(
     seen.add(each)
 
     const isCause = seen.size > 1
-    const text = ownTextOf(each, isCause).slice(0, EXAMINED_LENGTH_MAX)
+    const text = examinedPartOf(ownTextOf(each, isCause), EXAMINED_LENGTH_MAX)
     const message = textProperty(each, 'message')
     const members = membersOf(each)
     // Node's error for a host whose addresses have all failed says nothing beyond its members.
@@ -169,7 +171,27 @@ function joined(reasons: readonly Reason[], lengthMax: number): string {
   return reasons.map(({ link, text }, at) => (at === 0 ? '' : link) + shortened(text, share)).join('')
 }
 
-function shortened(text: string, lengthMax: number): string {
+/** Keeps the beginning and the end of a text, because some libraries print their input first and the reason last. */
+export function shortened(text: string, lengthMax: number): string {
   if (text.length <= lengthMax) return text
-  return text.slice(0, lengthMax - CUT.length).replace(/\p{Cs}$/u, '') + CUT
+
+  const [beginning, end] = endsOf(text, lengthMax)
+  return beginning + CUT + end
+}
+
+/** Like `shortened`, before secrets are hidden. It also drops the word in which the end begins, which may be the rest of one. */
+export function examinedPartOf(text: string, lengthMax: number): string {
+  if (text.length <= lengthMax) return text
+
+  const [beginning, end] = endsOf(text, lengthMax)
+  return beginning + CUT + end.replace(/^[!-~]+/, '')
+}
+
+function endsOf(text: string, lengthMax: number): readonly [beginning: string, end: string] {
+  const kept = Math.max(0, lengthMax - CUT.length)
+  const endLength = Math.floor(kept * (1 - BEGINNING_SHARE))
+  return [
+    text.slice(0, kept - endLength).replace(/\p{Cs}$/u, ''),
+    text.slice(text.length - endLength).replace(/^\p{Cs}/u, ''),
+  ]
 }

@@ -40,9 +40,11 @@ export {
   describeCauses,
   describeError,
   describeProblem,
+  examinedPartOf,
   membersOf,
   reasonsOf,
   STORED_ERROR_LENGTH_MAX,
+  shortened,
 } from './error-description.ts'
 export {
   EXACT_INTEGERS_HEADER,

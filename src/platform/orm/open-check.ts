@@ -12,6 +12,8 @@ export class TransactionEnded extends Error {
 
 /** The first value of an insert, as `mysqlStatement` writes it. It is part of the primary key in each of fenbu's tables. */
 const FIRST_VALUE = /_utf8mb4 x'\w*'/
+/** A second row, or a query in place of the rows. */
+const SEVERAL_ROWS = /\),\(|\) select /
 /**
  * True where a statement of the binary log is run again, on a replica or from `mysqlbinlog`: `row_count()` has another value
  * there. MariaDB runs only the first comment, MySQL only the second; 999999 is MySQL's value in a client's session.
@@ -129,7 +131,7 @@ async function insertInMysql(
     if (await isOpen('mysql', send)) return query(text, [])
     throw new TransactionEnded()
   }
-  const refused = text.includes('),(') ? REFUSED_VALUES.severalRows : REFUSED_VALUES.oneRow
+  const refused = SEVERAL_ROWS.test(text) ? REFUSED_VALUES.severalRows : REFUSED_VALUES.oneRow
   const guarded = text.replace(
     FIRST_VALUE,
     `if(row_count() < 0 or not @@autocommit ${OR_IS_REPLAYED}, $&, ${refused.value})`,

@@ -28,6 +28,7 @@ export {
   rowSql,
   type Statement,
   type TableSql,
+  valuesSql,
 } from './dialects/table-sql.ts'
 export {
   isConflict,
@@ -44,6 +45,7 @@ export { AbandonedAttempts } from './local/abandoned-attempts.ts'
 export { HandlerBypassWarning, isInHandlerOf, observeCheckouts } from './local/bypass-warning.ts'
 export { HandlerTransactions } from './local/handler-transactions.ts'
 export { LOCAL_OPTIONS, LocalDatabase, type LocalOptions } from './local/local-database.ts'
+export { withAdvice } from './local/local-queries.ts'
 export { reaching } from './local/reaching.ts'
 export { checkReadsEvents } from './local/read-check.ts'
 export { ApplicationPool } from './pool/application-pool.ts'

@@ -1,5 +1,5 @@
 export { guardListeners } from './guarded-signal.ts'
-export { inspected } from './inspected.ts'
+export { describedWithStack, inspected } from './inspected.ts'
 export {
   isLogging,
   type LogRecord,

@@ -2,8 +2,10 @@ import { channel } from 'node:diagnostics_channel'
 import { isNativeError } from 'node:util/types'
 import {
   describeError,
+  examinedPartOf,
   membersOf,
   printableLines,
+  shortened,
   type Timer,
   type Timers,
   withoutLoggedSecrets,
@@ -134,8 +136,8 @@ function withoutSecrets(text: string): string {
 
 /** Loggers print the message and the stack of an error as they are, so these must be printable too. */
 function errorField(text: string): string {
-  // The second pass replaces a surrogate that the cut has left unpaired.
-  return printableLines(printableLines(withoutSecrets(text)).slice(0, TEXT_LENGTH_MAX))
+  const examined = withoutLoggedSecrets(examinedPartOf(text, 2 * TEXT_LENGTH_MAX))
+  return shortened(printableLines(examined), TEXT_LENGTH_MAX)
 }
 
 /** Time after which a closing that waits without a limit causes a warning, in ms. */
@@ -151,9 +153,13 @@ export function warnOfUnfinishedWork(problem: string, type = 'FenbuDrain'): void
   warn(`${problem}. ${advice}`, { type })
 }
 
-/** Reports `work` that has outlasted the wait. It is silent for a limit of 0, with which the caller wants no wait. */
-export function warnOfDrainTimeout(work: string, limitMs: number): void {
-  if (limitMs > 0) warnOfUnfinishedWork(`${work} has not ended while a closing waited for it`)
+/**
+ * Reports `work` that has outlasted the wait. `remedy` names the option of that limit. It is silent for a limit of 0, with
+ * which the caller wants no wait.
+ */
+export function warnOfDrainTimeout(work: string, limitMs: number, remedy?: string): void {
+  const advice = remedy === undefined ? '' : `. After ${limitMs} ms, ${remedy}`
+  if (limitMs > 0) warnOfUnfinishedWork(`${work} has not ended while a closing waited for it${advice}`)
 }
 
 /** Reports `work` if it is running after `limitMs`. Cancel the timer at the end of the wait. */
@@ -162,8 +168,9 @@ export function watchDrain(
   work: string,
   isRunning: () => boolean,
   limitMs: number = UNLIMITED_WAIT_MS,
+  remedy?: string,
 ): Timer {
   return timers.after(limitMs, () => {
-    if (isRunning()) warnOfDrainTimeout(work, limitMs)
+    if (isRunning()) warnOfDrainTimeout(work, limitMs, remedy)
   })
 }

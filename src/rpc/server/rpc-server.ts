@@ -331,7 +331,13 @@ class ListeningServer implements RpcServer {
       this.#awaitsOwnWork = false
     }
 
-    const watch = watchDrain(nodeTimers, 'a call to the RPC server', () => this.inFlight > 0, leftMs)
+    const watch = watchDrain(
+      nodeTimers,
+      'a call to the RPC server',
+      () => this.inFlight > 0,
+      leftMs,
+      'the call fails: raise the timeoutMs of close() to let it finish',
+    )
     this.#provider.drain(leftMs)
     await Promise.all([this.#listener.close({ drainTimeoutMs: leftMs }), this.#http?.close(leftMs)])
     watch.cancel()

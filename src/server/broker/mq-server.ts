@@ -5,6 +5,7 @@ import type { BrokerInstance } from './broker-instance.ts'
 import type { BrokerStatistics } from './broker-statistics.ts'
 import { BrokerStore, type BrokerStoreSetup } from './broker-store.ts'
 import { peerOf } from './client-connection.ts'
+import { activityAfter, type BrokerActivity } from './core/index.ts'
 import type { DiskShortage } from './disk-monitor.ts'
 import { amqpProtocol, recognisesAmqp } from './protocol.ts'
 
@@ -69,6 +70,11 @@ export class MqServer {
   /** Takes the users and virtual hosts of these options. @internal */
   setUsers(options: MqServerSetup['options']): void {
     this.#store.setUsers(options)
+  }
+
+  /** See `activityAfter`. @internal */
+  activityAfter(skipMs: number): BrokerActivity {
+    return activityAfter(this.#store.current.broker, skipMs, this.#setup.world.clock.wallMs())
   }
 
   /** Stops accepting changes and writes the pending ones. Idempotent. */

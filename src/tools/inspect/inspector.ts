@@ -1,6 +1,7 @@
 import type { CoordinationClient } from '../../coordination/shared.ts'
 import { openRuleStore, type Rule, type RuleStore, ruleStore } from '../../governance/index.ts'
 import { selects } from '../../governance/internal.ts'
+import type { TransferPlan } from '../../mq/admin/index.ts'
 import type { MqClient } from '../../mq/index.ts'
 import { parseMqUrl } from '../../mq/internal.ts'
 import { unlessCode } from '../../platform/base/index.ts'
@@ -22,7 +23,6 @@ import {
   QueueMonitor,
   readDeadLetters,
   replayDeadLetters,
-  type TransferPlan,
   type WatchedQueue,
 } from './queues/index.ts'
 import {

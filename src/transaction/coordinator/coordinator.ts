@@ -218,12 +218,12 @@ export class TransactionCoordinator {
 
     // A single branch needs no decision, and a pivot stores the decision in its own database.
     const needsLog = nodes.length > 1 && !pivot
-    if (needsLog && this.problem !== undefined) this.abort(id)
+    if (needsLog && this.problem !== undefined) this.abort(id, 'the decision log cannot be written')
     else this.#machine.step({ type: 'commit', transaction: id, branches, nowMs: this.#nowMs }, this.#out)
   }
 
-  abort(id: TransactionId): void {
-    this.#machine.step({ type: 'abort', transaction: id }, this.#out)
+  abort(id: TransactionId, reason?: string): void {
+    this.#machine.step({ type: 'abort', transaction: id, reason }, this.#out)
   }
 
   /** Takes this coordinator's prepared branches in a database, and completes those whose transaction is decided. */

@@ -1,11 +1,9 @@
-import { randomBytes } from 'node:crypto'
 import {
   type AsyncClosable,
   type BackgroundTask,
   checkKnownOptions,
   describeError,
   invalidOption,
-  isFenbuError,
   shown,
   TIMER_MS_MAX,
   wholeNumberOption,
@@ -14,35 +12,30 @@ import {
 } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
-import type { TransactionMarker, TransactionOf } from '../../platform/orm/internal.ts'
+import type { TransactionOf } from '../../platform/orm/internal.ts'
 import {
   checkReadsEvents,
   LOCAL_OPTIONS,
   LocalDatabase,
   type LocalOptions,
   reaching,
-  txError,
 } from '../../platform/sql/internal.ts'
 import type { MetricSource } from '../../platform/telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
-import {
-  type CheckedEvent,
-  checkEvent,
-  checkTopicNames,
-  inCallOrder,
-  resolveMaxEventBytes,
-} from '../outbox/event-check.ts'
+import { checkEvent, checkEvents, checkTopicNames, resolveMaxEventBytes } from '../outbox/event-check.ts'
 import { type EventTopic, haveDifferentRoutes } from '../outbox/event-topic.ts'
+import { asTopic, type OutboxDestination, resolveTopics } from '../outbox/queue-topic.ts'
 import { RELAY_OPTIONS, resolveRelayOptions } from '../outbox/relay-options.ts'
-import { type PublishOptions, storeEventStatements, withKeyNamed } from '../outbox/stored-event.ts'
+import type { PublishOptions } from '../outbox/stored-event.ts'
 import { TableRelay } from '../outbox/table-relay.ts'
 import { stuckWorkTask } from '../stuck-work-logger.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
+import { EventWriter } from './event-writer.ts'
 
 /** Options of `openOutbox`. Times are in milliseconds. */
 export interface OutboxOptions extends LocalOptions {
-  /** Topics that `publish` accepts. This process also publishes their events for other processes. */
-  readonly topics: readonly EventTopic[]
+  /** Topics and queues that `publish` accepts. This process also publishes their events for other processes. */
+  readonly topics: readonly OutboxDestination[]
   /** Poll interval for events that other processes have left. Default 1 000. */
   readonly pollMs?: number
   /**
@@ -105,6 +98,37 @@ export interface Outbox<Client> extends AsyncClosable {
   close(): Promise<void>
 }
 
+/** The result of `openOutbox`. It also takes queues, and many events at once. */
+export interface OpenedOutbox<Client> extends Outbox<Client> {
+  /** Like `Outbox.publish`, to a topic or a queue that was passed to `openOutbox`. */
+  publish<Event>(
+    tx: TransactionOf<Client>,
+    destination: OutboxDestination<Event>,
+    event: Event,
+    options?: PublishOptions,
+  ): Promise<void>
+  /**
+   * Like `publish` for each event in turn, with one INSERT for up to 500 events or 1 MiB. If one event is invalid, none is
+   * stored. After an error of the database some may be, so let `tx` roll back.
+   */
+  publishAll<Event>(
+    tx: TransactionOf<Client>,
+    destination: OutboxDestination<Event>,
+    events: Iterable<OutboxEvent<NoInfer<Event>>>,
+  ): Promise<void>
+}
+
+/** An event of `publishAll`, with the options that `publish` takes. */
+export interface OutboxEvent<Event> extends PublishOptions {
+  /** A JSON value. */
+  readonly event: Event
+}
+
+interface Registration {
+  readonly schema: string | undefined
+  readonly topics: readonly EventTopic[]
+}
+
 /** Delay of the first poll, in ms, so that the application's first statement need not wait for a connection. */
 const START_MS = 20
 const BATCH_SIZE = 500
@@ -113,7 +137,7 @@ const CLOSE_MS = 2_000
 const LOG_MS = 1_000
 
 /** The open outboxes of each client. Those in one schema share their tables, and so relay each other's events. */
-const openOutboxes = new WeakMap<object, Set<OutboxOptions>>()
+const openOutboxes = new WeakMap<object, Set<Registration>>()
 
 /**
  * Opens a transactional outbox on a client of Prisma, Drizzle, TypeORM, Kysely, Knex or Sequelize, or on a plain driver.
@@ -132,7 +156,7 @@ const openOutboxes = new WeakMap<object, Set<OutboxOptions>>()
 export async function openOutbox<Client extends object>(
   client: Client,
   options: OutboxOptions,
-): Promise<Outbox<Client>> {
+): Promise<OpenedOutbox<Client>> {
   const where = 'openOutbox'
   checkKnownOptions(where, options, [
     'topics',
@@ -142,18 +166,7 @@ export async function openOutbox<Client extends object>(
     ...RELAY_OPTIONS,
     ...LOCAL_OPTIONS,
   ])
-  const { topics } = options
-  if (
-    !Array.isArray(topics) ||
-    topics.length === 0 ||
-    topics.some((each) => typeof each?.publish !== 'function')
-  )
-    throw invalidOption(
-      where,
-      'topics',
-      topics,
-      'a list of one or more topics of fenbu/mq, results of kafkaTopic or other EventTopic objects',
-    )
+  const topics = resolveTopics(where, options.topics, 1)
   checkTopicNames(where, topics)
   const maxEventBytes = resolveMaxEventBytes(where, options.maxEventBytes)
   const pollMs = wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, TIMER_MS_MAX)
@@ -165,7 +178,7 @@ export async function openOutbox<Client extends object>(
   const byName = new Map<string, EventTopic>(topics.map((topic) => [topic.name, topic]))
   const outbox = new LocalOutbox(database, byName, settings, NODE_WORLD)
   try {
-    outbox.onClosed = registerOutbox(where, client, options)
+    outbox.onClosed = registerOutbox(where, client, { schema: options.schema, topics })
   } catch (error) {
     database.close()
     throw error
@@ -177,29 +190,24 @@ export async function openOutbox<Client extends object>(
 }
 
 /** Checks the topics against those of the other outboxes on the same tables. Returns a function that undoes the registration. */
-function registerOutbox(where: string, client: object, { schema, topics }: OutboxOptions): () => void {
+function registerOutbox(where: string, client: object, entry: Registration): () => void {
+  const { schema, topics } = entry
   const open = openOutboxes.get(identityOf(client)) ?? new Set()
   for (const other of open) if (other.schema === schema) checkTopicNames(where, topics, other.topics)
 
-  const entry = { topics, ...(schema !== undefined && { schema }) }
   openOutboxes.set(identityOf(client), open.add(entry))
   return () => void open.delete(entry)
 }
 
-export class LocalOutbox implements Outbox<unknown> {
+export class LocalOutbox implements OpenedOutbox<unknown> {
   /** Called when the relay has stopped. */
   onClosed: () => void = () => {}
   readonly #database: LocalDatabase
   readonly #relay: TableRelay
   readonly #logging: BackgroundTask
   readonly #topics: ReadonlyMap<string, EventTopic>
-  readonly #idPrefix = randomBytes(12).toString('hex')
-  /** By transaction: its last event with a key. The statements of two such events must not interleave. */
-  readonly #lastKeyed = new WeakMap<object, Promise<void>>()
-  /** By transaction: the check of its last event, while an asynchronous check is pending. */
-  readonly #lastChecks = new WeakMap<object, Promise<void>>()
+  readonly #writer: EventWriter
   readonly #maxEventBytes: number
-  #events = 0
   #closing: Promise<void> | undefined
 
   constructor(
@@ -217,6 +225,7 @@ export class LocalOutbox implements Outbox<unknown> {
   ) {
     this.#database = database
     this.#topics = topics
+    this.#writer = new EventWriter(database)
     this.#maxEventBytes = maxEventBytes
     this.#logging = stuckWorkTask(() => this.#problems(), world, Math.min(pollMs, LOG_MS))
     // A work lease lasts three coordinator leases.
@@ -233,11 +242,35 @@ export class LocalOutbox implements Outbox<unknown> {
 
   async publish<Event>(
     tx: unknown,
-    topic: EventTopic<Event>,
+    destination: OutboxDestination<Event>,
     event: Event,
     options: PublishOptions = {},
   ): Promise<void> {
     const where = 'outbox.publish'
+    const topic = this.#knownTopic(where, destination)
+    const checked = checkEvent(where, topic, event, options, this.#maxEventBytes)
+
+    await this.#writer.write(where, tx, topic, [checked])
+    this.#relay.expectEvent(checked.stored !== undefined)
+  }
+
+  async publishAll<Event>(
+    tx: unknown,
+    destination: OutboxDestination<Event>,
+    events: Iterable<OutboxEvent<Event>>,
+  ): Promise<void> {
+    const where = 'outbox.publishAll'
+    const topic = this.#knownTopic(where, destination)
+    const checked = checkEvents(where, topic, events, this.#maxEventBytes)
+
+    await this.#writer.write(where, tx, topic, checked)
+    for (const hasOptions of new Set(checked.map(({ stored }) => stored !== undefined)))
+      this.#relay.expectEvent(hasOptions)
+  }
+
+  /** The handle of that name that was passed to `openOutbox`. */
+  #knownTopic(where: string, destination: OutboxDestination): EventTopic {
+    const topic = asTopic(destination)
     const known = this.#topics.get(topic?.name)
     if (known === undefined)
       throw invalidOption(
@@ -251,61 +284,7 @@ export class LocalOutbox implements Outbox<unknown> {
         'a handle with the Kafka producer and serialize function, or the broker, exchange and routing options of the one of that name that was passed to openOutbox'
       throw invalidOption(where, 'topic', topic.name, withReloadAdvice(allowed))
     }
-    const checked = checkEvent(where, known, event, options, this.#maxEventBytes)
-    const ordered = inCallOrder(this.#lastChecks.get(tx as object), checked.pending)
-    const marker = ordered && this.#database.mark(tx, ordered)
-    try {
-      if (ordered) await keepWhilePending(this.#lastChecks, tx, ordered)
-      await this.#store(where, tx, known, checked, marker)
-    } finally {
-      if (marker?.remove) await marker.remove()
-    }
-    this.#relay.expectEvent(checked.stored !== undefined)
-  }
-
-  async #store(
-    where: string,
-    tx: unknown,
-    topic: EventTopic,
-    { text, stored }: CheckedEvent,
-    marker: TransactionMarker | undefined,
-  ): Promise<void> {
-    const row = { message_id: `${this.#idPrefix}-${++this.#events}/1`, topic: topic.name, event: text }
-    const session = await this.#database.within(where, tx)
-
-    // A false condition does not reject `store`, because the events queued behind it may be of the next transaction.
-    let hasEnded = false
-    const store = async (): Promise<void> => {
-      const condition = marker?.condition()
-      try {
-        for (const [sql, values] of storeEventStatements(this.#database, topic, row, stored, condition)) {
-          if (condition === undefined) await session.query(sql, values)
-          else hasEnded = (await session.query(`${sql} returning 1 as inserted`, values)).length === 0
-        }
-      } catch (error) {
-        if (!marker?.isMissing?.(error)) throw withKeyNamed(error, this.#database, row, stored)
-        hasEnded = true
-      }
-    }
-
-    // A shared connection runs each statement at once, and so in order.
-    const { dialect, sharesConnection } = this.#database.orm
-    if (stored?.key === undefined || sharesConnection) await store()
-    else {
-      // After the end of the transaction, the connection may soon be in another one. On PostgreSQL, any error
-      // of a statement fails the transaction.
-      const unlessEnded = (error: unknown): Promise<void> =>
-        dialect === 'postgres' || isFenbuError(error, 'TX_NOT_IN_TRANSACTION')
-          ? Promise.reject(error)
-          : store()
-      const storing = this.#lastKeyed.get(tx as object)?.then(store, unlessEnded) ?? store()
-      await keepWhilePending(this.#lastKeyed, tx, storing)
-    }
-
-    if (hasEnded) {
-      const reason = `${where}: the transaction has ended during an asynchronous check, so nothing was stored: await this call before the transaction ends`
-      throw txError('TX_NOT_IN_TRANSACTION', reason)
-    }
+    return known
   }
 
   get problems(): readonly string[] {
@@ -345,19 +324,4 @@ export class LocalOutbox implements Outbox<unknown> {
     if (sweepProblem !== undefined) problems.set('expired rows of fenbu_event_key pile up', sweepProblem)
     return problems
   }
-}
-
-/** Records the last step of a transaction until it settles. A pooled client is the same object in its next one. */
-function keepWhilePending(
-  last: WeakMap<object, Promise<void>>,
-  tx: unknown,
-  step: Promise<void>,
-): Promise<void> {
-  const key = Object(tx)
-  const forget = (): void => {
-    if (last.get(key) === step) last.delete(key)
-  }
-  last.set(key, step)
-  step.then(forget, forget)
-  return step
 }

@@ -2,12 +2,13 @@
 
 import {
   invalidOption,
+  isFenbuError,
   optionError,
   shown,
   wholeNumberOption,
   withReloadAdvice,
 } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/internal.ts'
+import { txError, withAdvice } from '../../platform/sql/internal.ts'
 import { jsonOf } from '../run/json.ts'
 import { type EventTopic, haveDifferentRoutes, topicCheckOf } from './event-topic.ts'
 import { type PublishOptions, type StoredOptions, storedOptionsOf } from './stored-event.ts'
@@ -77,6 +78,35 @@ export function checkEvent(
   const bytes =
     check?.bodyBytes(text, { key: stored?.key, delayMs }, stored?.headers) ?? Buffer.byteLength(text)
   return { text, stored, pending: typeof bytes === 'number' ? checkBody(bytes) : bytes.then(checkBody) }
+}
+
+/** Like `checkEvent` for each item of `publishAll`. An error names the position of its event. */
+export function checkEvents(
+  where: string,
+  topic: EventTopic,
+  items: Iterable<PublishOptions & { readonly event: unknown }>,
+  maxEventBytes: number,
+): readonly CheckedEvent[] {
+  if (typeof items !== 'object' || typeof items?.[Symbol.iterator] !== 'function')
+    throw invalidOption(where, 'events', items, 'an array or another iterable of objects { event }')
+
+  return Array.from(items, (item, at) => {
+    if (!('event' in Object(item))) throw invalidOption(where, `events[${at}]`, item, 'an object { event }')
+
+    const { event, ...options } = item
+    const atPosition = (error: unknown): never => {
+      throw isFenbuError(error) ? withAdvice(error, `in events[${at}]`) : error
+    }
+    try {
+      const checked = checkEvent(where, topic, event, options, maxEventBytes)
+      const pending = checked.pending?.catch(atPosition)
+      // If a later event is refused, nothing awaits this check.
+      pending?.catch(() => {})
+      return { ...checked, pending }
+    } catch (error) {
+      return atPosition(error)
+    }
+  })
 }
 
 /** Calls `topic.checkOutboxEvent` with the event as the relay will read it. */

@@ -3,7 +3,7 @@ import type { SendOptions } from '../../mq/index.ts'
 import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from '../../mq/shared.ts'
 import { checkKnownOptions, shown } from '../../platform/base/index.ts'
 import type { EventRow, KeyedTableNames, Statement, TableDatabase } from '../../platform/sql/internal.ts'
-import { isConflict, rowSql, tableIn, txError, withSession } from '../../platform/sql/internal.ts'
+import { rowSql, tableIn, txError, withSession } from '../../platform/sql/internal.ts'
 import { type StoredHeaders, storedHeadersOf } from './event-headers.ts'
 import type { EventTopic } from './event-topic.ts'
 import type { EventTraces } from './event-traces.ts'
@@ -80,16 +80,7 @@ export function storeEventStatements(
   options: StoredOptions | undefined,
   condition?: string,
 ): readonly Statement[] {
-  const topic = storedTopicOf(eventTopic, options?.headers !== undefined)
-  const optionValues = options === undefined ? [] : [JSON.stringify(options)]
-  const spareBytes = checkSize(database, row, [row.message_id, topic, row.event, ...optionValues])
-
-  // A trace that does not fit is dropped, so that it never fails the event.
-  const trace = settings.get(database)?.traces?.current()
-  const suffix = trace === undefined ? '' : traceSuffix(trace)
-  const event = suffix.length <= spareBytes ? row.event + suffix : row.event
-
-  const values = [row.message_id, topic, event, ...optionValues]
+  const values = columnValuesOf(database, eventTopic, row, options)
   if (options === undefined) {
     const table = tableIn(database, 'fenbu_outbox')
     return [[`insert into ${table} (message_id, topic, event) ${rowSql('$1, $2, $3', condition)}`, values]]
@@ -102,36 +93,42 @@ export function storeEventStatements(
         values,
       ],
     ]
-  // The keys of a custom route have their own order, so that a relay that leaves these events alone does not wait behind them.
-  const keyHash = createHash('sha256')
-    .update(JSON.stringify([storedTopicOf(eventTopic, false), options.key]))
-    .digest('hex')
-  return database.dialect.tables!.keyedEvents.append(tables, values, keyHash, condition)
+  return database.dialect.tables!.keyedEvents.append(
+    tables,
+    values,
+    keyHashOf(eventTopic, options.key),
+    condition,
+  )
 }
 
-/**
- * Adds the event's key to the message of a conflict over its counter, which the database reports without naming a row. The error
- * remains the driver's or the ORM's own object, by which the application's retry logic recognises it.
- */
-export function withKeyNamed(
-  error: unknown,
+/** The message id, the topic, the event with the active trace context, and any options. Throws `TX_EVENT_TOO_LARGE`. */
+export function columnValuesOf(
   database: TableDatabase,
-  { topic }: EventRow,
+  eventTopic: EventTopic,
+  row: EventRow,
   options: StoredOptions | undefined,
-): unknown {
-  const hasCounter = options?.key !== undefined && database.dialect.tables!.keyedEvents.counterColumns
-  if (!hasCounter || !(error instanceof Error) || !isConflict(error)) return error
+): readonly string[] {
+  const topic = storedTopicOf(eventTopic, options?.headers !== undefined)
+  const optionValues = options === undefined ? [] : [JSON.stringify(options)]
+  const spareBytes = checkSize(database, row, [row.message_id, topic, row.event, ...optionValues])
 
-  const { message, stack } = error
-  const explained = `${message} (a concurrent transaction has also published to ${shown(topic)} with the key ${shown(options.key)}: retry this transaction)`
-  Reflect.set(error, 'message', explained)
-  // Node prints the stack, which has a copy of the message.
-  Reflect.set(
-    error,
-    'stack',
-    stack?.replace(message, () => explained),
-  )
-  return error
+  // A trace that does not fit is dropped, so that it never fails the event.
+  const trace = settings.get(database)?.traces?.current()
+  const suffix = trace === undefined ? '' : traceSuffix(trace)
+  const event = suffix.length <= spareBytes ? row.event + suffix : row.event
+  return [row.message_id, topic, event, ...optionValues]
+}
+
+/** The keys of a custom route have their own order, so that a relay that leaves these events alone does not wait behind them. */
+export function keyHashOf(topic: EventTopic, key: string): string {
+  return createHash('sha256')
+    .update(JSON.stringify([storedTopicOf(topic, false), key]))
+    .digest('hex')
+}
+
+/** The most bytes that the values of one statement may have. */
+export function valueBytesMaxOf(database: TableDatabase): number {
+  return settings.get(database)?.bytesMax ?? Number.POSITIVE_INFINITY
 }
 
 export function keyedTablesIn(database: TableDatabase): KeyedTableNames {
@@ -140,7 +137,7 @@ export function keyedTablesIn(database: TableDatabase): KeyedTableNames {
 
 /** Returns the number of further bytes that the database would take. */
 function checkSize(database: TableDatabase, { topic }: EventRow, values: readonly string[]): number {
-  const bytesMax = settings.get(database)?.bytesMax ?? Number.POSITIVE_INFINITY
+  const bytesMax = valueBytesMaxOf(database)
   if (bytesMax === Number.POSITIVE_INFINITY) return bytesMax
   const bytes = values.reduce((sum, value) => sum + Buffer.byteLength(value), 0)
   if (bytes <= bytesMax) return bytesMax - bytes

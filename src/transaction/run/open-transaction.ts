@@ -8,7 +8,9 @@ import { TxAborted } from '../errors.ts'
 import type { LastAgent } from '../log/last-agent.ts'
 import { checkEvent, inCallOrder } from '../outbox/event-check.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
-import { type PublishOptions, storeEventStatements, withKeyNamed } from '../outbox/stored-event.ts'
+import { asTopic, type OutboxDestination } from '../outbox/queue-topic.ts'
+import { withStoreAdvice } from '../outbox/store-advice.ts'
+import { type PublishOptions, storeEventStatements } from '../outbox/stored-event.ts'
 import { Branch, type Work } from '../resource/branch.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
 import type { BranchLimits, ResourceManager } from '../resource/resource-manager.ts'
@@ -123,7 +125,12 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     return joined as Promise<SessionOf<Handle>>
   }
 
-  async publish<Event>(topic: EventTopic<Event>, event: Event, options: PublishOptions = {}): Promise<void> {
+  async publish<Event>(
+    destination: OutboxDestination<Event>,
+    event: Event,
+    options: PublishOptions = {},
+  ): Promise<void> {
+    const topic = asTopic(destination)
     if (!isSameObject(this.#topics.get(topic.name), topic))
       throw invalidOption(
         'tx.publish',
@@ -131,7 +138,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
         topic.name,
         this.#topics.has(topic.name)
           ? withReloadAdvice(
-              'the handle that was passed to connect(), not another one of that name; app.topic(name) without options returns it, and in NestJS an entry of forFeature with only the name',
+              'the handle that was passed to connect(), not another one of that name; app.topic(name) or app.queue(name) without options returns it, and in NestJS an entry of forFeature with only the name',
             )
           : 'one of the topics passed to connect()',
       )
@@ -154,7 +161,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
         storeEventStatements(database, topic, row, stored).map((statement) => branch.insert(...statement)),
       )
     } catch (error) {
-      throw withKeyNamed(error, database, row, stored)
+      throw withStoreAdvice(error, database, topic, [stored])
     }
   }
 

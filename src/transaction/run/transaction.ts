@@ -1,5 +1,6 @@
 import type { ConnectionHolder } from '../../platform/base/internal.ts'
 import type { EventTopic } from '../outbox/event-topic.ts'
+import type { OutboxDestination } from '../outbox/queue-topic.ts'
 import type { PublishOptions } from '../outbox/stored-event.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
 import type { Step } from '../saga/step.ts'
@@ -28,6 +29,12 @@ export interface Transaction {
    * rolls back, the step is compensated. A failed step makes the transaction roll back. The input must be a JSON value.
    */
   call<Input, Result>(step: Step<Input, Result>, input: Input): Promise<Result>
+}
+
+/** The transaction that fenbu passes to the application's function. Its `publish` also takes a queue. */
+export interface OpenedTransaction extends Transaction {
+  /** Like `Transaction.publish`, to a topic or a queue that was passed to `connect`. */
+  publish<Event>(destination: OutboxDestination<Event>, event: Event, options?: PublishOptions): Promise<void>
 }
 
 /** An enclosing transaction, as nested runs see it. `OpenTransaction` implements and documents the members. */

@@ -17,6 +17,7 @@ export const reasons = {
     'lock Locks.workerNumber',
     'lock SharedCounter.add',
     'lock WorkerNumber.*',
+    'mq Queue.send',
     'platform AsyncClosable.*',
     'rpc AnyErrorDefinition.is',
     'rpc Client.with',

@@ -60,5 +60,6 @@ export const reasons = {
   'it limits the check of a server, and the calls are those of the ORM': [
     'dal ShardsOptions.connectTimeoutMs',
   ],
+  'it is for tests, and holds nothing that a timeout could leave behind': ['testing SettleOptions.timeoutMs'],
   'it is a stored timer, whose expiry is a result': ['workflow WaitOptions.timeoutMs'],
 }

@@ -56,7 +56,11 @@ export async function openOutbox(topic, engine) {
   const { db, url } = await openKysely(engine)
   const outbox = closing(await (await import('fenbu/transaction')).openOutbox(db, { topics: [topic] }))
   const publish = (...event) => db.transaction().execute((tx) => outbox.publish(tx, topic, ...event))
-  return { outbox, url, publish }
+  const publishWithAnother = async (event) =>
+    db
+      .transaction()
+      .execute((tx) => outbox.publishAll(tx, topic, [{ event }, { event: 1, delayMs: 86_400_000 }]))
+  return { outbox, url, publish, publishWithAnother }
 }
 
 export async function openInbox(engine) {

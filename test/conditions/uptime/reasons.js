@@ -24,9 +24,11 @@ export const reasons = {
     ...members('workflow Workflows', 'define handle schedule'),
     ...members('workflow OpenedWorkflows', 'define handle'),
   ],
-  'it only calls a method that has a row': [
-    ...members('app App', 'broadcast ids invoke lock provide queue topic transaction'),
+  'it only calls a method that has a row, or shares its state': [
+    ...members('app App', 'broadcast ids invoke lock provide transaction'),
+    ...members('app OpenedApp', 'queue topic'),
     'session Sessions.open',
+    'transaction OpenedOutbox.publishAll',
     ...members('session SessionStore', 'createSession load'),
   ],
   'it only reads or computes': [

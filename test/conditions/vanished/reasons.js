@@ -34,6 +34,7 @@ export const reasons = {
     ...of('session', 'Session.destroy Sessions.[* Sessions.close Sessions.destroyByHandle Sessions.hono'),
     ...of('session', 'Sessions.load Sessions.open Sessions.store SessionStore.*'),
     ...of('transaction', 'Inbox.close Outbox.close Outbox.flush Transactions.[* Transactions.close'),
+    ...of('transaction', 'OpenedOutbox.publishAll'),
     ...of('transaction', 'Transactions.flush Transactions.open Transactions.stopRecovery'),
     ...of('workflow', 'ActionCall.progress Flow.all Flow.continueWith Workflows.close'),
     ...of('workflow', 'WorkflowHandle.startAll WorkflowRuns.result WorkflowRuns.status'),

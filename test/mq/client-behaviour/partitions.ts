@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
+import { findQueue, measureQueue } from '../../../src/mq/admin/find.ts'
 import { partitionOf } from '../../../src/mq/internal.ts'
-import { findQueue, measureQueue } from '../../../src/tools/inspect/queues/find.ts'
 import type { ClientScene } from './scene.ts'
 
 const PARTITIONS = 4

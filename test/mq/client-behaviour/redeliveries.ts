@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { getMessages } from '../../../src/mq/admin/index.ts'
 import type { MessageHandler, QueueOptions } from '../../../src/mq/index.ts'
-import { getMessages } from '../../../src/tools/inspect/queues/index.ts'
 import { gate } from '../../rpc/fixture.ts'
 import { startCrashableClient } from '../crashing-consumer.ts'
 import { type ClientScene, QUORUM } from './scene.ts'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { restoreOrder } from '../../../src/tools/inspect/queues/returned.ts'
+import { restoreOrder } from '../../../src/mq/admin/returned.ts'
 
 const delivery = (n: number, bytesOf: (bytes: number[]) => Uint8Array) => ({
   method: { fields: { redelivered: n < 8 } },

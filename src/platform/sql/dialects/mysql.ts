@@ -9,6 +9,7 @@ import {
   KEYED_EVENT_COLUMNS,
   type KeyedEventTable,
   type TableSql,
+  valuesSql,
 } from './table-sql.ts'
 
 /** Most rows that one statement deletes. */
@@ -51,6 +52,15 @@ const keyedEvents: KeyedEventTable = {
       [...values, keyHash],
     ],
   ],
+
+  reserve(tables, keyHashes, count) {
+    const least = `${NOW_MS.mysql} * 1000 + ${count - 1}`
+    return `insert into ${tables.keys} (key_hash, seq) ${valuesSql(keyHashes.map((hash) => [hash, least]))}
+      on duplicate key update seq = greatest(seq + ${count}, ${least})`
+  },
+
+  reservedAfter: ({ keys }, keyHash, count) =>
+    `(select seq - ${count} from ${keys} counter ${BY_KEY} where counter.key_hash = cast(${keyHash} as binary))`,
 }
 
 /** SQL for fenbu's own tables in MariaDB and MySQL. */
@@ -63,6 +73,12 @@ export const mysqlTables: TableSql = {
   queryAlone: inOwnTransaction,
   onPrimary,
   orUpdate: (_, columns) => `on duplicate key update ${columns.map((name) => `${name} = values(${name})`)}`,
+
+  /** The two servers spell a derived table of `values` differently. */
+  givenRows([first = [], ...others], condition) {
+    const rows = [first.map((value, at) => `${value} as column${at + 1}`), ...others]
+    return `(${rows.map((row) => `select ${row}`).join(' union all ')}) as given where ${condition} limit ${rows.length}`
+  },
 
   async schemaOf(session) {
     const [{ name }] = (await session.query<{ name: string | null }>('select database() as name')) as [

@@ -6,6 +6,7 @@ import {
   type KeyedEventTable,
   rowSql,
   type TableSql,
+  valuesSql,
 } from './table-sql.ts'
 
 /** Most expired rows that one statement deletes. */
@@ -64,7 +65,12 @@ export function standardTables(fragments: SqlFragments): TableSql {
       `on conflict (${key}) do update set ${columns.map((name) => `${name} = excluded.${name}`)}`,
     events: eventTable(fragments),
     keyedEvents: keyedEventTable(fragments),
+    givenRows,
   }
+}
+
+function givenRows(rows: readonly (readonly string[])[], condition: string): string {
+  return `(${valuesSql(rows)}) as given where ${condition}`
 }
 
 function insertIfAbsentSql(table: string, columns: readonly string[], count: number): string {
@@ -98,5 +104,23 @@ function keyedEventTable(fragments: SqlFragments): KeyedEventTable {
         : insert(`select coalesce(max(seq), 0) + 1 from ${events} where key_hash = $5`)
       return [[text, [...values, keyHash]]]
     },
+    ...(hasRowLocks && {
+      reserve: (
+        { keys },
+        keyHashes,
+        count,
+        condition = 'true',
+      ) => `insert into ${keys} as counter (key_hash, seq)
+  select column1, ${nowMs} * 1000 + ${count - 1} from ${givenRows(
+    keyHashes.map((hash) => [hash]),
+    condition,
+  )}
+  on conflict (key_hash) do update set seq = greatest(counter.seq + ${count}, excluded.seq)`,
+    }),
+    // With the order, the planner reads the index even if its statistics show an empty table.
+    reservedAfter: ({ events, keys }, keyHash, count) =>
+      hasRowLocks
+        ? `(select seq - ${count} from ${keys} where key_hash >= ${keyHash} order by key_hash limit 1)`
+        : `(select coalesce(max(seq), 0) from ${events} where key_hash = ${keyHash})`,
   }
 }

@@ -47,6 +47,8 @@ export interface TableSql {
   orUpdate(key: string, columns: readonly string[]): string
   readonly events: EventTable
   readonly keyedEvents: KeyedEventTable
+  /** The part after `from` of a query for these rows if the condition holds. Their columns are `given.column1` and so on. */
+  givenRows(rows: readonly (readonly string[])[], condition: string): string
 }
 
 /** Selects the expired rows of a table. */
@@ -109,11 +111,23 @@ export interface KeyedEventTable {
     keyHash: string,
     condition?: string,
   ): readonly Statement[]
+  /**
+   * The insert that locks the counters of keys in the given order, and advances each by at least `count`. `keyHashes` are
+   * expressions. MySQL ignores `condition`. Absent with `counterColumns`.
+   */
+  reserve?(tables: KeyedTableNames, keyHashes: readonly string[], count: number, condition?: string): string
+  /** The expression for the number before those that `reserve` has taken with `count`, for the key with this hash. */
+  reservedAfter(tables: KeyedTableNames, keyHash: string, count: number): string
 }
 
 /** The row of an insert, which is inserted only if the condition holds. */
 export function rowSql(values: string, condition: string | undefined): string {
   return condition === undefined ? `values (${values})` : `select ${values} where ${condition}`
+}
+
+/** The rows of an insert. */
+export function valuesSql(rows: readonly (readonly string[])[]): string {
+  return `values ${rows.map((row) => `(${row})`)}`
 }
 
 /** The columns of a `KeyedEventRow`. */

@@ -4,6 +4,7 @@ import { warn } from '../../telemetry/index.ts'
 import type { ApplicationPool } from '../pool/application-pool.ts'
 import { type Context, currentContext, inContext } from '../pool/context.ts'
 import { noteCheckout } from '../pool/holders.ts'
+import { firstWaiterOf } from '../pool/pool-queue.ts'
 
 interface Observed {
   readonly listeners: Set<() => void>
@@ -88,9 +89,12 @@ function wrap(checkout: Method, pool: ApplicationPool | undefined): Observed {
   if (pool) pool.admission.seesOtherWork = true
   const listeners = new Set<() => void>()
   const restore = replaceMethod(checkout, (values, original) => {
-    noteCheckout(pool)
+    const isOfApplication = noteCheckout(pool)
     for (const listener of listeners) listener()
-    return original(...values)
+
+    const result = original(...values)
+    if (isOfApplication) pool?.freezeWatch.noteQueue(() => firstWaiterOf(checkout))
+    return result
   })
   return { listeners, restore }
 }

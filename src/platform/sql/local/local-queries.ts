@@ -24,17 +24,26 @@ export function commitOf({ sendWithCommit }: Orm, transaction: object): Pick<Loc
 
 const ROLE_ADVICE = `fenbu: if you have switched to a tenant's role, send "set local role none" before you pass the transaction to fenbu and before your handler returns; otherwise grant the role its privileges on that table and its schema`
 
-/**
- * Adds the remedy to the error of one of fenbu's statements that lacks a privilege in the application's transaction. The error
- * keeps its class and its code, by which the application recognises it.
- */
+/** Adds the remedy to the error of one of fenbu's statements that lacks a privilege in the application's transaction. */
 export function withRoleAdvice(error: unknown): unknown {
-  if (error instanceof Error && classifySqlError('postgres', driverErrorOf(error)) === 'missing-privilege') {
-    const { message, stack } = error
-    error.message = `${message} (${ROLE_ADVICE})`
-    // Node prints an error by its stack, which contains the original message.
-    if (stack) error.stack = stack.replace(message, () => error.message)
-  }
+  const lacksPrivilege = classifySqlError('postgres', driverErrorOf(error)) === 'missing-privilege'
+  return lacksPrivilege ? withAdvice(error, ROLE_ADVICE) : error
+}
+
+/** Extends the message of a driver's or an ORM's error. It keeps its class and its code, by which the application recognises it. */
+export function withAdvice(error: unknown, advice: string): unknown {
+  if (!(error instanceof Error) || error.message.includes(advice)) return error
+
+  const { message, stack } = error
+  const explained = `${message} (${advice})`
+  Reflect.set(error, 'message', explained)
+  // Node prints an error by its stack, which has a copy of the message.
+  if (stack)
+    Reflect.set(
+      error,
+      'stack',
+      stack.replace(message, () => explained),
+    )
   return error
 }
 

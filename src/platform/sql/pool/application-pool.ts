@@ -1,16 +1,25 @@
 import { isFenbuError, onAbort } from '../../base/index.ts'
-import { AttemptTimer, type ConnectionHolder, type Permit, PoolAdmission } from '../../base/internal.ts'
+import {
+  AttemptTimer,
+  addStallReport,
+  type ConnectionHolder,
+  type Permit,
+  PoolAdmission,
+} from '../../base/internal.ts'
 import { nodeClock, nodeUnrefTimers } from '../../engines/index.ts'
 import { identityOf } from '../../frameworks/index.ts'
 import type { Method } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { useDeclaredReserve, useDeclaredSize } from './declarations.ts'
+import { FROZEN_MS, FreezeWatch } from './freeze-watch.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
 import { type Occupy, PoolSizeProbe } from './pool-size-probe.ts'
 import { shareOf } from './shared-pool.ts'
 
-type Problem = 'stall' | 'reserve' | 'abort'
+type Problem = 'stall' | 'reserve' | 'abort' | 'frozen'
+
+const FROZEN = `is frozen: every connection has been held for ${FROZEN_MS} ms, and its transactions may be waiting for another. Query through their tx, or keep a connection free with declarePoolReserve`
 
 /** By the driver's pool, or by the client that hides it. Managers, inboxes and database names that share a pool share this. */
 const pools = new WeakMap<object, ApplicationPool>()
@@ -18,6 +27,7 @@ const pools = new WeakMap<object, ApplicationPool>()
 /** A connection pool of the application, with the admission of fenbu's transactions to it. */
 export class ApplicationPool {
   readonly admission: PoolAdmission
+  readonly freezeWatch: FreezeWatch
   readonly #waitMs: number | undefined
   readonly #probe: PoolSizeProbe | undefined
   readonly #warned = new Set<Problem>()
@@ -47,6 +57,7 @@ export class ApplicationPool {
       },
     )
 
+    this.freezeWatch = new FreezeWatch(this.admission, (name) => this.#warnOnce('frozen', name, FROZEN))
     this.#probe = onWait && new PoolSizeProbe(this.admission, occupy, nodeUnrefTimers)
   }
 
@@ -91,6 +102,7 @@ export class ApplicationPool {
   request(holder: ConnectionHolder, name: string): Permit {
     const permit = this.admission.request(holder, name)
     permit.isConnecting = true
+    if (!permit.isGranted && holder.held(this.admission) > 0) this.freezeWatch.noteNestedRequest()
     if (permit.granted && this.#waitMs) this.#limitWait(permit, this.#waitMs)
     return permit
   }
@@ -119,6 +131,7 @@ export class ApplicationPool {
   ): (() => void) | undefined {
     const [permit] = holder.permits
     if (!signal || !permit) return undefined
+    addStallReport(signal, this.#stallReport)
 
     const timer = AttemptTimer.of(signal)
     if (timer) return timer.track({ admitted: holder.held() === 0 ? permit.granted : undefined, poolWait })
@@ -137,10 +150,19 @@ export class ApplicationPool {
     })
   }
 
+  readonly #stallReport = (): string | undefined => {
+    const name = this.freezeWatch.frozenLabel
+    return name === undefined ? undefined : this.#described(name, FROZEN)
+  }
+
+  #described(name: string, text: string): string {
+    return `the pool of ${name} (size ${this.admission.size}) ${text}`
+  }
+
   #warnOnce(problem: Problem, name: string, text: string): void {
     if (this.#warned.has(problem)) return
     this.#warned.add(problem)
-    warn(`the pool of ${name} (size ${this.admission.size}) ${text}`, { type: 'FenbuPool' })
+    warn(this.#described(name, text), { type: 'FenbuPool' })
   }
 
   /** The pool's own time limit of a checkout also applies here, unless the reserve alone keeps the request waiting. */

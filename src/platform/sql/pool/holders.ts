@@ -112,9 +112,19 @@ export function isNested(): boolean {
   return (waitingHolder()?.held() ?? 0) > 0
 }
 
-/** Called at each checkout from the driver's pool. A transaction may be waiting for one that the application makes itself. */
-export function noteCheckout(pool: ApplicationPool | undefined): void {
-  if (currentContext() !== OWN_CHECKOUT && !currentHolder()?.isConnecting) pool?.admission.noteOtherWork()
+/** Called at each checkout from the driver's pool. True for one of the application's own, for which a transaction may be waiting. */
+export function noteCheckout(pool: ApplicationPool | undefined): boolean {
+  const holder = currentHolder()
+  if (pool === undefined || currentContext() === OWN_CHECKOUT || holder?.isConnecting) return false
+
+  pool.admission.noteOtherWork()
+
+  // A transaction that has a permit but no connection yet does not wait for a further one.
+  const hasConnection = holder?.permits.some(
+    (permit) => permit.pool === pool.admission && !permit.isConnecting,
+  )
+  if (hasConnection) pool.freezeWatch.noteNestedRequest()
+  return true
 }
 
 function currentHolder(): TransactionHolder | undefined {

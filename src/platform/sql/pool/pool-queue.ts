@@ -5,10 +5,13 @@ import { type Method, replaceMethod } from '../../orm/internal.ts'
 import { type Context, currentContext, inContext } from './context.ts'
 import { driverPoolOf } from './pool-settings.ts'
 
-/** The methods that an array and the `Denque` of `mysql2` have in common. */
+/** An array, or the `Denque` of `mysql2`. */
 interface Waiters {
   readonly length: number
   pop(): unknown
+  /** Only `Denque` has it. */
+  peekFront?(): unknown
+  readonly 0?: unknown
   unshift(waiter: unknown): unknown
 }
 
@@ -38,6 +41,12 @@ const replaced = new WeakMap<object, { users: number; restore(): void }>()
 /** `checkout` is that of the client's adapter. False if its queue cannot be read. */
 export function hasWaiters(checkout: Method | undefined): boolean {
   return (queueOf(checkout)?.waiters().length ?? 0) > 0
+}
+
+/** An object that stands for the caller who has waited longest. Undefined if there is none, or the queue cannot be read. */
+export function firstWaiterOf(checkout: Method | undefined): unknown {
+  const waiters = queueOf(checkout)?.waiters()
+  return waiters?.peekFront?.() ?? waiters?.[0]
 }
 
 /** Runs work whose requests for a connection go before all others that wait. It opens and reserves no connection. */

@@ -79,7 +79,7 @@ export class CoordinatorBase {
         this.undecided.prepare(input.transaction, input.branches, input.nowMs, out)
         break
       case 'abort':
-        this.undecided.abort(input.transaction, out)
+        this.undecided.abort(input.transaction, out, input.reason)
         break
       case 'forget-participant':
         this.committed.forgetParticipant(input.node, out)

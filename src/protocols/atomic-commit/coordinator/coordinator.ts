@@ -36,8 +36,8 @@ export type CoordinatorInput<M extends Message> =
       readonly branches: readonly Branch[]
       readonly nowMs: number
     }
-  /** Aborts at the application's request. Ignored after the decision. */
-  | { readonly type: 'abort'; readonly transaction: TransactionId }
+  /** Aborts at the application's request, unless it gives another `reason`. Ignored after the decision. */
+  | { readonly type: 'abort'; readonly transaction: TransactionId; readonly reason?: string | undefined }
   /** An operator declares a participant permanently gone, so its acknowledgements are no longer awaited. */
   | { readonly type: 'forget-participant'; readonly node: NodeId }
   | { readonly type: 'written'; readonly id: WriteId }

@@ -147,7 +147,12 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     for (const connection of this.#connections) connection.retire()
     if (this.#connections.size === 0) return
     const cut = this.#world.timers.after(timeoutMs, () => {
-      if (this.inFlight > 0) warnOfDrainTimeout('a call of the RPC client', timeoutMs)
+      if (this.inFlight > 0)
+        warnOfDrainTimeout(
+          'a call of the RPC client',
+          timeoutMs,
+          'the call fails: raise the timeoutMs of close() to let it finish',
+        )
       this.#destroyAll(reason)
     })
     await new Promise<void>((resolve) => {

@@ -105,6 +105,8 @@ export class Broker implements QueueContext {
   state: BrokerState = new BrokerState()
   /** Wall-clock time of the current tick. */
   nowMs = 0
+  /** See `QueueContext.skippedMs`. */
+  skippedMs = 0
   /** Number of deliveries so far, which orders consumers by when they were last served. */
   deliveries = 0
   /** Returns the number of servers that store a durable message, which is reported to clients. */

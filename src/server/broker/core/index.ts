@@ -10,6 +10,7 @@ export {
   type StoredUser,
   type TopicPermissions,
 } from './accounts.ts'
+export { activityAfter, type BrokerActivity } from './activity.ts'
 export { Backlog, type BacklogImage } from './backlog/backlog.ts'
 export type { PageImage } from './backlog/page.ts'
 export { PAGE_BYTES_MAX, PageMemory } from './backlog/page-memory.ts'

@@ -1,6 +1,4 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { MessageProperties, MqClient } from '../../../mq/index.ts'
-import { HEADER, isDeadLetter, ORDERED_DEFAULTS, partitionOf } from '../../../mq/internal.ts'
 import {
   copiedProperties,
   countDelayed,
@@ -8,19 +6,20 @@ import {
   deathOf,
   exists,
   type FoundQueue,
-  filterOf,
   findQueue,
   isPartition,
   isSameBroker,
   keyOf,
-  type MessageFilter,
   orderedQueueOf,
   queueFor,
   replayRoute,
   Transfer,
   type TransferPlan,
   type TransferRoute,
-} from '../../inspect/queues/index.ts'
+} from '../../../mq/admin/index.ts'
+import type { MessageProperties, MqClient } from '../../../mq/index.ts'
+import { HEADER, isDeadLetter, ORDERED_DEFAULTS, partitionOf } from '../../../mq/internal.ts'
+import { filterOf, type MessageFilter } from '../../inspect/queues/index.ts'
 import { fetchList } from '../clients/management.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'

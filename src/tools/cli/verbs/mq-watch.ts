@@ -1,17 +1,16 @@
 import type { Command } from 'commander'
-import type { MqClient } from '../../../mq/index.ts'
-import { parseMqUrl } from '../../../mq/internal.ts'
-import { isFenbuError, sleep } from '../../../platform/base/index.ts'
-import { nodeTimers } from '../../../platform/host/index.ts'
 import {
   DEAD,
   type FoundQueue,
   findDeadLetterQueue,
   findQueue,
   measureQueue,
-  type Sample,
-  trendOf,
-} from '../../inspect/queues/index.ts'
+} from '../../../mq/admin/index.ts'
+import type { MqClient } from '../../../mq/index.ts'
+import { parseMqUrl } from '../../../mq/internal.ts'
+import { isFenbuError, sleep } from '../../../platform/base/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
+import { type Sample, trendOf } from '../../inspect/queues/index.ts'
 import { fetchList } from '../clients/management.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { printJson, printMessage, printRow } from '../output/output.ts'

@@ -70,7 +70,7 @@ function subcommand(name: string, description: string): Command {
     .description(description)
     .argument('[message-id...]', 'only these events')
     .option('--schema <name>', 'PostgreSQL: the schema of the tables; default: that of the search_path')
-    .option('--topic <name>', 'only the events of this topic')
+    .option('--topic <name>', 'only the events of this topic; a queue is named #.queue.NAME')
     .option('--failed', 'only the events with a recorded failure')
     .addHelpText('after', EXAMPLES)
   const about =

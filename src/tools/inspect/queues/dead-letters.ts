@@ -1,23 +1,30 @@
+import {
+  DEAD,
+  deathOf,
+  findDeadLetterQueue,
+  getMessages,
+  keyOf,
+  measureQueue,
+  type Read,
+  replayRoute,
+  TRANSFER_TIMEOUT_MS,
+  Transfer,
+  type TransferPlan,
+  textOf,
+} from '../../../mq/admin/index.ts'
 import type { MqClient } from '../../../mq/index.ts'
 import { HEADER, ORDERED_DEFAULTS } from '../../../mq/internal.ts'
-import { FenbuError, isFenbuError, onAbort } from '../../../platform/base/index.ts'
+import { onAbort } from '../../../platform/base/index.ts'
 import { cliError } from '../cli-errors.ts'
 import type { DeadLetter, DeadLetterGroup, DeadLetters, ReplayRequest, ReplayResult } from '../types.ts'
 import { readable, shortText, shownValue } from '../values.ts'
-import { keyOf, measureQueue } from './find.ts'
-import { getMessages, type Read } from './get.ts'
-import { DEAD, deathOf, errorGroupOf, filterOf, textOf } from './message-filter.ts'
-import { findDeadLetterQueue, replayRoute } from './replay.ts'
-import type { TransferPlan } from './transfer/plan.ts'
-import { Transfer } from './transfer/transfer.ts'
+import { errorGroupOf, filterOf } from './message-filter.ts'
 
 /** Size of the bodies after which a read ends. They stay in memory until they are put back. */
 const READ_BYTES_MAX = 32 * 1024 * 1024
 const SAMPLES_MAX = 5
 /** Limit on the body and on the headers of a sample. */
 const SAMPLE_BYTES_MAX = 4 * 1024
-/** Longest time without a confirm or a delivery, in ms, as in `fenbu mq replay`. */
-const REPLAY_TIMEOUT_MS = 30_000
 
 /** Reads the first dead letters of a queue and puts them back. That counts as a delivery, which `getMessages` makes safe. */
 export async function readDeadLetters(
@@ -66,7 +73,7 @@ export async function replayDeadLetters(
     filter: group && filterOf({ reason: group.reason, errorGroup: group.error }),
     partitionPrefetch: ORDERED_DEFAULTS.prefetch,
     isDryRun: dryRun,
-    timeoutMs: REPLAY_TIMEOUT_MS,
+    timeoutMs: TRANSFER_TIMEOUT_MS,
   })
   const interrupt = (): void => transfer.interrupt(cliError('CLI_INTERRUPTED', 'the replay was interrupted'))
   if (signal.aborted) interrupt()
@@ -74,14 +81,8 @@ export async function replayDeadLetters(
   try {
     await transfer.run()
     return { replayed: transfer.transferred, skipped: transfer.skipped, dryRun }
-  } catch (cause) {
-    if (dryRun || transfer.transferred === 0 || !isFenbuError(cause)) throw cause
-    throw new FenbuError(
-      cause.code,
-      'unknown',
-      `${cause.message}; ${transfer.transferred} message(s) were replayed before`,
-      { cause },
-    )
+  } catch (error) {
+    throw transfer.withProgress(error, 'replayed')
   } finally {
     stopListening()
   }

@@ -93,7 +93,7 @@ export const rows = {
   ...forEach(CONSUMERS, (via) => {
     const inGate = (condition) => (via === 'Queue.consume' ? [condition] : [])
     return {
-      [`handler of ${via}`]: awaited([`mq ${via}(handler)`], (handler) => delivering({ via, handler })),
+      [`handler of ${via}`]: awaited([`mq Opened${via}(handler)`], (handler) => delivering({ via, handler })),
       [`onDead of ${via}`]: listener(
         ['mq ConsumeOptions.onDead'],
         'onDead',
@@ -107,6 +107,14 @@ export const rows = {
       },
     }
   }),
+  ...forEach(['replayDead', 'dropDead'], (method) => ({
+    [`where of ${method}`]: awaited([`mq DeadLetterMethods.${method}(options).where`], async (where) => {
+      const mq = await openMq()
+      const queue = mq.queue(uniqueName())
+      await mq.queue(`${queue.name}.dead`).send(1)
+      return () => queue[method]({ where })
+    }),
+  })),
   'handler of a request': awaited([], async (fn) => {
     const { mq, name } = await openConsumer(fn)
     return () => mq.queue(name).request(1)

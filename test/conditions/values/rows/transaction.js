@@ -27,7 +27,9 @@ async function openPublisher(topic) {
 }
 
 export const rows = {
-  'tx.publish': carrier(['transaction Transaction.publish(event)'], JSON_TEXT, () => relaying(openPublisher)),
+  'tx.publish': carrier(['transaction OpenedTransaction.publish(event)'], JSON_TEXT, () =>
+    relaying(openPublisher),
+  ),
   'schema of tx.publish': validated('refuses', (schema) => relaying(openPublisher, { schema })),
   'schema of an outbox': validated('refuses', (schema) => relaying(openOutbox, { schema })),
   Kafka: carrier(
@@ -73,9 +75,15 @@ export const rows = {
         more,
       ),
       [`outbox on ${engine}`]: carrier(
-        ['transaction Outbox.publish(event)'],
+        ['transaction OpenedOutbox.publish(event)'],
         JSON_TEXT,
         () => relaying(open),
+        more,
+      ),
+      [`publishAll on ${engine}`]: carrier(
+        ['transaction OutboxEvent.event'],
+        JSON_TEXT,
+        () => relaying(async (topic) => ({ publish: (await open(topic)).publishWithAnother })),
         more,
       ),
       [`key of an event on ${engine}`]: label(async () => {

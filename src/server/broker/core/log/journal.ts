@@ -73,6 +73,11 @@ export class Journal {
     return !this.#isUrgent && (this.#settled !== undefined || this.#writer.length > 0)
   }
 
+  /** True if every change has been applied. */
+  get isIdle(): boolean {
+    return this.#ended === this.#batch - 1 && this.#settled === undefined && this.#writer.length === 0
+  }
+
   /** Keeps the acknowledgements in the open batch from waiting. Returns false if none was. */
   expedite(): boolean {
     if (!this.mayWait) return false

@@ -37,8 +37,14 @@ export class DelayStore extends Queue {
     this.#context = context
   }
 
+  override get dueInMs(): number {
+    // A message that is not indexed yet may be due.
+    return this.#isReading || this.messageCount > 0 ? 0 : this.#index.earliest - this.messageTimeMs
+  }
+
   override append(message: Uint8Array, start: number, end: number, nowMs: number, sharing?: Sharing): void {
-    this.levels.open(0).append(message, start, end, nowMs + delayOf(headersOf(message, start)), sharing)
+    const dueMs = nowMs + this.#context.skippedMs + delayOf(headersOf(message, start))
+    this.levels.open(0).append(message, start, end, dueMs, sharing)
     this.#context.wake(this)
   }
 
@@ -66,8 +72,8 @@ export class DelayStore extends Queue {
     const context = this.#context
     for (let work = WORK_PER_TICK; !this.#isReading; work--) {
       const dueMs = this.#index.earliest
-      if (dueMs > context.nowMs) {
-        context.setTimer(this, dueMs)
+      if (dueMs > this.messageTimeMs) {
+        context.setTimer(this, dueMs - context.skippedMs)
         return
       }
       if (work === 0) {

@@ -18,6 +18,8 @@ export interface QueueContext {
   readonly memory: PageMemory
   /** Wall-clock time of the current tick. */
   readonly nowMs: number
+  /** The time by which a test has advanced the expiry and the delays of messages, in ms. Their times include it. */
+  readonly skippedMs: number
   /** Schedules `dispatch` for the next tick. */
   wake(queue: Queue): void
   /** Schedules `onTimer` at or shortly after `ms`, replacing the previous timer. Infinity cancels it. */

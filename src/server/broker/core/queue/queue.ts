@@ -86,6 +86,22 @@ export class Queue implements QueueDeclaration {
     return !this.settings.refusesExcess && this.capacity.isExceeded
   }
 
+  /** The time until the next message expires, in ms. Infinite if none does. */
+  get dueInMs(): number {
+    const backlog = this.levels.backlogs[this.levels.highest]
+    if (backlog === undefined) return Number.POSITIVE_INFINITY
+
+    this.#peek(backlog)
+    const { expiresMs } = backlog
+    this.levels.releasePeeked()
+    return expiresMs > 0 ? expiresMs - this.messageTimeMs : Number.POSITIVE_INFINITY
+  }
+
+  /** The time of the current tick, as the times of messages count it. */
+  protected get messageTimeMs(): number {
+    return this.#context.nowMs + this.#context.skippedMs
+  }
+
   /** Calls `ready` once the next message is in memory. The queue must not be empty. */
   whenHeadLoaded(ready: () => void): void {
     this.levels.backlogs[this.levels.highest]!.whenLoaded(ready)
@@ -112,7 +128,7 @@ export class Queue implements QueueDeclaration {
   /** Appends the message in [start, end). Its TTL counts from `nowMs`. */
   append(message: Uint8Array, start: number, end: number, nowMs: number, sharing?: Sharing): void {
     const { maxPriority } = this.settings
-    const expiresMs = this.#expiry(timeOf(message, start), nowMs)
+    const expiresMs = this.#expiry(timeOf(message, start), nowMs + this.#context.skippedMs)
     const level = maxPriority === 0 ? 0 : Math.min(priorityOf(message, start), maxPriority)
     this.levels.open(level).append(message, start, end, expiresMs, sharing)
     this.counters.publish++
@@ -284,7 +300,7 @@ export class Queue implements QueueDeclaration {
       while (backlog !== undefined && backlog.ready > 0) {
         if (!this.#peek(backlog)) return -1
         const { expiresMs } = backlog
-        if (expiresMs === 0 || expiresMs > this.#context.nowMs || (isOffer && backlog.isNew)) return level
+        if (expiresMs === 0 || expiresMs > this.messageTimeMs || (isOffer && backlog.isNew)) return level
         if (this.#work <= 0) return -1
         this.#drop(level, backlog, 'expired')
       }
@@ -298,7 +314,7 @@ export class Queue implements QueueDeclaration {
    */
   #peek(backlog: Backlog): boolean {
     if (backlog.peekInMemory()) return true
-    const mayHaveExpired = backlog.expiresMs > 0 && backlog.expiresMs <= this.#context.nowMs
+    const mayHaveExpired = backlog.expiresMs > 0 && backlog.expiresMs <= this.messageTimeMs
     return (mayHaveExpired || this.consumers.isAnyReady) && backlog.peek()
   }
 
@@ -337,7 +353,8 @@ export class Queue implements QueueDeclaration {
     const isPeeked = this.#peek(backlog)
     const { expiresMs } = backlog
     // A message on disk that may have expired is being loaded, and the load wakes the queue.
-    if (isPeeked ? expiresMs > 0 : expiresMs > this.#context.nowMs) this.#setTimerBy(expiresMs)
+    if (isPeeked ? expiresMs > 0 : expiresMs > this.messageTimeMs)
+      this.#setTimerBy(expiresMs - this.#context.skippedMs)
   }
 
   #setTimerBy(ms: number): void {

@@ -1,15 +1,11 @@
-import type { MessageProperties, MqClient } from '../../../mq/index.ts'
-import {
-  ATTEMPT_HEADERS,
-  BROKER_HEADERS,
-  HEADER,
-  mqClientError,
-  originHeaders,
-  partitionOf,
-} from '../../../mq/internal.ts'
-import { EMPTY_TABLE, withWireTypes } from '../../../protocols/amqp/index.ts'
+import type { MessageProperties } from '../../protocols/amqp/index.ts'
+import { EMPTY_TABLE, withWireTypes } from '../../protocols/amqp/index.ts'
+import { mqClientError } from '../errors.ts'
+import { ATTEMPT_HEADERS, BROKER_HEADERS, HEADER, originHeaders } from '../messages/message-headers.ts'
+import { partitionOf } from '../topology/partitions.ts'
+import type { ChannelClient } from './channel-client.ts'
+import { DEAD, deathOf } from './deaths.ts'
 import { exists, type FoundQueue, findOrigin, findQueue, keyOf } from './find.ts'
-import { DEAD, deathOf } from './message-filter.ts'
 import type { Delivered } from './reader.ts'
 import type { TransferPlan, TransferRoute } from './transfer/plan.ts'
 
@@ -21,8 +17,8 @@ const FAILURE_HEADERS: readonly string[] = [...ATTEMPT_HEADERS, HEADER.ERROR, HE
  * Undefined if the queue has never had a dead letter.
  */
 export async function replayRoute(
-  source: MqClient,
-  target: MqClient,
+  source: ChannelClient,
+  target: ChannelClient,
   name: string,
 ): Promise<TransferRoute | undefined> {
   const queue = name.endsWith(DEAD) ? name.slice(0, -DEAD.length) : name
@@ -40,7 +36,10 @@ export async function replayRoute(
 }
 
 /** Undefined before the first dead letter, which creates that queue. Rejects with `MQ_NOT_FOUND` if `queue` is missing too. */
-export async function findDeadLetterQueue(client: MqClient, queue: string): Promise<FoundQueue | undefined> {
+export async function findDeadLetterQueue(
+  client: ChannelClient,
+  queue: string,
+): Promise<FoundQueue | undefined> {
   if (!(await exists(client, queue + DEAD)) && (await exists(client, queue))) return undefined
   return await findQueue(client, queue + DEAD)
 }

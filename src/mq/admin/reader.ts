@@ -1,7 +1,9 @@
-import type { Channel, MqClient, ReceivedMessage } from '../../../mq/index.ts'
-import { flushAcks, UNBUFFERED_ACKS_MAX } from '../../../mq/internal.ts'
-import { assert } from '../../../platform/base/index.ts'
-import { mqError } from '../../../protocols/amqp/index.ts'
+import { assert } from '../../platform/base/index.ts'
+import { mqError } from '../../protocols/amqp/index.ts'
+import type { Channel } from '../connection/channel.ts'
+import type { ReceivedMessage } from '../connection/content.ts'
+import { flushAcks, UNBUFFERED_ACKS_MAX } from '../consuming/acknowledgements.ts'
+import type { ChannelClient } from './channel-client.ts'
 import { keyOf } from './find.ts'
 import { deliveryCountOf } from './get.ts'
 
@@ -37,7 +39,7 @@ export class QueueReader {
   }
 
   /** `onChange` is called after each delivery or failure. */
-  static async open(client: MqClient, queue: string, onChange: () => void): Promise<QueueReader> {
+  static async open(client: ChannelClient, queue: string, onChange: () => void): Promise<QueueReader> {
     const reader = new QueueReader(queue)
     const fail = (error: unknown): void => {
       reader.failure ??= error

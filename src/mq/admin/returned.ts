@@ -1,14 +1,14 @@
-import type { MqClient } from '../../../mq/index.ts'
-import { BROKER_HEADERS } from '../../../mq/internal.ts'
-import { withTimeout } from '../../../platform/base/index.ts'
-import { ByteWriter } from '../../../platform/bytes/index.ts'
-import { nodeTimers } from '../../../platform/host/index.ts'
-import { EMPTY_TABLE, mqError, writeProperties } from '../../../protocols/amqp/index.ts'
+import { withTimeout } from '../../platform/base/index.ts'
+import { ByteWriter } from '../../platform/bytes/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
+import { EMPTY_TABLE, mqError, writeProperties } from '../../protocols/amqp/index.ts'
+import { BROKER_HEADERS } from '../messages/message-headers.ts'
+import type { ChannelClient } from './channel-client.ts'
 import type { Delivered } from './reader.ts'
 
 /** A partition whose consumer has just closed its channel. */
 export interface ReturnedWindow {
-  readonly client: MqClient
+  readonly client: ChannelClient
   readonly queue: string
   /** The prefetch limit of that consumer. */
   readonly window: number

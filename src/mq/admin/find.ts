@@ -1,17 +1,14 @@
 import { randomBytes } from 'node:crypto'
-import type { MqClient, ReceivedMessage } from '../../../mq/index.ts'
-import {
-  delayQueueName,
-  HEADER,
-  membersName,
-  POSTPONE_DELAYS_MS,
-  partitionName,
-  RETRY_DELAYS_MS_DEFAULT,
-  retryQueueName,
-  temporaryRetryQueueName,
-} from '../../../mq/internal.ts'
-import { isFenbuError } from '../../../platform/base/index.ts'
-import { mqError } from '../../../protocols/amqp/index.ts'
+import { isFenbuError } from '../../platform/base/index.ts'
+import { mqError } from '../../protocols/amqp/index.ts'
+import type { ReceivedMessage } from '../connection/content.ts'
+import { POSTPONE_DELAYS_MS, retryQueueName } from '../failures/retry-policy.ts'
+import { HEADER } from '../messages/message-headers.ts'
+import { RETRY_DELAYS_MS_DEFAULT } from '../messages/message-options.ts'
+import { delayQueueName } from '../topology/delay-ladder.ts'
+import { membersName, partitionName } from '../topology/partitions.ts'
+import { temporaryRetryQueueName } from '../topology/temporary-queues.ts'
+import type { ChannelClient } from './channel-client.ts'
 
 /** A queue as the application names it. */
 export interface FoundQueue {
@@ -22,7 +19,7 @@ export interface FoundQueue {
 }
 
 /** Finds a queue and its partitions. Rejects with `MQ_NOT_FOUND`. */
-export async function findQueue(client: MqClient, name: string): Promise<FoundQueue> {
+export async function findQueue(client: ChannelClient, name: string): Promise<FoundQueue> {
   if (!(await exists(client, name)))
     throw mqError('MQ_NOT_FOUND', `queue ${JSON.stringify(name)} does not exist on ${client.status.url}`)
   const partitions = await partitionsOf(client, name)
@@ -30,7 +27,7 @@ export async function findQueue(client: MqClient, name: string): Promise<FoundQu
 }
 
 /** The partitions of an ordered queue; none for another queue. */
-export async function partitionsOf(client: MqClient, name: string): Promise<readonly string[]> {
+export async function partitionsOf(client: ChannelClient, name: string): Promise<readonly string[]> {
   const partitions: string[] = []
   if (!(await exists(client, membersName(name)))) return partitions
   while (await exists(client, partitionName(name, partitions.length)))
@@ -39,7 +36,7 @@ export async function partitionsOf(client: MqClient, name: string): Promise<read
 }
 
 /** True for `<queue>.part.<n>` of an ordered queue. */
-export async function isPartition(client: MqClient, name: string): Promise<boolean> {
+export async function isPartition(client: ChannelClient, name: string): Promise<boolean> {
   const queue = orderedQueueOf(name)
   return queue !== undefined && (await exists(client, membersName(queue)))
 }
@@ -50,7 +47,7 @@ export function orderedQueueOf(name: string): string | undefined {
 }
 
 /** Finds the queue that a dead letter returns to. The partition that it names may date from another number of partitions. */
-export async function findOrigin(client: MqClient, name: string): Promise<FoundQueue> {
+export async function findOrigin(client: ChannelClient, name: string): Promise<FoundQueue> {
   const queue = orderedQueueOf(name)
   if (queue === undefined) return await findQueue(client, name)
   const isPlain = !(await isPartition(client, name)) && (await exists(client, name))
@@ -63,8 +60,8 @@ export async function findOrigin(client: MqClient, name: string): Promise<FoundQ
  * Undefined if a permission is missing.
  */
 export async function isSameBroker(
-  first: MqClient,
-  second: MqClient,
+  first: ChannelClient,
+  second: ChannelClient,
   queue: string,
 ): Promise<boolean | undefined> {
   const name = `${queue}.run.${randomBytes(6).toString('hex')}`
@@ -96,7 +93,7 @@ export function keyOf({ properties }: ReceivedMessage): string | undefined {
  * other than the default ones counts only if its queue is among the `listed` names.
  */
 export async function countDelayed(
-  client: MqClient,
+  client: ChannelClient,
   name: string,
   listed: readonly string[],
 ): Promise<number> {
@@ -124,7 +121,7 @@ function retryQueuesOf(name: string, delayMs: number): readonly string[] {
 
 /** The number of ready messages and of consumers. A process that consumes all partitions counts once. */
 export async function measureQueue(
-  client: MqClient,
+  client: ChannelClient,
   queue: FoundQueue | string,
 ): Promise<{ readonly ready: number; readonly consumers: number }> {
   const queues =
@@ -148,7 +145,7 @@ export async function measureQueue(
 }
 
 /** Rejects with `MQ_RESOURCE_ERROR` for a queue that exists but is unavailable, which RabbitMQ also answers with 404. */
-export async function exists(client: MqClient, queue: string): Promise<boolean> {
+export async function exists(client: ChannelClient, queue: string): Promise<boolean> {
   // AMQP has no longer names, and takes the empty one for the channel's last queue.
   if (queue === '' || Buffer.byteLength(queue) > 255) return false
   try {

@@ -1,7 +1,9 @@
-import type { Channel, MessageProperties, MqClient } from '../../../mq/index.ts'
-import { mqClientError } from '../../../mq/internal.ts'
-import { type FenbuError, isFenbuError, shownError } from '../../../platform/base/index.ts'
-import { mqError } from '../../../protocols/amqp/index.ts'
+import { type FenbuError, isFenbuError, shownError } from '../../platform/base/index.ts'
+import type { MessageProperties } from '../../protocols/amqp/index.ts'
+import { mqError } from '../../protocols/amqp/index.ts'
+import type { Channel } from '../connection/channel.ts'
+import { mqClientError } from '../errors.ts'
+import type { ChannelClient } from './channel-client.ts'
 
 /** Publishes copies of messages with publisher confirms, so that an original is acknowledged only once its copy is stored. */
 export class Copies {
@@ -20,7 +22,7 @@ export class Copies {
   }
 
   /** `onChange` is called after each confirm or failure. */
-  static async open(client: MqClient, onChange: () => void): Promise<Copies> {
+  static async open(client: ChannelClient, onChange: () => void): Promise<Copies> {
     const copies = new Copies(onChange)
     copies.#channel = await client.channel({
       confirmed: (tag, multiple, isAck) => copies.#confirmed(tag, multiple, isAck),

@@ -1,8 +1,12 @@
-import type { Channel, FieldValue, MessageProperties, MqClient, ReceivedMessage } from '../../../mq/index.ts'
-import { originHeaders, UNBUFFERED_ACKS_MAX } from '../../../mq/internal.ts'
-import { isFenbuError, shownError, sleep, withTimeout } from '../../../platform/base/index.ts'
-import { nodeTimers } from '../../../platform/host/index.ts'
-import { EMPTY_TABLE, mqError, withWireTypes } from '../../../protocols/amqp/index.ts'
+import { isFenbuError, shownError, sleep, withTimeout } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
+import type { FieldValue, MessageProperties } from '../../protocols/amqp/index.ts'
+import { EMPTY_TABLE, mqError, withWireTypes } from '../../protocols/amqp/index.ts'
+import type { Channel } from '../connection/channel.ts'
+import type { ReceivedMessage } from '../connection/content.ts'
+import { UNBUFFERED_ACKS_MAX } from '../consuming/acknowledgements.ts'
+import { originHeaders } from '../messages/message-headers.ts'
+import type { ChannelClient } from './channel-client.ts'
 import { isPartition, keyOf, measureQueue } from './find.ts'
 
 type Fetched = ReceivedMessage<'basic.get-ok'>
@@ -44,7 +48,7 @@ interface GetResult {
  * earlier, so all of these are read and returned too. If a message has to move to the tail, the whole queue follows.
  */
 export async function getMessages(
-  client: MqClient,
+  client: ChannelClient,
   queue: string,
   { count, remove, bytesMax = Number.POSITIVE_INFINITY, confirmMs }: GetOptions,
   show: (body: Uint8Array, message: Fetched) => void,
@@ -92,7 +96,7 @@ export async function getMessages(
  * the channel closes, or when it has to buffer the `basic.nack`s. False if the order could not be ensured.
  */
 async function requeueInOrder(
-  client: MqClient,
+  client: ChannelClient,
   channel: Channel,
   queue: string,
   held: readonly Fetched[],
@@ -113,7 +117,7 @@ async function requeueInOrder(
  * False also if consumers take the messages, or if the user may not declare the queue. The consumer count cannot end the wait
  * early, because it includes each held `basic.get`.
  */
-async function reachesLength(client: MqClient, queue: string, length: number): Promise<boolean> {
+async function reachesLength(client: ChannelClient, queue: string, length: number): Promise<boolean> {
   for (const untilMs = performance.now() + REQUEUE_MS_MAX; ; await sleep(nodeTimers, REQUEUE_POLL_MS)) {
     const isLast = performance.now() > untilMs
     const measured = await measureQueue(client, queue).catch((error: unknown) => {
@@ -137,7 +141,7 @@ export function deliveryCountOf({ method, properties }: Read): number {
  * The delivery count from which a message of a quorum queue must be replaced. AMQP does not reveal a queue's arguments. Unless a
  * declare proves that it has no others, any delivery may be the last. A partition has no limit, and a copy would break its order.
  */
-export async function safeDeliveryCount(client: MqClient, queue: string): Promise<number> {
+export async function safeDeliveryCount(client: ChannelClient, queue: string): Promise<number> {
   if (await isPartition(client, queue)) return Number.POSITIVE_INFINITY
   const channel = await client.channel()
   const plainQuorum = new Map([['x-queue-type', 'quorum']])
@@ -160,7 +164,7 @@ export function requeuedProperties(message: Read): MessageProperties {
 
 /** One at a time, so that an interruption duplicates at most one message. */
 async function republish(
-  client: MqClient,
+  client: ChannelClient,
   queue: string,
   messages: readonly Fetched[],
   ack: (message: Fetched) => void,

@@ -1,7 +1,8 @@
-import type { FenbuError } from '../../../../platform/base/index.ts'
-import { mqError } from '../../../../protocols/amqp/index.ts'
+import { FenbuError, isFenbuError } from '../../../platform/base/index.ts'
+import { mqError } from '../../../protocols/amqp/index.ts'
 import { Copies } from '../copies.ts'
 import { measureQueue } from '../find.ts'
+import type { Delivered } from '../reader.ts'
 import { closePartition, closeQueue } from './close-source.ts'
 import type { TransferContext, TransferCounts } from './context.ts'
 import { Copier } from './copier.ts'
@@ -88,6 +89,15 @@ export class Transfer {
     if (copier.firstRefusal) throw copier.firstRefusal
   }
 
+  /** Adds the number of messages that were transferred before an error of `run`. */
+  withProgress(error: unknown, verb: string): unknown {
+    const { transferred } = this.#counts
+    if (this.#plan.isDryRun || transferred === 0 || !isFenbuError(error)) return error
+
+    const text = `${error.message}; ${transferred} message(s) were ${verb} before`
+    return new FenbuError(error.code, 'unknown', text, { cause: error })
+  }
+
   /** Makes `run` wait for the pending confirms, return the held messages in order, and reject with `reason`. */
   interrupt(reason: FenbuError): void {
     this.#waiter.interrupt(reason)
@@ -114,14 +124,15 @@ async function transferQueue(source: SourceQueue, copier: Copier, context: Trans
  */
 async function readMessages(source: SourceQueue, copier: Copier, context: TransferContext): Promise<void> {
   const { counts } = context
-  const { filter, limit, isDryRun, onProgress } = context.plan
+  const { filter, limit, isDryRun, deletes, onProgress } = context.plan
   const { reader } = source
 
   while (source.unread > 0 && counts.selected < limit) {
     if (!(await source.waitForDelivery(0, source.throwIfStopped))) return
     const message = source.take()
 
-    const isSelected = !copier.isBehindRefused(message) && (filter?.(message) ?? true)
+    const isSelected =
+      !copier.isBehindRefused(message) && (!filter || (await passes(filter, source, message)))
     if (!isSelected) {
       counts.skipped++
       await source.keep(message)
@@ -129,6 +140,10 @@ async function readMessages(source: SourceQueue, copier: Copier, context: Transf
       counts.selected++
       counts.transferred++
       await source.keep(message)
+    } else if (deletes) {
+      counts.selected++
+      counts.transferred++
+      reader.ack(message)
     } else {
       counts.selected++
       await copier.copy(source, message)
@@ -141,5 +156,19 @@ async function readMessages(source: SourceQueue, copier: Copier, context: Transf
       await reader.cancel()
       await reader.consume(WINDOW)
     }
+  }
+}
+
+async function passes(
+  filter: NonNullable<TransferPlan['filter']>,
+  source: SourceQueue,
+  message: Delivered,
+): Promise<boolean> {
+  try {
+    return await filter(message)
+  } catch (error) {
+    // Otherwise the close of the channel would return it, whatever its delivery count.
+    await source.keep(message)
+    throw error
   }
 }

@@ -1,6 +1,6 @@
-import { mqClientError } from '../../../../mq/internal.ts'
-import { type FenbuError, withTimeout } from '../../../../platform/base/index.ts'
-import { nodeTimers } from '../../../../platform/host/index.ts'
+import { type FenbuError, withTimeout } from '../../../platform/base/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
+import { mqClientError } from '../../errors.ts'
 import type { Copies } from '../copies.ts'
 
 /**

@@ -1,5 +1,5 @@
-import { assert } from '../../../../platform/base/index.ts'
-import { mqError } from '../../../../protocols/amqp/index.ts'
+import { assert } from '../../../platform/base/index.ts'
+import { mqError } from '../../../protocols/amqp/index.ts'
 import { isPartition, keyOf, measureQueue } from '../find.ts'
 import { deliveryCountOf, requeuedProperties, safeDeliveryCount } from '../get.ts'
 import { type Delivered, QueueReader } from '../reader.ts'
