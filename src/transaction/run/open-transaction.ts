@@ -138,7 +138,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
         topic.name,
         this.#topics.has(topic.name)
           ? withReloadAdvice(
-              'the handle that was passed to connect(), not another one of that name; app.topic(name) or app.queue(name) without options returns it, and in NestJS an entry of forFeature with only the name',
+              'the handle that was passed to connect(), not another one of that name; app.topic(name) without options returns it, as does app.queue(name) for a queue, and in NestJS an entry of forFeature with only the name',
             )
           : 'one of the topics passed to connect()',
       )
