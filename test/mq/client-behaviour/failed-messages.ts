@@ -174,7 +174,7 @@ export function describeFailedMessages(name: string, scene: ClientScene): void {
       await queue.consume(fail, { ...QUICK_RETRY, onDead() {} })
       await queue.send('x', { headers: { large: 'x'.repeat(6_000) } })
       expect(await deadHeaders(mq, queue.name)).toMatchObject({
-        'fenbu-error': `Error: ${'错'.repeat(43)}`,
+        'fenbu-error': `Error: ${'错'.repeat(22)}...${'错'.repeat(18)}`,
         'fenbu-queue': queue.name,
       })
       expect(attempts).toEqual([1, 2])
