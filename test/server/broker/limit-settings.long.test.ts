@@ -183,8 +183,12 @@ describe('advice to raise a limit', () => {
     const advice = Object.entries(tables).filter(([, { remedy }]) => RAISE.test(remedy))
     const withoutFlag = advice.filter(([, { remedy }]) => !/--[a-z]|If you .* yourself/.test(remedy))
 
-    // The first is an error of clients. The message of the second names the flag.
-    expect(withoutFlag.map(([code]) => code)).toEqual(['HOST_CONNECT_TIMEOUT', 'MQ_RESOURCE_ERROR'])
+    // The first is an error of clients, and the second one of tests. The message of the third names the flag.
+    expect(withoutFlag.map(([code]) => code)).toEqual([
+      'HOST_CONNECT_TIMEOUT',
+      'SERVER_NOT_SETTLED',
+      'MQ_RESOURCE_ERROR',
+    ])
     expect(known).toEqual(expect.arrayContaining(advice.flatMap(([, { remedy }]) => flagsIn(remedy))))
   })
 
