@@ -1,7 +1,7 @@
 // Checks that span the whole manual: its translation, its version and its terms.
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { pages } from './markdown.ts'
+import { codeBlocks, pages } from './markdown.ts'
 
 const read = (page) => readFileSync(page, 'utf8')
 /** The text of a page without its code and the targets of its links. */
@@ -25,6 +25,16 @@ it('the guides, the concepts and the main operating pages exist in Chinese', () 
   const concepts = pages().filter((page) => page.startsWith('docs/concepts/'))
   const main = operating.filter((page) => !/monitoring|sizing/.test(page))
   expect([...guides, ...concepts, ...main].filter((page) => !existsSync(chineseOf(page)))).toEqual([])
+})
+
+it('every program that opens an inbox on a pool declares its reserve', () => {
+  const programs = guides
+    .flatMap((page) => codeBlocks(page))
+    .filter(({ code }) => code.includes('await openInbox(') && !code.includes('sqlite:'))
+  expect(programs.length).toBeGreaterThan(10)
+
+  const undeclared = programs.filter(({ code }) => !/declarePoolReserve\(.*await openInbox\(/s.test(code))
+  expect(undeclared.map(({ page, line }) => `${page}:${line}`)).toEqual([])
 })
 
 it('the changelog has a section for this version', () => {

@@ -132,3 +132,23 @@ it('runs the schedules and the outbox of a wrapped application', async () => {
     expect.poll(() => onReported.mock.calls).toEqual([['yearly']]),
   )
 })
+
+it('sends to a wrapped queue through the outbox', async () => {
+  const db = new Libsql(':memory:')
+  onTestFinished(() => void db.close())
+  const onEmail = vi.fn()
+  class Mailer {
+    send = (email) => void onEmail(email)
+  }
+  Consume('emails')(Mailer.prototype, 'send')
+  const emails = fenbuNest.queueToken('emails')
+  const outbox = { client: 'db', topics: [emails] }
+  const imports = [FenbuModule.forFeature({ imports: [providing(db)], queues: ['emails'], outbox })]
+
+  await withNest({ instrument, imports, providers: [Mailer] }, async ({ nest }) => {
+    db.exec('begin')
+    await nest.get(fenbuNest.FENBU_OUTBOX).publishAll(db, nest.get(emails), [{ event: 'welcome' }])
+    db.exec('commit')
+    await expect.poll(() => onEmail.mock.calls).toEqual([['welcome']])
+  })
+})
