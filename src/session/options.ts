@@ -164,6 +164,21 @@ export function mayLackOwner({ owner, body }: SessionRecord, { userOf }: Resolve
   return userOf !== SESSIONS_DEFAULTS.userOf || (owner === undefined && DEFAULT_USER_FIELD.test(body))
 }
 
+/** Returns the field in which the default `userOf` finds a user object, for data in which it has found no id. */
+export function fieldOfUserObject(data: SessionData): string | undefined {
+  // After a logout, Passport leaves `passport` empty, or with an empty `user`.
+  const { userId, passport, user } = data
+  const candidates = {
+    userId,
+    'passport.user': passport?.user,
+    user,
+    passport: passport?.user === undefined ? passport : undefined,
+  }
+  const isFilled = (value: unknown): boolean =>
+    typeof value === 'object' && value !== null && Object.keys(value).length > 0
+  return Object.entries(candidates).find(([, value]) => isFilled(value))?.[0]
+}
+
 export function isUserId(value: unknown): value is UserId {
   return typeof value === 'string' ? value !== '' : typeof value === 'bigint' || Number.isFinite(value)
 }

@@ -23,14 +23,30 @@ const MESSAGES = {
 /** Warns of problems that the application may never see as an error. Each kind is reported at most once a minute. */
 export class Problems {
   readonly #reportedAtMs = new Map<string, number>()
+  /** The field of the first user object without an id that this process has seen. */
+  #fieldWithoutId: string | undefined
 
   report(problem: keyof typeof MESSAGES, error?: unknown): void {
-    const kind = `${problem} ${String(propertyOf(error, 'code'))}`
-    const nowMs = performance.now()
-    if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) < REPEAT_MS) return
-    this.#reportedAtMs.set(kind, nowMs)
+    if (!this.#isDue(`${problem} ${String(propertyOf(error, 'code'))}`)) return
     const cause = error === undefined ? '' : `: ${describeError(error)}`
     warn(MESSAGES[problem] + cause, { type: 'FenbuSessionWarning' })
+  }
+
+  /** Warns only once, because an application that never lists or revokes the sessions of a user is not affected. */
+  foundUserWithoutId(field: string): void {
+    if (this.#fieldWithoutId !== undefined) return
+    this.#fieldWithoutId = field
+    this.repeatUserWithoutId()
+  }
+
+  /** Repeats that warning, if there was one, for a revocation that may miss sessions. */
+  repeatUserWithoutId(): void {
+    const field = this.#fieldWithoutId
+    if (field === undefined || !this.#isDue('userWithoutId')) return
+    warn(
+      `the object in the session field ${field} has no id or _id that is a string or a number, so such sessions belong to no user, and destroyAllOf, listOf and maxSessionsPerUser miss them; set the option userOf to a function that returns the user's id`,
+      { type: 'FenbuSessionWarning' },
+    )
   }
 
   /** Returns `loaded` after a failed touch: a store that refuses writes still serves the requests that change nothing. */
@@ -38,6 +54,14 @@ export class Problems {
     if (!isFenbuError(error, 'SESSION_STORE_UNAVAILABLE')) throw error
     this.report('touch', error)
     return loaded
+  }
+
+  /** True if this kind of problem may be reported now, which starts its next interval. */
+  #isDue(kind: string): boolean {
+    const nowMs = performance.now()
+    if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) < REPEAT_MS) return false
+    this.#reportedAtMs.set(kind, nowMs)
+    return true
   }
 }
 

@@ -231,6 +231,7 @@ export class Repository {
       this.#legacy?.read(id).catch((error) => void this.#problems.report('except', error))
     // A session that is in no index yet would be refused after the revocation.
     if (exceptId !== undefined) await this.load(exceptId, { read })
+    this.#problems.repeatUserWithoutId()
     return this.users.revokeAll(this.users.keyOf(user), exceptId && this.keyOf(exceptId))
   }
 

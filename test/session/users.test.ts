@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { serializeFields } from '../../src/session/core/index.ts'
 import { resolveSessionsOptions } from '../../src/session/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
@@ -125,4 +125,57 @@ test('destroyAllOf keeps a later generation and ends the other sessions while th
   expect(await sessions.destroyAllOf(7, { except: 'second' })).toBe(1)
   expect((await sessions.listOf(7)).map(({ handle }) => handle)).toEqual([sessions.handleOf('second')])
   expect(messages).toEqual([expect.stringContaining('`except`')])
+})
+
+describe('a user object without an id', () => {
+  test.each([
+    ['user', { user: { username: 'ada' } }],
+    ['passport.user', { passport: { user: { sub: 'ada' } } }],
+    ['passport', { passport: { sub: 'ada' } }],
+    ['userId', { userId: { value: 'ada' } }],
+  ])('in the field %s causes one warning that names userOf', async (field, data) => {
+    const messages = warnings()
+    const sessions = clientOn(inMemory())
+    await sessions.create(data)
+    await sessions.create(data)
+    expect(messages).toEqual([expect.stringMatching(`field ${field} has no id.*destroyAllOf.*option userOf`)])
+    expect(messages[0]).not.toContain('ada')
+  })
+
+  test('is reported again by a later destroyAllOf, and not by a later login', async () => {
+    const messages = warnings()
+    const sessions = clientOn(inMemory())
+    await sessions.create({ user: { username: 'ada' } })
+    const now = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 120_000)
+    onTestFinished(() => now.mockRestore())
+
+    await sessions.create({ user: { username: 'bob' } })
+    expect(messages).toHaveLength(1)
+    expect(await sessions.destroyAllOf('ada')).toBe(0)
+    expect(messages).toHaveLength(2)
+  })
+
+  test('is reported by a process that only loads the session', async () => {
+    const messages = warnings()
+    const backend = inMemory()
+    const { id } = await clientOn(backend, { userOf: () => undefined }).create({ user: { username: 'ada' } })
+    expect(messages).toEqual([])
+    await clientOn(backend).load(id)
+    expect(messages).toHaveLength(1)
+  })
+
+  test.each([
+    { cart: [1] },
+    { user: null },
+    { user: {} },
+    { passport: {} },
+    { passport: { user: null } },
+    { userId: 7, user: { name: 'Ada' } },
+  ])('is not reported for %j', async (data) => {
+    const messages = warnings()
+    const sessions = clientOn(inMemory())
+    await sessions.create(data)
+    await sessions.destroyAllOf(7)
+    expect(messages).toEqual([])
+  })
 })
