@@ -81,7 +81,11 @@ export class RequestCall<Fields, Result> implements Call {
   }
 
   replied(error: number, reader: ByteReader): void {
-    if (this.settled) return
+    if (this.settled) {
+      this.#request.answeredLate?.()
+      return
+    }
+
     this.#settle()
     try {
       this.#resolve(this.#request.result(error, reader))

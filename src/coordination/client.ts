@@ -1,4 +1,4 @@
-import type { CallOptions, Operation, OperationMethods } from '../protocols/zookeeper/index.ts'
+import type { CallOptions, Operation, OperationMethods, WatchListener } from '../protocols/zookeeper/index.ts'
 import type { Credential } from './credentials.ts'
 import type { ClientState } from './session/session-machine.ts'
 
@@ -84,6 +84,12 @@ export interface CoordinationClient extends OperationMethods {
    * @internal
    */
   within(context: () => CallContext | undefined): CoordinationClient
+  /**
+   * Ends the one-shot watches of this listener, also on the server. Unlike `unwatch`, it keeps the watches of the
+   * client's other users. It is optional, because an application may pass its own implementation of this interface.
+   * @internal
+   */
+  removeWatchListener?(listener: WatchListener): void
   /** Waits for the calls in flight, then closes the session, which deletes its ephemeral nodes. Idempotent. */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>

@@ -14,6 +14,7 @@ import {
   ERROR_CODE,
   type Operation,
   type OperationMethods,
+  type WatchListener,
 } from '../protocols/zookeeper/index.ts'
 import { Chroot } from './chroot.ts'
 import type { CallableOperation, CallContext, CoordinationClient, Session } from './client.ts'
@@ -138,6 +139,10 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
     return Client.open(this.#parts, context)
   }
 
+  removeWatchListener(listener: WatchListener): void {
+    this.#session.releaseWatches(this.#session.watches.deleteListener(listener))
+  }
+
   /** Runs a call with its options limited to the deadline and signal of the context. */
   #limited<Result>(options: CallOptions, call: (limited: CallOptions) => Promise<Result>): Promise<Result> {
     const context = this.#context()
@@ -179,7 +184,12 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
       if (unwatched !== undefined) session.watches.forget(unwatched)
       return answer
     }
-    const made = { what, operation: as, fields, result }
+
+    // The server has set the watch of an abandoned call too, but no listener was registered for it.
+    const watchedPath = (watch ?? persistent)?.path
+    const answeredLate = watchedPath === undefined ? undefined : () => session.releaseWatches([watchedPath])
+
+    const made = { what, operation: as, fields, result, answeredLate }
     return this.#limited(options ?? {}, (limited) =>
       options?.linearizable
         ? readLinearizably(session, made, this.#timeLeft(limited))

@@ -16,6 +16,8 @@ export interface Request<Fields, Result> {
   readonly fields: Fields
   /** Decodes the body if `error` is 0, or throws the caller's error. Runs before any later frame is read. */
   result(error: number, reader: ByteReader): Result
+  /** Called instead of `result` for a reply that arrives after the call was aborted or has timed out. */
+  readonly answeredLate?: (() => void) | undefined
 }
 
 /** Appends the frame of a request and returns its length. On an error the writer is left unchanged. */

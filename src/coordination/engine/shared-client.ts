@@ -7,6 +7,7 @@ import {
   ON_STATE,
   OPERATION_METHODS,
   type OperationMethods,
+  type WatchListener,
 } from '../internal.ts'
 
 type ClientState = CoordinationClient['state']
@@ -80,6 +81,11 @@ class SharedClient implements Omit<CoordinationClient, keyof OperationMethods> {
   /** The derived handle shares this one's lifetime: closing either closes both. */
   within(context: () => CallContext | undefined): CoordinationClient {
     return SharedClient.open(this.#open('within').within(context), () => this.close())
+  }
+
+  /** Also works after `close`, because other handles may keep the connection open. */
+  removeWatchListener(listener: WatchListener): void {
+    this.#client.removeWatchListener?.(listener)
   }
 
   close(): Promise<void> {

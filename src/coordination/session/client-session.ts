@@ -75,6 +75,9 @@ export class ClientSession {
   receivedAtMs = 0
   /** Connections that may still answer a request to resume the session. */
   readonly #abandoned: ServerLink[] = []
+  /** Paths whose watches may have to be removed from the server. */
+  readonly #releasedPaths = new Set<string>()
+  #isRemovingWatches = false
   #connections = 0
   #nextXid = 1
   #lastZxid = 0n
@@ -370,13 +373,33 @@ export class ClientSession {
     }
   }
 
-  /**
-   * Ends a persistent watch. The server can only remove all of this connection's watches on the path, so the remaining
-   * ones are registered again.
-   */
+  /** Ends a persistent watch. */
   unwatch(watch: PersistentWatch): void {
-    const { path } = watch
-    if (!this.watches.delete(watch) || !this.#machine.connected) return
+    if (this.watches.delete(watch)) void this.#removeFromServer(watch.path)
+  }
+
+  /** Removes the server's watches on those of the paths that no longer have a listener, in the background. */
+  releaseWatches(paths: readonly string[]): void {
+    for (const path of paths) this.#releasedPaths.add(path)
+    if (!this.#isRemovingWatches) void this.#removeReleased()
+  }
+
+  /** Sends one request at a time, because thousands at once would use up `maxCalls`, and other calls would fail. */
+  async #removeReleased(): Promise<void> {
+    this.#isRemovingWatches = true
+    for (const path of this.#releasedPaths) {
+      this.#releasedPaths.delete(path)
+      if (!this.watches.has(path)) await this.#removeFromServer(path)
+    }
+    this.#isRemovingWatches = false
+  }
+
+  /**
+   * The server can only remove all of this connection's watches on a path, so the remaining ones are registered again.
+   * They include those of reads that were in flight. Never rejects.
+   */
+  async #removeFromServer(path: string): Promise<void> {
+    if (!this.#machine.connected) return
     const request = {
       what: `unwatch ${path}`,
       operation: wire.removeWatches,
@@ -385,7 +408,7 @@ export class ClientSession {
     }
     // A failure is harmless. Either the connection closed, which removes its watches, or the request was not sent, and
     // the extra events find no listener.
-    this.call(request, { timeoutMs: TIMER_MS_MAX }).catch(() => {})
+    await this.call(request, { timeoutMs: TIMER_MS_MAX }).catch(() => {})
   }
 
   /** Sent before all other requests. If it fails, the calls that need the chroot report the error. */

@@ -71,6 +71,23 @@ export class OneShotWatches {
     return fired
   }
 
+  /** Removes a listener from all its watches, and returns their paths. */
+  deleteListener(listener: WatchListener): string[] {
+    const paths: string[] = []
+    for (const watches of Object.values(this.#kinds)) {
+      for (const [path, listeners] of watches) {
+        if (!listeners.delete(listener)) continue
+        if (listeners.size === 0) watches.delete(path)
+        paths.push(path)
+      }
+    }
+    return paths
+  }
+
+  has(path: string): boolean {
+    return Object.values(this.#kinds).some((watches) => watches.has(path))
+  }
+
   /** Removes the listeners of a path. */
   forget(path: string): void {
     for (const watches of Object.values(this.#kinds)) watches.delete(path)

@@ -1,4 +1,10 @@
-import type { ClientWatch, Paths, PersistentWatch, WatchEvent } from '../../protocols/zookeeper/index.ts'
+import type {
+  ClientWatch,
+  Paths,
+  PersistentWatch,
+  WatchEvent,
+  WatchListener,
+} from '../../protocols/zookeeper/index.ts'
 import { OneShotWatches } from './one-shot-watches.ts'
 import { PersistentWatches } from './persistent-watches.ts'
 import { type WatchBatch, type WatchedPath, watchBatches } from './watch-batches.ts'
@@ -32,7 +38,7 @@ export class Watches {
    * True if a persistent watch on the node delivers every event of this one-shot watch. The one-shot watch must then
    * not be sent: up to 3.8, ZooKeeper keeps only the last kind of watch for each path and connection (ZOOKEEPER-4466).
    */
-  covers({ path }: ClientWatch): boolean {
+  covers({ path }: Pick<ClientWatch, 'path'>): boolean {
     return this.#persistent.has('persistent', path) || this.#persistent.has('recursive', path)
   }
 
@@ -44,6 +50,16 @@ export class Watches {
   /** Returns true if the server's watch is no longer needed. */
   delete(watch: PersistentWatch): boolean {
     return this.#persistent.delete(watch)
+  }
+
+  /** Removes a listener from all its one-shot watches, and returns their paths. */
+  deleteListener(listener: WatchListener): string[] {
+    return this.#oneShot.deleteListener(listener)
+  }
+
+  /** True if the path has a watch of any kind. */
+  has(path: string): boolean {
+    return this.#oneShot.has(path) || this.covers({ path })
   }
 
   /** Delivers one event from the server to all watches that match it. */

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { CoordinationClient } from '../../coordination/shared.ts'
+import { onAbort } from '../../platform/base/index.ts'
 import { byId, type Instance, readForeignInstance } from '../core/index.ts'
 import type { ListReader, ReaderEvents } from '../driver.ts'
 import { unlessMissing } from '../zookeeper/tree-errors.ts'
@@ -20,6 +21,7 @@ export class TreeReader implements ListReader {
     this.#client = client
     this.#service = service
     this.#events = events
+    onAbort(events.signal, () => client.removeWatchListener?.(this.#onEvent))
   }
 
   async read(decisive: boolean, signal: AbortSignal): Promise<readonly Instance[]> {

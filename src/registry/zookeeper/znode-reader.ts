@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { CoordinationClient } from '../../coordination/shared.ts'
-import { TIMER_MS_MAX } from '../../platform/base/index.ts'
+import { onAbort, TIMER_MS_MAX } from '../../platform/base/index.ts'
 import { allDone } from '../all-done.ts'
 import { byId, type DecodedRecord, decodeInstance, decodeName, type Instance } from '../core/index.ts'
 import type { ListReader, ReaderEvents } from '../driver.ts'
@@ -29,6 +29,10 @@ export class ZnodeReader implements ListReader {
     this.#service = service
     this.#path = path
     this.#events = events
+    onAbort(events.signal, () => {
+      client.removeWatchListener?.(this.#onFolder)
+      client.removeWatchListener?.(this.#onRecord)
+    })
   }
 
   async read(decisive: boolean, signal: AbortSignal): Promise<readonly Instance[]> {

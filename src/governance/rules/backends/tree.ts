@@ -11,8 +11,8 @@ export function treeBackend(
   paths: RulePaths,
   close: () => Promise<void> = async () => {},
 ): RuleBackend {
-  /** True while a watch is set that has not fired. */
-  let isWatching = false
+  /** The listener of the watch, while one is set that has not fired. */
+  let watching: (() => void) | undefined
   return {
     location: paths.current,
     async current(signal) {
@@ -39,20 +39,24 @@ export function treeBackend(
       }
     },
     async watch(listener, signal) {
-      if (isWatching) return
-      isWatching = true
+      if (watching) return
       const fired = (): void => {
-        isWatching = false
+        watching = undefined
         listener()
       }
+      watching = fired
       try {
         await client.exists(paths.current, { watch: fired, signal })
       } catch (error) {
-        isWatching = false
+        watching = undefined
         throw error
       }
     },
-    close,
+    close() {
+      // The connection may have other users, and outlive this backend.
+      if (watching) client.removeWatchListener?.(watching)
+      return close()
+    },
   }
 }
 
