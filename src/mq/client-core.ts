@@ -6,7 +6,7 @@ import {
   wholeNumberOption,
   withTimeout,
 } from '../platform/base/index.ts'
-import { describedWithStack, isLogging, log, UserHook, warn } from '../platform/telemetry/index.ts'
+import { describedWithStack, log, UserHook, warn, warnUnlessLogging } from '../platform/telemetry/index.ts'
 import type { MessageProperties } from '../protocols/amqp/index.ts'
 import type { ChannelClient } from './admin/channel-client.ts'
 import {
@@ -476,8 +476,7 @@ function connectionSetup(url: MqUrl, options: ResolvedMqClientOptions): Connecti
 
 function warnOfDead(queue: string): (error: unknown, message: MessageContext) => void {
   return (error, { messageId = '(without id)' }) => {
-    if (isLogging()) return
-    warn(`message ${messageId} failed and was moved to queue "${queue}.dead"`, {
+    warnUnlessLogging(`message ${messageId} failed and was moved to queue "${queue}.dead"`, {
       type: 'FenbuDeadLetter',
       detail: describedWithStack(error),
     })

@@ -10,6 +10,7 @@ export {
   warnOfDrainTimeout,
   warnOfHook,
   warnOfUnfinishedWork,
+  warnUnlessLogging,
   watchDrain,
 } from './log.ts'
 export { loggable } from './loggable.ts'

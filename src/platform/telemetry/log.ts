@@ -25,6 +25,11 @@ export interface LogRecord {
 /** Fields of an event. `error` may be any thrown value. */
 export type LogFields = Readonly<Record<string, unknown>> & { readonly error?: unknown }
 
+interface WarningOptions {
+  readonly type: string
+  readonly detail?: string
+}
+
 export const LOG_CHANNEL = 'fenbu:log'
 /** These tell who has changed what, and who can log in, so none may be dropped. */
 const UNLIMITED: readonly LogEvent[] = ['management.changed', 'users.loaded', 'users.deleted']
@@ -64,16 +69,24 @@ function hasWriter(): boolean {
   return isLogging() || defaultWriters.size > 0
 }
 
-/** Logs a problem. Without a logger it becomes a process warning of that type. */
-export function warn(problem: string, options: { readonly type: string; readonly detail?: string }): void {
-  if (isLogging()) log('warning', { ...options, problem })
-  else process.emitWarning(printableLines(problem), options)
+/**
+ * Logs a problem. Without a logger it becomes a process warning of that type. A default logger gets it in addition,
+ * because the application has not chosen that logger, and may listen for process warnings.
+ */
+export function warn(problem: string, options: WarningOptions): void {
+  log('warning', { ...options, problem })
+  warnUnlessLogging(problem, options)
+}
+
+/** Emits a process warning if there is no logger. It suits a problem that is also logged as an event of its own. */
+export function warnUnlessLogging(problem: string, options: WarningOptions): void {
+  if (!isLogging()) process.emitWarning(printableLines(problem), options)
 }
 
 /** Like `warn`, but without the rate limit: these problems are found once, and the operator must see each. */
 export function warnAtStart(problem: string, type = 'FenbuServer'): void {
-  if (isLogging()) publish('warning', { type, problem })
-  else process.emitWarning(printableLines(problem), { type })
+  if (hasWriter()) publish('warning', { type, problem })
+  warnUnlessLogging(problem, { type })
 }
 
 /**
@@ -88,8 +101,9 @@ export function warnOfHook(
   if (!isWithinRate('warning', `${type} ${hook}`)) return
 
   const { problem, error } = describe()
-  if (isLogging()) publish('warning', { type, problem, error })
-  else warn(problem, { type, ...(error !== undefined && { detail: inspected(error) }) })
+  if (hasWriter()) publish('warning', { type, problem, error })
+  if (isLogging()) return
+  warnUnlessLogging(problem, { type, ...(error !== undefined && { detail: inspected(error) }) })
 }
 
 function isWithinRate(event: LogEvent, key: string = event): boolean {

@@ -40,7 +40,7 @@ export function useLogger(logger: Logger): () => void {
 }
 
 /**
- * Like `useLogger`, but only for the times in which the application has no logger. Process warnings stay
+ * Like `useLogger`, but only for the times in which the application has no logger. Warnings also remain
  * process warnings, because the application may listen for them.
  */
 export function useDefaultLogger(logger: Logger): () => void {

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { connect } from '../../../src/mq/index.ts'
 import { HEADER } from '../../../src/mq/messages/message-headers.ts'
 import { RemoteErrorFilter } from '../../../src/nestjs/index.ts'
+import { NEST_LOGGER } from '../../../src/nestjs/logger.ts'
 import { FenbuTransport } from '../../../src/nestjs/microservices/index.ts'
 import { nodeUnrefTimers } from '../../../src/platform/host/index.ts'
 import { RemoteError } from '../../../src/rpc/index.ts'
@@ -244,6 +245,24 @@ it('says at the start where the failed events of a queue with a dead-letter exch
   const warnings = emittedWarnings()
   await scene.serve(scene.fenbu({ arguments: { 'x-dead-letter-exchange': '' } }), [])
   expect(warnings).toMatchObject([{ problem: expect.stringContaining(`go to "${scene.queue}.dead"`) }])
+})
+
+it("writes each warning to Nest's logger once, and also emits it as a process warning", async () => {
+  const scene = sceneOn(server.amqpUrl)
+  const warnings = emittedWarnings()
+  const logged = []
+  for (const level of ['warn', 'error']) {
+    const spy = vi.spyOn(NEST_LOGGER, level).mockImplementation((_, fields) => logged.push(fields))
+    onTestFinished(() => spy.mockRestore())
+  }
+  const queueOptions = { arguments: { 'x-dead-letter-exchange': '' } }
+  await scene.serve(scene.fenbu({ ...queueOptions, onDead: undefined }), [])
+  await (await scene.client({ queueOptions })).emit('unknown')
+  await until(() => warnings.length === 2)
+
+  // A dead letter has a log event of its own.
+  expect(warnings).toMatchObject([{ type: 'FenbuConsumer' }, { type: 'FenbuDeadLetter' }])
+  expect(logged.filter(({ event }) => event === 'warning')).toMatchObject([warnings[0]])
 })
 
 it('reports a handler that outlasts the consumer timeout, and runs it once with the remedy', async () => {
