@@ -78,7 +78,8 @@ export class Dispatcher {
       )
     }
 
-    const context = new RmqContext([message, this.#channel.methods, pattern])
+    const channel = this.#channel.forDelivery()
+    const context = new RmqContext([message, channel.methods, pattern])
     if (!replies) retriedEvents.add(context)
     const run = new HandlerRun(this.#options, delivery, settlement, replies)
     const work = (): unknown => this.#withHooks(context, () => run.execute(handler, data, context, limit))
@@ -95,7 +96,11 @@ export class Dispatcher {
     }
 
     // A request has been answered, and must not run again.
-    if (this.#channel.isPublishing && !replies && !delivery.rejection) await this.#channel.confirmed()
+    if (replies || delivery.rejection) return
+
+    // On a real channel, the broker would have closed the channel, and the acknowledgement would have had no effect.
+    if (channel.failure) throw channel.failure.error
+    if (this.#channel.isPublishing) await this.#channel.confirmed()
   }
 
   /** Takes no more messages, waits up to `drainTimeoutMs` for all runs, and abandons the rest. */

@@ -16,23 +16,29 @@ type Publication = [
   onConfirm?: (error: unknown) => void,
 ]
 
+/** The channel as the handlers of one delivery see it. */
+export interface DeliveryChannel {
+  /** The result of `RmqContext.getChannelRef`, with amqplib's parameters and defaults. */
+  readonly methods: object
+  /** The first failure of a message that was published through `methods`. */
+  failure: { readonly error: unknown } | undefined
+}
+
+const SETTLING_METHODS = {
+  ack: (message: unknown, allUpTo?: boolean): void => RmqMessage.settle(message, 'ack', allUpTo),
+  nack: (message: unknown, allUpTo?: boolean, requeue = true): void =>
+    RmqMessage.settle(message, requeue ? 'requeue' : 'reject', allUpTo),
+  reject: (message: unknown, requeue = true): void =>
+    RmqMessage.settle(message, requeue ? 'requeue' : 'reject'),
+}
+
 /**
  * The channel that all handlers of a transport share. On a real channel, an acknowledgement cannot overtake an
  * earlier message, and hand-made retries rely on that. Here they use two connections, so the acknowledgement
- * of an event waits for `confirmed`.
+ * of an event waits for `confirmed`. It waits for the messages of all handlers, because an application may keep
+ * the channel of one delivery and publish through it for another.
  */
 export class RmqChannel {
-  /** The result of `RmqContext.getChannelRef`, with amqplib's parameters and defaults. */
-  readonly methods: object = {
-    ack: (message: unknown, allUpTo?: boolean): void => RmqMessage.settle(message, 'ack', allUpTo),
-    nack: (message: unknown, allUpTo?: boolean, requeue = true): void =>
-      RmqMessage.settle(message, requeue ? 'requeue' : 'reject', allUpTo),
-    reject: (message: unknown, requeue = true): void =>
-      RmqMessage.settle(message, requeue ? 'requeue' : 'reject'),
-    sendToQueue: (queue: string, ...rest: Publication): boolean => this.#publish('', queue, ...rest),
-    publish: (exchange = '', routingKey = '', ...rest: Publication): boolean =>
-      this.#publish(exchange, routingKey, ...rest),
-  }
   readonly #where: string
   readonly #queue: RawQueue
   #unconfirmed = 0
@@ -43,6 +49,21 @@ export class RmqChannel {
   constructor(where: string, queue: RawQueue) {
     this.#where = where
     this.#queue = queue
+  }
+
+  /** Each delivery has its own methods, so that a failure which precedes its acknowledgement can be traced to it. */
+  forDelivery(): DeliveryChannel {
+    const { ack, nack, reject } = SETTLING_METHODS
+    const sendToQueue = (queue: string, ...rest: Publication): boolean =>
+      this.#publish(channel, '', queue, ...rest)
+    const publish = (exchange = '', routingKey = '', ...rest: Publication): boolean =>
+      this.#publish(channel, exchange, routingKey, ...rest)
+
+    const channel: DeliveryChannel = {
+      methods: { ack, nack, reject, sendToQueue, publish },
+      failure: undefined,
+    }
+    return channel
   }
 
   get isPublishing(): boolean {
@@ -57,7 +78,12 @@ export class RmqChannel {
   }
 
   /** Throws `OPTION_INVALID`. Always returns true, because the channel has no `drain` event. */
-  #publish(exchange: string, routingKey: string, ...[content, options, onConfirm]: Publication): boolean {
+  #publish(
+    sender: DeliveryChannel,
+    exchange: string,
+    routingKey: string,
+    ...[content, options, onConfirm]: Publication
+  ): boolean {
     const where = this.#where
     if (typeof exchange !== 'string') throw invalidOption(where, 'exchange', exchange, 'a string')
     if (typeof routingKey !== 'string')
@@ -69,6 +95,7 @@ export class RmqChannel {
     const properties = propertiesOf({ ...options, headers: Object.fromEntries(headers) })
 
     const sent = this.#track(
+      sender,
       this.#queue.publish(exchange, routingKey, Buffer.from(content), properties),
       onConfirm,
     )
@@ -76,7 +103,7 @@ export class RmqChannel {
     return true
   }
 
-  async #track(sent: Promise<void>, onConfirm: Publication[2]): Promise<void> {
+  async #track(sender: DeliveryChannel, sent: Promise<void>, onConfirm: Publication[2]): Promise<void> {
     let failure: unknown = null
     this.#unconfirmed++
     try {
@@ -86,6 +113,7 @@ export class RmqChannel {
       await nextTurn()
       failure = error
       this.#lastFailure = { error }
+      sender.failure ??= this.#lastFailure
       warnOfTransport(`${this.#where}: sendToQueue or publish failed: ${describeError(error)}`)
     }
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { INTERNAL, onBoth, settle, until } from './scene.js'
+import { countersOf, INTERNAL, onBoth, settle, until } from './scene.js'
 
 /** Tests in which a service keeps its behaviour of `Transport.RMQ` with the options that the guide gives. */
 export function migration({ common, core, microservices, rxjs, RemoteError, RemoteErrorFilter }) {
@@ -96,6 +96,28 @@ export function migration({ common, core, microservices, rxjs, RemoteError, Remo
       await scene.serve(scene.fenbu({ retryDelaysMs: [] }), [[EventPattern('mail'), handle]])
       await (await scene.client()).emit('mail')
       assert.match((await scene.take(1))[0].properties.headers['fenbu-error'], /MQ_NOT_FOUND/)
+    },
+
+    async 'retries only the event whose copy was refused before its acknowledgement'(scene) {
+      const runs = []
+      let hasFailed = false
+      const handle = async (name, context) => {
+        const { content, fields } = context.getMessage()
+        runs.push(name)
+        if (name === 'other') await until(() => hasFailed)
+        else if (!fields.redelivered) {
+          const channel = context.getChannelRef()
+          await new Promise((resolve) => channel.publish(`${scene.queue}.missing`, '', content, {}, resolve))
+          hasFailed = true
+        }
+        settle(context, 'ack')
+      }
+      const transport = scene.fenbu({ noAck: false })
+      await scene.serve(transport, [[EventPattern('mail'), handle]])
+      const client = await scene.client()
+      for (const name of ['other', 'copied']) await client.emit('mail', name)
+      await until(() => countersOf(transport).handled === 2)
+      assert.deepEqual(runs, ['other', 'copied', 'copied'])
     },
 
     async 'answers a request through RemoteErrorFilter'(scene) {
