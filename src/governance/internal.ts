@@ -57,6 +57,7 @@ export {
   mayRetry,
   type NextStep,
   OWN_PAUSE_MS,
+  PauseMeter,
   pushBackMs,
   Race,
   RETRIES_DEFAULT,

@@ -33,6 +33,7 @@ import { HedgeHook } from './hooks/hedge-hook.ts'
 import type { Hook } from './hooks/hook.ts'
 import { LimitHook } from './hooks/limit-hook.ts'
 import { AdaptiveHook, SheddingHook } from './hooks/overload-hooks.ts'
+import { processPauses } from './process-pauses.ts'
 import { Retrier } from './retrier.ts'
 import { AttemptContext, type RunContext } from './run-context.ts'
 
@@ -95,6 +96,8 @@ class HookedGuard<Answer> implements Guard<Answer> {
   /** Shared by the retries and hedges of all calls. */
   readonly #budget: RetryBudget | undefined
   readonly #fallback: Fallback<Answer> | undefined
+  /** True if a hook judges the callee by its latency. */
+  readonly #measuresPauses: boolean
   readonly #counters: GuardCounters = newCounters()
 
   constructor(options: ResolvedGuardOptions<Answer>, world: GuardWorld) {
@@ -122,6 +125,10 @@ class HookedGuard<Answer> implements Guard<Answer> {
     const hooks = [shed, this.#breaker?.gate, ...this.#limits, this.#bulkhead, this.#adaptive]
     this.#hooks = [...hooks, this.#breaker?.ticket, this.#hedge].filter((hook) => hook !== undefined)
     this.#settling = this.#hooks.filter((hook) => hook.onSettled !== undefined)
+
+    // The pauses are measured in real time, so they say nothing about an injected clock.
+    const judgesLatency = Number.isFinite(breaker?.slowCallMs) || this.#hedge !== undefined
+    this.#measuresPauses = judgesLatency && world.clock === nodeGuardWorld.clock
   }
 
   async run<Result>(
@@ -278,6 +285,10 @@ class HookedGuard<Answer> implements Guard<Answer> {
     call.run.began()
     call.startMs = this.#now()
     const running = started(fn, new AttemptContext(call))
+
+    // A function that blocks the process before it returns is slow itself, so the measurement begins only now.
+    if (this.#measuresPauses) call.pausesBegun = processPauses.begin()
+
     if (this.#settling.length > 0) {
       const settled = (): void => {
         for (const hook of this.#settling) hook.onSettled?.()
@@ -288,6 +299,9 @@ class HookedGuard<Answer> implements Guard<Answer> {
   }
 
   #ended(call: GuardedCall, outcome: CallOutcome, timedOut: boolean): void {
+    if (call.pausesBegun !== undefined) call.pausedMs = processPauses.end(call.pausesBegun)
+    call.pausesBegun = undefined
+
     const nowMs = this.#now()
     for (const hook of this.#hooks) hook.onEnd?.(call, nowMs, outcome, timedOut)
     if (!timedOut && outcome !== 'ignored') this.#overloadWarning?.endedInTime()

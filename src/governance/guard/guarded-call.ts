@@ -14,6 +14,10 @@ export class GuardedCall {
   readonly attempt: number
   /** Start time of the function; until it starts, that of the attempt. */
   startMs: number
+  /** The result of `processPauses.begin`, while that measurement runs. */
+  pausesBegun: number | undefined
+  /** Time for which this process paused while it waited for the function, in ms. It is known when the attempt ends. */
+  pausedMs = 0
   /** True once the function was called. From then on, a timeout has an unknown outcome. */
   began = false
   /** Number of hooks that have admitted it. */
@@ -57,6 +61,11 @@ export class GuardedCall {
       if (this.#abort) this.#controller.abort(this.#abort.reason)
     }
     return this.#controller.signal
+  }
+
+  /** Returns the callee's share of the time since the start, in ms. */
+  latencyMs(nowMs: number): number {
+    return Math.max(0, nowMs - this.startMs - this.pausedMs)
   }
 
   abort(reason: unknown): void {

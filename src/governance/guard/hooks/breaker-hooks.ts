@@ -55,7 +55,7 @@ export class BreakerHooks {
   }
 
   #ended(call: GuardedCall, nowMs: number, outcome: CallOutcome): void {
-    this.breaker.onEnd(nowMs, call.ticket, outcome, nowMs - call.startMs)
+    this.breaker.onEnd(nowMs, call.ticket, outcome, call.latencyMs(nowMs))
     this.#notice(nowMs)
   }
 

@@ -1,0 +1,39 @@
+import { performance } from 'node:perf_hooks'
+import { setTimeout } from 'node:timers'
+import { runDetached } from '../../platform/async-context/index.ts'
+import { PauseMeter } from '../core/index.ts'
+
+/** Interval of the timer, in ms. Up to this much of a pause is not noticed. */
+const TICK_MS = 50
+
+/**
+ * Measures the pauses of this process for all guards, with one timer that runs only while a measurement does. It does not
+ * use the global clock and timers: fake ones do not pause, and a test that runs all its timers would never end.
+ */
+class ProcessPauses {
+  readonly #meter = new PauseMeter()
+  #measurements = 0
+  #isTicking = false
+
+  /** Starts a measurement, whose result must be passed to `end` exactly once. */
+  begin(): number {
+    this.#measurements++
+    if (!this.#isTicking) runDetached(this.#tick)
+    return this.#meter.pausedMs(performance.now())
+  }
+
+  /** Returns the time for which the process has paused since `begin`, in ms. */
+  end(begun: number): number {
+    this.#measurements--
+    return this.#meter.pausedMs(performance.now()) - begun
+  }
+
+  readonly #tick = (): void => {
+    const nowMs = performance.now()
+    this.#isTicking = this.#measurements > 0
+    this.#meter.expect(nowMs, this.#isTicking ? nowMs + TICK_MS : Number.POSITIVE_INFINITY)
+    if (this.#isTicking) setTimeout(this.#tick, TICK_MS).unref()
+  }
+}
+
+export const processPauses: Pick<ProcessPauses, 'begin' | 'end'> = new ProcessPauses()
