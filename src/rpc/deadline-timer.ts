@@ -1,3 +1,4 @@
+import { PauseMeter } from '../governance/internal.ts'
 import { runDetached } from '../platform/async-context/index.ts'
 import type { Timer } from '../platform/base/index.ts'
 import { type Deadline, DeadlineWheel, TICK_MS } from './core/index.ts'
@@ -11,6 +12,7 @@ export class DeadlineTimer<Entry extends Deadline> {
   readonly #world: Pick<RpcWorld, 'clock' | 'timers'>
   readonly #wheel: DeadlineWheel<Entry>
   readonly #due: (entry: Entry) => void
+  readonly #pauses = new PauseMeter()
   #armed = false
   #expectedMs = 0
   /** The timer, while it waits for `SLOW_TICK_MS`. */
@@ -37,13 +39,25 @@ export class DeadlineTimer<Entry extends Deadline> {
     // It would keep the process alive.
     this.#slowTimer.cancel()
     this.#slowTimer = undefined
+    this.#disarm()
+  }
+
+  /** Converts a monotonic time to that of a clock which stands still while this process pauses with entries in the wheel. */
+  unpausedMs(nowMs: number): number {
+    return nowMs - this.#pauses.pausedMs(nowMs)
+  }
+
+  #disarm(): void {
     this.#armed = false
+    this.#pauses.expect(this.#world.clock.monotonicMs(), Number.POSITIVE_INFINITY)
   }
 
   #arm(slow: boolean): void {
     const delayMs = slow ? SLOW_TICK_MS : TICK_MS
+    const nowMs = this.#world.clock.monotonicMs()
     this.#armed = true
-    this.#expectedMs = this.#world.clock.monotonicMs() + delayMs
+    this.#expectedMs = nowMs + delayMs
+    this.#pauses.expect(nowMs, this.#expectedMs)
     const timer = runDetached(() => this.#world.timers.after(delayMs, this.#tick))
     this.#slowTimer = slow ? timer : undefined
   }
@@ -54,6 +68,6 @@ export class DeadlineTimer<Entry extends Deadline> {
     // during a stall, is left to the next tick.
     for (const entry of this.#wheel.advance(this.#expectedMs)) this.#due(entry)
     if (this.#wheel.size > 0) this.#arm(!this.#wheel.mayBeDue(this.#world.clock.monotonicMs() + SLOW_TICK_MS))
-    else this.#armed = false
+    else this.#disarm()
   }
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { govern } from '../../src/governance/index.ts'
 import { withinTime } from '../../src/platform/engines/time-limit.ts'
-import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
+import { callFrom, gate, MemoryRegistry, serve } from '../rpc/fixture.ts'
 
 const pause = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 const never = () => new Promise(() => {})
@@ -30,4 +30,32 @@ it('a timeout during a pause of this process opens no breaker', async () => {
   expect(await Promise.all(calls)).toEqual(['RPC_DEADLINE_EXCEEDED', 'GOVERNANCE_TIMEOUT'])
   expect(await patient.run(false)).toBe('ok')
   expect(guard.status().breaker).toBe('closed')
+})
+
+it('a call that a pause of this process has lengthened is not slow', async () => {
+  const registry = new MemoryRegistry()
+  const [arrived, released] = [gate(), gate()]
+  const run = () => {
+    arrived.open()
+    return released.opened
+  }
+  await (await serve(registry)).provide('s', { run })
+  const breaker = { windowCalls: 1, slowCallMs: 790 }
+  const client = callFrom(registry)
+  const guard = govern({ breaker })
+  const calls = [client.service('s', { timeoutMs: 50_000, breaker }).run()]
+  await arrived.opened
+  calls.push(guard.run(() => released.opened))
+
+  pause(800)
+  released.open()
+  await Promise.all(calls)
+  expect(client.governance[0].instances[0].breaker.state).toBe('closed')
+  expect(guard.status().breaker).toBe('closed')
+})
+
+it('a guarded function that blocks this process itself is slow', async () => {
+  const guard = govern({ breaker: { windowCalls: 1, slowCallMs: 200 } })
+  await guard.run(() => pause(350))
+  expect(guard.status().breaker).toBe('open')
 })

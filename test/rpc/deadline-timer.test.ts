@@ -42,6 +42,27 @@ describe('the deadline timer', () => {
     }
   })
 
+  it('has a clock that leaves out a pause, also before the overdue timer has run', () => {
+    const { world, timer, add, pass } = setUp()
+    const entry = add(60_000)
+    pass(1_000)
+    world.pass(200)
+    expect(timer.unpausedMs(world.nowMs)).toBe(1_200)
+
+    // A call that sets another deadline leaves the wheel for a moment.
+    world.nowMs += 6_000
+    timer.remove(entry)
+    const next = add(60_000)
+    const afterPauseMs = timer.unpausedMs(world.nowMs)
+    expect(afterPauseMs).toBeLessThan(1_300)
+
+    // Neither a wait nor an idle time is a pause.
+    pass(1_000)
+    timer.remove(next)
+    world.pass(5_000)
+    expect(timer.unpausedMs(world.nowMs)).toBe(afterPauseMs + 6_000)
+  })
+
   it('lets responses be read first after a stall that ends just behind a deadline', () => {
     const { world, lateMs, add, pass } = setUp()
     add(200)

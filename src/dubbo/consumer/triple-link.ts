@@ -74,6 +74,10 @@ export class TripleLink implements Link {
   }
 
   /** Node would queue a stream above the provider's limit, and does not tell whether such a stream was sent. */
+  get requestsMax(): number {
+    return this.#streamsMax
+  }
+
   get isFull(): boolean {
     return this.#exchanges.size >= this.#streamsMax || this.#session.destroyed
   }

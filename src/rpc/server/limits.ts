@@ -2,7 +2,7 @@ import { type FenbuError, optionError, TIMER_MS_MAX, wholeNumberOption } from '.
 
 /** Limits on the resources that clients can use on a server. Calls above them are rejected before they are decoded. */
 export interface ServerLimits {
-  /** Maximum number of concurrent calls on one connection. Default 1 024. */
+  /** Maximum number of concurrent calls on one connection, including open streams. Further calls wait in the client. Default 1 024. */
   readonly maxInFlight?: number
   /** Maximum number of concurrent calls on the server. Default 10 000. */
   readonly maxInFlightTotal?: number

@@ -11,6 +11,7 @@ import type { AttemptRecord } from '../monitoring/call-trace-recorder.ts'
 import { configuredTimeoutMs } from '../policies.ts'
 import type { CallerCallbacks } from './callbacks.ts'
 import { nameOf, type Request } from './request.ts'
+import { describeSlotWait, type SlotWait } from './slot-wait.ts'
 import type { VersionSearch } from './version-search.ts'
 
 /** The call that an attempt belongs to. The attempt reports its events through this interface. */
@@ -18,6 +19,8 @@ export interface AttemptedCall {
   readonly request: Request
   /** Reader of the response stream, if there is one. */
   readonly messages: StreamReader | undefined
+  /** Converts a monotonic time to that of a clock which stands still while this process pauses. */
+  unpausedMs(nowMs: number): number
   opened(attempt: Attempt, multiplexer: Multiplexer, callId: number, handlerMicros: number): void
   streamEnded(attempt: Attempt): void
   granted(attempt: Attempt, multiplexer: Multiplexer, callId: number, bytes: number): void
@@ -58,8 +61,6 @@ export class Attempt implements ChannelCall {
   writtenAt = 0
   /** Time of the next responsiveness check, in monotonic ms. */
   checkAtMs: number
-  /** Time at which its stream was opened, in monotonic ms. */
-  openedMs: number | undefined
   /** True if the provider responded with a stream. */
   streaming = false
   /** True if the response has arrived and is being decompressed. */
@@ -82,8 +83,12 @@ export class Attempt implements ChannelCall {
   #connection: CallConnection | undefined
   #callId = 0
   #awaitsSocket = false
-  /** Start of the latency measurement. Time spent connecting does not count as the instance's latency. */
+  /** Start of the latency measurement, by `unpausedMs`. Neither connecting nor a pause of this process is the instance's latency. */
   #startMs: number
+  /** Time at which its stream was opened, in monotonic ms. */
+  #openedMs: number | undefined
+  /** Latency up to the opening of its stream, in ms. */
+  #openingMs: number | undefined
   #sending = false
   #resends = 0
   /** Start of the period in which nothing was received from the instance, in monotonic ms. */
@@ -93,6 +98,8 @@ export class Attempt implements ChannelCall {
   readonly #allowedMs: number
   /** True if this process paused during the attempt, so that the request or the PING may have left late. */
   #paused = false
+  /** Its wait for the connection's limit on calls in flight, if there was one. The times are monotonic, in ms. */
+  #slotWait: { readonly limit: string; readonly fromMs: number; untilMs?: number } | undefined
 
   constructor(
     call: AttemptedCall,
@@ -112,7 +119,7 @@ export class Attempt implements ChannelCall {
     this.names = method
     this.idempotent = idempotent
     this.#ticket = ticket
-    this.#startMs = nowMs
+    this.#startMs = call.unpausedMs(nowMs)
     this.#idleSinceMs = nowMs
     this.#timeoutMs = timeoutMs
     this.#allowedMs = call.request.deadlineMs - nowMs
@@ -183,11 +190,23 @@ export class Attempt implements ChannelCall {
     this.send(nowMs)
   }
 
+  waitsForSlot(limit: string, nowMs: number): void {
+    this.#slotWait = { limit, fromMs: this.#slotWait?.fromMs ?? nowMs }
+  }
+
+  /** Returns its wait for a slot up to now, if there was one. */
+  slotWait(nowMs: number): SlotWait | undefined {
+    if (this.#slotWait === undefined) return undefined
+    const { limit, fromMs, untilMs = nowMs } = this.#slotWait
+    return { address: this.instance.channel.name, limit, waitedMs: untilMs - fromMs }
+  }
+
   sent(connection: CallConnection, callId: number, nowMs: number): void {
+    if (this.#slotWait !== undefined) this.#slotWait.untilMs ??= nowMs
     this.#connection = connection
     this.#callId = callId
     this.mayHaveRun = true
-    if (!this.#sending) this.#startMs = nowMs
+    if (!this.#sending) this.#startMs = this.#call.unpausedMs(nowMs)
     this.record?.sent()
   }
 
@@ -314,17 +333,23 @@ export class Attempt implements ChannelCall {
     const silentMs = Math.round(nowMs - this.#idleSinceMs)
     return rpcError(
       'RPC_INSTANCE_SILENT',
-      `${nameOf(this.#call.request)}: ${this.instance.channel.name} was unresponsive for ${silentMs} ms`,
+      `${nameOf(this.#call.request)}: ${this.instance.channel.name} was unresponsive for ${silentMs} ms${describeSlotWait(this.slotWait(nowMs))}`,
       { outcome: this.written ? 'unknown' : 'not-executed' },
     )
   }
 
+  /** Records the opening of the response stream or the upload. */
+  streamOpened(nowMs: number): void {
+    this.#openedMs = nowMs
+    this.#openingMs = this.#latencyMs(nowMs)
+  }
+
   /** Time at which `establish` is due, in monotonic ms. A breaker probe must report before `probeTimeoutMs`. */
   get establishAtMs(): number {
-    if (this.openedMs === undefined || this.#established) return Number.POSITIVE_INFINITY
+    if (this.#openedMs === undefined || this.#established) return Number.POSITIVE_INFINITY
     const probeTimeoutMs =
       this.#call.request.policy.choices.breaker?.probeTimeoutMs ?? Number.POSITIVE_INFINITY
-    return this.openedMs + Math.min(ESTABLISHED_AFTER_MS, probeTimeoutMs / 2)
+    return this.#openedMs + Math.min(ESTABLISHED_AFTER_MS, probeTimeoutMs / 2)
   }
 
   /** Reports an open stream as a success, since its end may be hours away. */
@@ -349,7 +374,7 @@ export class Attempt implements ChannelCall {
 
   /** For a stream, latency ends when the stream opens: its lifetime does not measure the provider's speed. */
   #latencyMs(nowMs: number): number {
-    return (this.openedMs ?? nowMs) - this.#startMs
+    return this.#openingMs ?? Math.max(0, this.#call.unpausedMs(nowMs) - this.#startMs)
   }
 
   #report(outcome: AttemptOutcome, nowMs: number): void {

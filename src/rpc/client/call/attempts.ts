@@ -4,6 +4,7 @@ import type { Instance, InstanceMethod } from '../discovery/instance.ts'
 import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
 import { Attempt, type AttemptedCall, type WithdrawReason } from './attempt.ts'
 import { isIdempotentAt, shortenedToMs } from './request.ts'
+import type { SlotWait } from './slot-wait.ts'
 import { VersionSearch } from './version-search.ts'
 
 const NOTHING_TRIED: readonly Instance[] = []
@@ -21,6 +22,7 @@ export class Attempts {
   #parallel: readonly Attempt[] = NONE
   #tried: readonly Instance[] = NOTHING_TRIED
   #endedMayHaveRun = false
+  #slotWait: SlotWait | undefined
 
   constructor(call: AttemptedCall, recorder: CallTraceRecorder | undefined) {
     this.#call = call
@@ -50,6 +52,11 @@ export class Attempts {
   /** True if any attempt, ended or in flight, may have had an effect. The outcome of the call derives from this alone. */
   get mayHaveRun(): boolean {
     return this.#endedMayHaveRun || this.running.some(({ mayHaveRun }) => mayHaveRun)
+  }
+
+  /** The time for which all ended attempts have waited for a slot, with the connection of the last one. */
+  get slotWait(): SlotWait | undefined {
+    return this.#slotWait
   }
 
   get tried(): readonly Instance[] {
@@ -100,12 +107,28 @@ export class Attempts {
     nowMs: number,
     random: () => number,
   ): Attempt | undefined {
-    // The instance does not count as tried, because a retry may still ask it for the consumer's range.
-    const tried = this.#tried
-    this.ended(attempt, 'RPC_NO_SUCH_SERVICE', 'withdrawn', undefined, nowMs)
-    this.#tried = tried
-
+    this.#passOver(attempt, nowMs)
     return this.#beginAfter(attempt.instance, search, nowMs, random, attempt)
+  }
+
+  /**
+   * Like `redirect`, for an instance that has no version within the consumer's range. If no other instance is left to
+   * ask, it returns undefined and does not end the attempt.
+   */
+  redirectInRange(
+    attempt: Attempt,
+    search: VersionSearch,
+    nowMs: number,
+    random: () => number,
+  ): Attempt | undefined {
+    const { method, policy } = this.#call.request
+    const used = [...this.#tried, ...this.running.map(({ instance }) => instance)]
+    const instance = search.afterRange(attempt.instance, used, nowMs, random)
+    if (instance === undefined) return undefined
+
+    this.#passOver(attempt, nowMs)
+    const instanceMethod = instance.methodNamed(method, policy.choices.breaker)
+    return this.#beginAt(instance, instanceMethod, used, search.isParallel, nowMs, search, attempt)
   }
 
   /** Number of forks to start, including the first attempt. 1 if the first has already finished. */
@@ -146,6 +169,10 @@ export class Attempts {
     nowMs: number,
   ): number {
     this.#endedMayHaveRun ||= attempt.mayHaveRun
+    const wait = attempt.slotWait(nowMs)
+    if (wait !== undefined)
+      this.#slotWait = { ...wait, waitedMs: wait.waitedMs + (this.#slotWait?.waitedMs ?? 0) }
+
     const { policy, sticky } = this.#call.request
 
     // Sticky calls stay with an instance for as long as it answers, even with errors.
@@ -189,6 +216,13 @@ export class Attempts {
       attempt.withdraw(reason)
       this.ended(attempt, result, outcome, undefined, nowMs)
     }
+  }
+
+  /** Ends an attempt of a version search. Its instance does not count as tried, because a retry may ask it again. */
+  #passOver(attempt: Attempt, nowMs: number): void {
+    const tried = this.#tried
+    this.ended(attempt, 'RPC_NO_SUCH_SERVICE', 'withdrawn', undefined, nowMs)
+    this.#tried = tried
   }
 
   #beginAtLast(last: string, nowMs: number, random: () => number): Attempt | undefined {

@@ -3,15 +3,24 @@ import { rpcError } from '../../core/index.ts'
 import type { Attempt } from './attempt.ts'
 import { UNREAD_MS_MAX } from './open-stream.ts'
 import { type CalledMethod, nameOf, type Request } from './request.ts'
+import { describeSlotWait, type SlotWait } from './slot-wait.ts'
 
 /** The deadline passed without a response. `last` is the newest attempt that was in flight. */
-export function callTimedOut(request: Request, last: Attempt | undefined, mayHaveRun: boolean): FenbuError {
+export function callTimedOut(
+  request: Request,
+  last: Attempt | undefined,
+  mayHaveRun: boolean,
+  slotWait: SlotWait | undefined,
+): FenbuError {
   const where = last ? ` by ${last.instance.channel.name} in attempt ${last.attempt}` : ''
   const limit =
     request.deadlineMs === request.parent?.deadline
       ? 'within the remaining deadline of the parent call'
       : `within ${Math.round(request.timeoutMs)} ms (${request.timeoutSource})`
-  return deadlineExceeded(`${nameOf(request)} was not answered${where} ${limit}`, mayHaveRun)
+  return deadlineExceeded(
+    `${nameOf(request)} was not answered${where} ${limit}${describeSlotWait(slotWait)}`,
+    mayHaveRun,
+  )
 }
 
 /** The wait itself ran nothing. The interceptor chain corrects the outcome if it has made a call. */
@@ -34,9 +43,9 @@ export function readerStopped(request: Request | CalledMethod): FenbuError {
   return rpcError('RPC_CANCELLED', `${nameOf(request)}: the caller stopped reading`)
 }
 
-/** The error for a caller that awaits a streaming call. */
+/** The error for a caller that awaits a streaming call. RxJS does that too, because it looks for `then` first. */
 export function isAStream(request: Request | CalledMethod): FenbuError {
-  const message = `${nameOf(request)} returns a stream: use for await instead of await`
+  const message = `${nameOf(request)} returns a stream: use for await instead of await. For from() of RxJS, wrap the call: from((async function* () { yield* call })())`
   return rpcError('RPC_IS_A_STREAM', message)
 }
 

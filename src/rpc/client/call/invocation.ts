@@ -117,6 +117,10 @@ export class Invocation
     return this.#stream === undefined ? this.request.deadlineMs : this.#stream.deadlineMs
   }
 
+  unpausedMs(nowMs: number): number {
+    return this.#world.deadlines.unpausedMs(nowMs)
+  }
+
   readingStarted(): void {
     this.#reading = true
   }
@@ -264,8 +268,8 @@ export class Invocation
       return
     }
 
+    const nowMs = this.#now()
     if (!search.isExhausted && !this.#irrevocable) {
-      const nowMs = this.#now()
       assumed.refused(nowMs)
       this.#send(this.#attempts.redirect(attempt, search, nowMs, this.#world.random), nowMs)
       return
@@ -273,8 +277,16 @@ export class Invocation
 
     // The server has no matching version at all. It may be starting, and about to provide 1.0.0.
     assumed.forgetRefusal()
-    // As with any registry, a consumer that no entry of the list matches gets `RPC_NO_INSTANCE`.
+
+    // Only this instance was asked for the consumer's range, and another one may have a version within it.
     const isListed = assumed.fallback !== undefined
+    if (isListed && !this.#irrevocable) {
+      assumed.fallbackRefused(nowMs)
+      if (this.#send(this.#attempts.redirectInRange(attempt, search, nowMs, this.#world.random), nowMs))
+        return
+    }
+
+    // As with any registry, a consumer that no entry of the list matches gets `RPC_NO_INSTANCE`.
     const what = `${nameOf(this.request)}: no instance matches; ${attempt.instance.channel.name} answered: ${error.message}`
     this.#refused(attempt, isListed ? error : rpcError('RPC_NO_INSTANCE', what, { cause: error }))
   }
@@ -551,7 +563,7 @@ export class Invocation
 
     const error = isStreamOpen
       ? streamTimedOut(this.request, mayHaveRun)
-      : callTimedOut(this.request, running[0], mayHaveRun)
+      : callTimedOut(this.request, running[0], mayHaveRun, this.#attempts.slotWait)
     if (this.request.shortened) causedByCaller(error)
     this.messages?.abort(error)
     this.#giveUp(error)

@@ -34,7 +34,7 @@ export class OpenStream {
   opened(attempt: Attempt, nowMs: number): void {
     if (this.#openedMs !== undefined) return
     this.#openedMs = nowMs
-    attempt.openedMs = nowMs
+    attempt.streamOpened(nowMs)
     this.#deadlineMs = nowMs + this.#request.streamTimeoutMs
   }
 

@@ -3,17 +3,20 @@ import { type Request, shortenedToMs } from './request.ts'
 
 /**
  * Finds the instance for one attempt among addresses with an `AssumedVersion`. It passes over those that lack
- * the version, and returns to the balancer's pick if it finds no other. Their refusals are not failures, so
+ * the version, and returns to the balancer's pick if it finds no other. A consumer that has sought 1.0.0 so far
+ * then asks for its range: first that pick, and then every other instance. The refusals are not failures, so
  * they use neither a retry nor the retry budget.
  */
 export class VersionSearch {
   readonly isParallel: boolean
-  /** True once the search has returned to the balancer's pick, which is then asked for the consumer's range. */
+  /** True once the search has returned to the balancer's pick. From then on, it asks for the consumer's range. */
   isExhausted = false
   readonly #request: Request
   readonly #picked: Instance
   readonly #fits: ((member: Instance) => boolean) | undefined
   readonly #passed: Instance[] = []
+  /** The instances that have no version within the consumer's range. */
+  readonly #outOfRange: Instance[] = []
 
   constructor(
     request: Request,
@@ -37,14 +40,10 @@ export class VersionSearch {
     // a rolling deploy would get all calls.
     const hasFallback = this.#picked.assumed?.fallback !== undefined
     const othersMax = hasFallback ? policy.choices.retries : Number.POSITIVE_INFINITY
-    const leftMs = shortenedToMs(this.#request, nowMs)
     const isCandidate = (member: Instance): boolean =>
       !passed.includes(member) &&
-      !used.includes(member) &&
-      !member.health.suspected &&
       (hasFallback || !member.assumed?.isRefused(nowMs)) &&
-      member.retryAfterMs(method, nowMs, leftMs) === 0 &&
-      this.#fits?.(member) !== false
+      this.#isAvailable(member, used, nowMs)
 
     while (only === undefined && passed.length <= othersMax) {
       const other = target.choose(policy, method, nowMs, random, passed, isCandidate, routed)
@@ -55,5 +54,33 @@ export class VersionSearch {
 
     this.isExhausted = true
     return this.#picked
+  }
+
+  /** Returns the instance to ask for the consumer's range after `lacking` has refused it, if one is left. */
+  afterRange(
+    lacking: Instance,
+    used: readonly Instance[],
+    nowMs: number,
+    random: () => number,
+  ): Instance | undefined {
+    const { target, policy, method, routed, only } = this.#request
+    if (only !== undefined) return undefined
+
+    const outOfRange = this.#outOfRange
+    outOfRange.push(lacking)
+    const isCandidate = (member: Instance): boolean =>
+      !outOfRange.includes(member) &&
+      !member.assumed?.isFallbackRefused(nowMs) &&
+      this.#isAvailable(member, used, nowMs)
+    return target.choose(policy, method, nowMs, random, outOfRange, isCandidate, routed)
+  }
+
+  #isAvailable(member: Instance, used: readonly Instance[], nowMs: number): boolean {
+    return (
+      !used.includes(member) &&
+      !member.health.suspected &&
+      member.retryAfterMs(this.#request.method, nowMs, shortenedToMs(this.#request, nowMs)) === 0 &&
+      this.#fits?.(member) !== false
+    )
   }
 }

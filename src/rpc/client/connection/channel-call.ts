@@ -31,8 +31,12 @@ export interface ChannelConnection extends CallConnection {
   readonly established: boolean
   readonly acceptsCalls: boolean
   readonly inFlight: number
+  /** Names the limit on calls in flight for an error message, if the connection has reached it. */
+  readonly reachedLimit: string | undefined
   readonly load: MemoryUsage
   open(): void
+  /** Returns `service.method` for each call in flight that has a response stream or an upload. */
+  openStreams(): readonly string[]
   /** Writes a call and returns its id, or 0 if the connection must be replaced. */
   send(call: ChannelCall, method: DefinedMethod, timeoutMs: number): number
   /** Sends a ping unless one is pending. Returns true if that has been unanswered for `timeoutMs`. */
@@ -51,6 +55,10 @@ export interface ChannelCall extends WrittenCall {
   readonly metadata: Uint8Array
   /** True if an upload stream follows the arguments. */
   readonly uploads: boolean
+  /** True if the provider has responded with a stream. */
+  readonly streaming: boolean
+  /** The names that the provider is asked for. */
+  readonly names: DefinedMethod
   /** The function arguments, if any. */
   readonly callbacks: CallerCallbacks | undefined
   /** Call id on its connection. 0 until the request is written. */
@@ -61,6 +69,8 @@ export interface ChannelCall extends WrittenCall {
   readonly finished: boolean
   /** Returns the timeout to send to the provider, in ms. */
   remainingMs(nowMs: number): number
+  /** The call is queued, and the connection has reached `limit`, which is its `reachedLimit`. */
+  waitsForSlot(limit: string, nowMs: number): void
   sent(connection: CallConnection, callId: number, nowMs: number): void
   /** Follows `sent` in a protocol with a socket for each request: true while that socket connects, and then false. */
   awaitsSocket(isWaiting: boolean): void

@@ -9,6 +9,7 @@ import type { ChannelWorld } from './channel-world.ts'
 import { ClientConnection, type ConnectionOwner } from './client-connection.ts'
 import { Dialler, type DiallerOwner } from './dialler.ts'
 import type { Reached, ReachedNatively, Route } from './route.ts'
+import { StarvationWarning } from './starvation-warning.ts'
 
 export type ChannelState = 'idle' | 'connecting' | 'connected' | 'waiting'
 
@@ -23,6 +24,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
   readonly #world: ChannelWorld
   readonly #route: Route
   readonly #dialler: Dialler
+  readonly #starvation: StarvationWarning
   /** All open connections, including those that accept no new calls. */
   readonly #connections = new Set<ChannelConnection>()
   /** Queued calls, in arrival order. */
@@ -31,6 +33,8 @@ export class Channel implements ConnectionOwner, DiallerOwner {
   #current: ChannelConnection | undefined
   /** True if the newest connection is in-process. */
   #reachedInProcess = false
+  /** True if a call was queued for another reason than the limit on calls in flight, and may yet come to wait for it. */
+  #hasOtherWaiters = false
   #listings = 0
   #used = false
   #closed: FenbuError | undefined
@@ -41,6 +45,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     this.#world = world
     this.#route = route
     this.#dialler = new Dialler(route, world, this)
+    this.#starvation = new StarvationWarning(this.name)
   }
 
   get state(): ChannelState {
@@ -97,24 +102,33 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     this.#used = true
     const current = this.#current
     if (current?.acceptsCalls && this.#waiting.size === 0 && this.#write(current, call, method, nowMs)) return
+
     const { maxQueued } = this.#world.options
-    if (this.#waiting.size >= maxQueued)
+    if (this.#waiting.size >= maxQueued) {
+      this.#checkStarvation(nowMs)
+      const limit = current?.reachedLimit
+      const reason = limit === undefined ? '' : `, whose connection has reached ${limit}`
       throw rpcError(
         'RPC_QUEUE_FULL',
-        `${this.#waiting.size} calls wait for ${this.name}; maxQueued is ${maxQueued}`,
+        `${this.#waiting.size} calls wait for ${this.name}${reason}; maxQueued is ${maxQueued}`,
       )
+    }
+
     const refusal = this.#closed ?? (this.#current === undefined ? this.#dialler.skipBackoff() : undefined)
     if (refusal) {
       call.unsent(refusal, this.#closed === undefined)
       return
     }
     this.#waiting.set(call, method)
+    const limit = current?.reachedLimit
+    if (limit !== undefined) call.waitsForSlot(limit, nowMs)
+    else this.#hasOtherWaiters = true
     this.#connect()
   }
 
   /** Removes a call from the queue. */
   unqueue(call: ChannelCall): void {
-    this.#waiting.delete(call)
+    if (this.#waiting.delete(call)) this.#checkStarvation(this.#now())
   }
 
   /**
@@ -122,6 +136,8 @@ export class Channel implements ConnectionOwner, DiallerOwner {
    */
   keepAlive(nowMs: number): void {
     this.#switchToInProcess()
+    if (this.#waiting.size > 0) this.#checkStarvation(nowMs)
+
     const { keepaliveMs, keepaliveTimeoutMs } = this.#world.options
     for (const connection of this.#connections) {
       const suspected = connection === this.#current && this.health.suspected
@@ -210,10 +226,11 @@ export class Channel implements ConnectionOwner, DiallerOwner {
   onCapacity(connection: ChannelConnection): void {
     if (this.#waiting.size === 0) return
     for (const [call, method] of this.#waiting) {
-      if (connection !== this.#current || !connection.acceptsCalls) return
+      if (connection !== this.#current || !connection.acceptsCalls) break
       this.#waiting.delete(call)
       this.#writeWaiting(connection, call, method)
     }
+    if (this.#hasOtherWaiters) this.#reportLimit()
   }
 
   onGoAway(connection: ChannelConnection, refused: readonly ChannelCall[]): void {
@@ -243,6 +260,20 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     }
     this.#failLostCalls(reason, lost)
     if (this.#connections.size === 0) this.#onEmpty?.()
+  }
+
+  /** Tells the queued calls that they now wait for the limit on calls in flight, if the connection has reached it. */
+  #reportLimit(): void {
+    const limit = this.#current?.reachedLimit
+    if (limit === undefined) return
+
+    this.#hasOtherWaiters = false
+    const nowMs = this.#now()
+    for (const call of this.#waiting.keys()) call.waitsForSlot(limit, nowMs)
+  }
+
+  #checkStarvation(nowMs: number): void {
+    if (this.#current?.reachedLimit !== undefined) this.#starvation.check(this.#current, nowMs)
   }
 
   #failed(): void {

@@ -115,6 +115,16 @@ export class ClientConnection implements ChannelConnection, ConnectionHandler, H
     return this.#calls.size
   }
 
+  get reachedLimit(): string | undefined {
+    if (!this.#calls.full) return undefined
+    return `the provider's maxInFlight of ${this.#calls.size} calls and open streams`
+  }
+
+  openStreams(): readonly string[] {
+    const streams = this.#calls.all().filter(({ streaming, uploads }) => streaming || uploads)
+    return streams.map(({ names }) => `${names.service}.${names.method}`)
+  }
+
   get load(): MemoryUsage {
     return this.#multiplexer?.load ?? NO_USAGE
   }

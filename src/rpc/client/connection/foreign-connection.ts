@@ -51,6 +51,18 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
     return this.#calls.size
   }
 
+  get reachedLimit(): string | undefined {
+    const { size } = this.#calls
+    if (size >= IN_FLIGHT_MAX) return `the client's fixed limit of ${size} calls`
+    const isAtPeerLimit = size > 0 && size >= (this.#link?.requestsMax ?? Number.POSITIVE_INFINITY)
+    return isAtPeerLimit ? `the provider's limit of ${size} calls (maxInFlight, if it runs fenbu)` : undefined
+  }
+
+  /** The foreign protocols have no streams. */
+  openStreams(): readonly string[] {
+    return []
+  }
+
   open(): void {
     runDetached(() => {
       this.#connectTimer = this.#limitConnect((reason) => this.closed(new Error(reason)))

@@ -31,6 +31,8 @@ export interface Link {
    * to another instance. It is asked again after each reply, and after `drained`.
    */
   readonly isFull: boolean
+  /** The peer's limit on concurrent requests, if the protocol announces one. */
+  readonly requestsMax?: number
   /** Sends a request, and returns a function that cancels it. Never replies synchronously. Throws a `FenbuError`. */
   send(request: LinkRequest, reply: LinkReply): () => void
   /** Sends a heartbeat, whose reply the link reports as `received`. */

@@ -14,6 +14,8 @@ export class AssumedVersion {
   readonly #channel: Channel
   #refusedOn: object | undefined
   #refusedUntilMs = 0
+  #fallbackRefusedOn: object | undefined
+  #fallbackRefusedUntilMs = 0
 
   constructor(channel: Channel, fallback: string | undefined) {
     this.#channel = channel
@@ -37,5 +39,15 @@ export class AssumedVersion {
 
   forgetRefusal(): void {
     this.#refusedUntilMs = 0
+  }
+
+  /** True if the server of the current connection has just refused the `fallback` range. */
+  isFallbackRefused(nowMs: number): boolean {
+    return nowMs < this.#fallbackRefusedUntilMs && this.#fallbackRefusedOn === this.#channel.connection
+  }
+
+  fallbackRefused(nowMs: number): void {
+    this.#fallbackRefusedOn = this.#channel.connection
+    this.#fallbackRefusedUntilMs = this.#fallbackRefusedOn === undefined ? 0 : nowMs + REFUSAL_MS
   }
 }

@@ -58,6 +58,11 @@ export class ClientCalls<Call extends WrittenCall> {
     return this.#pending.get(callId)
   }
 
+  /** Returns all pending calls. */
+  all(): Call[] {
+    return this.#pending.entries().map(([, call]) => call)
+  }
+
   /** Removes and returns a call. Returns undefined if it is already settled. */
   settle(callId: number): Call | undefined {
     const call = this.#pending.get(callId)

@@ -233,7 +233,8 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   RPC_IS_A_STREAM: {
     outcome: 'executed',
     meaning: 'The caller awaited a call whose method returns a stream.',
-    remedy: 'Use for await instead of await; the same call can still be iterated.',
+    remedy:
+      'Use for await instead of await; the same call can still be iterated. RxJS takes a call for a promise, so pass its from() an async generator that yields the messages of the call.',
   },
   RPC_STREAM_STALLED: {
     outcome: 'executed',
