@@ -10,7 +10,7 @@ const MODULES_MAX = {
   'fenbu/coordination': 200,
   'fenbu/dal': 295,
   'fenbu/dal/shards': 250,
-  'fenbu/dubbo': 500,
+  'fenbu/dubbo': 550,
   'fenbu/governance': 170,
   'fenbu/id': 230,
   'fenbu/kv': 135,

@@ -45,6 +45,7 @@ const REPEATING_TIMERS = {
     'rpc/deadline-timer.ts',
     'server/storage/group-commit.ts',
   ],
+  'a measurement of how late the timer itself fires': ['governance/guard/process-pauses.ts'],
   'a trigger of checks that have their own deadlines, which runs only under load': [
     'dal/runtime/source-connections.ts',
   ],
@@ -71,6 +72,9 @@ const PLATFORM_TIMERS = {
   'implementations of Timers; those of a guard follow the fake timers of an application': [
     'platform/host/world.ts',
     'governance/guard/guard-world.ts',
+  ],
+  'a measurement of real pauses, which must not follow the fake timers of an application': [
+    'governance/guard/process-pauses.ts',
   ],
   'delays that time nothing out, in modules that may not import host': [
     'platform/telemetry/log-rate.ts',

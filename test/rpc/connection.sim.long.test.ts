@@ -70,8 +70,10 @@ async function ran(seed: number): Promise<ReadonlySet<string>> {
   const run = new Simulation(seed)
   const [warn, traces] = [process.emitWarning, Error.stackTraceLimit]
   const note = (problem: unknown): void => void run.problems.push(problem)
-  // A bug of ours that one connection has survived. A closing that cuts off a call warns on purpose.
-  process.emitWarning = (warning, options) => options?.type === 'FenbuDrain' || note(warning)
+  // A bug of ours that one connection has survived. A closing that cuts off a call warns on purpose, and so
+  // does a call that waits behind streams.
+  process.emitWarning = (warning, options) =>
+    ['FenbuDrain', 'FenbuStreams'].includes(options?.type) || note(warning)
   process.on('unhandledRejection', note)
   // Thousands of errors are created. Their stacks are needed only when a run is repeated.
   if (GIVEN === undefined) Error.stackTraceLimit = 0
