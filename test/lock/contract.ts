@@ -423,6 +423,26 @@ export function describeLocks(
     })
 
     if (oneAddress)
+      it('grants the first lock after a stall, in which its lease has ended and its connections were closed', async () => {
+        const relay = await startRelay(server.url)
+        let stalledMs = 0
+        const clock = { monotonicMs: () => performance.now(), wallMs: () => Date.now() + stalledMs }
+        const locks = new QueueLocks(openEngine(relay.url, undefined), LOCK_DEFAULTS, {
+          ...NODE_WORLD,
+          clock,
+        })
+        // On ZooKeeper, this client keeps their shared connection open, as the other modules of an application do.
+        const other = connect(relay.url)
+        onTestFinished(() => Promise.all([locks.close(), other.close()]).then(relay.close))
+        await other.ready()
+        await (await locks.lock(name())).close()
+
+        relay.dropConnections()
+        stalledMs = 60_000
+        expect((await locks.lock(name())).isHeld()).toBe(true)
+      })
+
+    if (oneAddress)
       it('releases lost leases of every kind without waiting for an unreachable engine', async () => {
         const relay = await startRelay(server.url)
         let suspendedMs = 0

@@ -3,6 +3,7 @@ import { seededRandom, VirtualTime } from '../../sim/simulator/index.ts'
 import type { Lease } from '../../src/lock/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
+import { WATCHERS_MAX } from '../../src/lock/session/local-waiters.ts'
 import { SimulatedEngine } from './simulated-engine.ts'
 import { SimulatedProcess } from './simulated-process.ts'
 
@@ -51,7 +52,36 @@ describe('a hand-over', () => {
     await passing(first.close())
     for (const next of waiting) await passing(next.then((lease) => lease.close()))
     // One release and one read of the queue each, and the few periodic re-checks that fall into this time.
-    expect(engine.requests - before).toBeLessThan(1 + 100 * 2 + 10)
+    // A parked waiter has yet to read its queue and to set its watch.
+    expect(engine.requests - before).toBeLessThan(1 + 100 * 2 + 10 + (100 - WATCHERS_MAX) * 2)
+  })
+
+  it('is awaited by 500 waiters of a client with no more requests than by one', async () => {
+    const requests = []
+    for (const waiters of [1, 500]) {
+      const { engine, locks, passing } = simulated()
+      const sleep = (ms) => passing(new Promise((resolve) => engine.time.after(ms, resolve)))
+      await passing(locks.lock('a'))
+      for (let at = 0; at < waiters; at++) void locks.lock('a')
+      await sleep(60_000)
+      const before = engine.requests
+      await sleep(60_000)
+      requests.push(engine.requests - before)
+    }
+    expect(requests[1]).toBeLessThanOrEqual(requests[0] + 1)
+  })
+
+  it('reaches each of 40 waiters in turn, although all notifications are lost', async () => {
+    const { engine, locks, passing } = simulated()
+    engine.watch = () => {}
+    const order = []
+    const work = async (_, at) => {
+      const lease = await locks.lock('a')
+      order.push(at)
+      await lease.close()
+    }
+    await passing(Promise.all(Array.from({ length: 40 }, work)))
+    expect(order).toEqual(Array.from({ length: 40 }, (_, at) => at))
   })
 
   it('happens without a notification, within a quarter of the time waited and at most 5 s', async () => {
@@ -117,4 +147,20 @@ it('a waiter that times out waits for the removal of its entry, but for at most 
   })
   await timeOut()
   expect(engine.time.nowMs - startedMs).toBeCloseTo(600, -2)
+})
+
+it('a try-lock retries through an outage for its ttlMs, unless its signal aborts', async () => {
+  const { engine, locks, passing } = simulated()
+  const options = { timeoutMs: 0, ttlMs: 30_000 }
+  await passing((await passing(locks.lock('a', options))).close())
+  engine.fault = () => 'request lost'
+
+  const startedMs = engine.time.nowMs
+  const bound = new AbortController()
+  engine.time.after(2_000, () => bound.abort(new Error('no longer')))
+  const unbounded = locks.lock('b', options).catch((error) => error.code)
+  await expect(passing(locks.lock('a', { ...options, signal: bound.signal }))).rejects.toThrow('no longer')
+  expect(engine.time.nowMs - startedMs).toBe(2_000)
+  expect(await passing(unbounded)).toBe('LOCK_UNREACHABLE')
+  expect(engine.time.nowMs - startedMs).toBeGreaterThan(25_000)
 })

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { entryOf, statusOf } from '../../src/lock/core/index.ts'
 import { Compactions } from '../../src/lock/engines/mysql/compactions.ts'
 import { replay, stateLine } from '../../src/lock/engines/mysql/journal.ts'
+import { JournalPrefix } from '../../src/lock/engines/mysql/journal-prefixes.ts'
 import { effort, firstSeed } from '../effort.ts'
 
 const RUNS = { seed: firstSeed, numRuns: 800 * effort }
@@ -54,6 +55,23 @@ describe('the journal of a queue', () => {
       const whole = stateAfter(lines)
       for (let at = 0; at <= lines.length; at++)
         expect(replay(stateLine(stateAfter(lines.slice(0, at))) + textOf(lines.slice(at)))).toEqual(whole)
+    })
+  })
+
+  it('has the same state and digest if it is read in two parts', () => {
+    always((lines) => {
+      const whole = new JournalPrefix(textOf(lines))
+      for (let at = 0; at <= lines.length; at++) {
+        const continued = new JournalPrefix(
+          textOf(lines.slice(at)),
+          new JournalPrefix(textOf(lines.slice(0, at))),
+        )
+        expect([continued.bytes, continued.state, continued.digest()]).toEqual([
+          whole.bytes,
+          whole.state,
+          whole.digest(),
+        ])
+      }
     })
   })
 
@@ -132,7 +150,7 @@ it('journals stay short if a process writes more queues in turn than it keeps co
     for (const [queue, journal] of journals.entries()) {
       const { bytes, state } = compactions.take(String(queue))
       journals[queue] = state + journal.slice(bytes) + line
-      compactions.plan(String(queue), journals[queue], { token: 0, entries: [] })
+      compactions.plan(String(queue), new JournalPrefix(journals[queue]))
     }
   expect(Math.max(...journals.map(({ length }) => length))).toBeLessThan(20 * line.length)
 })

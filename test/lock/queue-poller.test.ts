@@ -12,10 +12,10 @@ function polling(ids) {
   const read = async (queue) => {
     readsMs.push(time.nowMs)
     if (state.isDown) throw new Error('no answer')
-    poller.observe(queue, state.entries)
+    poller.observe(queue, state.entries, poller.firstWaiter(queue))
   }
   const world = { clock: { monotonicMs: () => time.nowMs }, timers: time }
-  const poller = new QueuePoller({ read, isOwn: ({ id }) => id.startsWith('own') }, world)
+  const poller = new QueuePoller({ poll: read, isOwn: ({ id }) => id.startsWith('own') }, world)
 
   const woken = []
   const wait = (id, queue = 'sku', signal = undefined, deadlineMs = Infinity) =>
@@ -99,4 +99,14 @@ it('polls again after a failure, and wakes a waiter whose entry is gone', async 
   state.isDown = false
   await pass(500)
   expect(woken).toEqual(['own'])
+})
+
+it('takes only its first waiter for gone if an excerpt lacks it, and polls a long queue less often', async () => {
+  const { state, readsMs, woken, wait, pass } = polling([])
+  const at = (id, position) => ({ ...entry(id), position })
+  state.entries = [at('holder', 0), at('own2', 20), at('last', 1_999)]
+  for (const id of ['own1', 'own2', 'own3']) void wait(id)
+  await pass(300)
+  expect(woken).toEqual(['own1'])
+  expect(readsMs).toEqual([2, 12, 212])
 })

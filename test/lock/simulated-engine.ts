@@ -161,6 +161,10 @@ class SimulatedSession implements NotifyingSession {
     return this.#ask(() => this.#engine.list(queue))
   }
 
+  async viewOf(queue: string) {
+    return { entries: await this.list(queue) }
+  }
+
   async waitFor(
     queue: string,
     entries: readonly QueueEntry[],

@@ -1,18 +1,11 @@
-import {
-  abortable,
-  awaitUndo,
-  isFenbuError,
-  LinkedSignal,
-  shownError,
-  sleep,
-} from '../../platform/base/index.ts'
+import { awaitUndo, isFenbuError, LinkedSignal, shownError, sleep } from '../../platform/base/index.ts'
 import { type EntryStatus, lockError, type QueueEntry, refusesTryLock, statusOf } from '../core/index.ts'
 import type { Expiry } from '../session/expiry.ts'
 import type { KeepAliveSession } from '../session/keep-alive-session.ts'
-import type { Enqueued, NotifyingSession } from '../session/lock-session.ts'
+import type { Enqueued } from '../session/lock-session.ts'
 import { type LockWorld, momentOf } from '../world.ts'
-import { Recheck } from './recheck.ts'
 import type { WaitLimit } from './wait-limit.ts'
+import { watchForTurn } from './watch-for-turn.ts'
 
 const RETRY_MS = 50
 
@@ -70,7 +63,7 @@ export async function acquire(
 
   try {
     const { entries } = queued
-    if (statusOf(entries, entry.id).state !== 'held') {
+    if (entries === undefined || statusOf(entries, entry.id).state !== 'held') {
       waitLimit.queued = true
       request.onQueued?.()
       await wait(session, request, queued, waitLimit, world)
@@ -100,20 +93,23 @@ async function enqueue(
   world: LockWorld,
 ): Promise<Queued | Refused | undefined> {
   const { what, queue, entry } = request
-  const options = { caller: waitLimit.cancellation, isTry: waitLimit.timeoutMs === 0 }
+  const isTry = waitLimit.timeoutMs === 0
+  const isParked = isTry ? undefined : (): boolean => session.waiters.isFull(queue, entry)
+  const options = { caller: waitLimit.cancellation, isTry, isParked }
   const sentAt = momentOf(world)
   for (;;) {
     try {
       const enqueued = await session.engine.enqueue(queue, entry, options)
-      if (options.isTry && refusesTryLock(enqueued.entries, entry))
-        return { refusal: refusalOf(request, statusOf([...enqueued.entries, entry], entry.id)) }
+      const { entries, entriesAhead, position, token } = enqueued
+      if (isTry && entries !== undefined && refusesTryLock(entries, entry))
+        return { refusal: refusalOf(request, statusOf([...entries, entry], entry.id)) }
 
       const expiry = await session.keep(queue, entry, sentAt, enqueued)
-      return expiry && { entries: enqueued.entries, token: enqueued.token, expiry }
+      return expiry && { entries, entriesAhead, position, token, expiry }
     } catch (cause) {
       if (!session.alive) throw session.expiry.end
       if (isFenbuError(cause, 'LOCK_TABLE_UNUSABLE')) throw cause
-      const isOverdue = options.isTry && world.clock.monotonicMs() > sentAt.monotonicMs + session.engine.ttlMs
+      const isOverdue = isTry && world.clock.monotonicMs() > sentAt.monotonicMs + session.engine.ttlMs
       if (!isFenbuError(cause) || cause.outcome !== 'unknown' || isOverdue)
         throw lockError(
           'LOCK_UNREACHABLE',
@@ -128,25 +124,26 @@ async function enqueue(
 
 /** Resolves once the entry is granted. */
 async function wait(
-  { engine }: KeepAliveSession,
+  { engine, waiters }: KeepAliveSession,
   request: AcquireRequest,
-  { entries, expiry }: Queued,
+  queued: Queued,
   waitLimit: WaitLimit,
   world: LockWorld,
 ): Promise<void> {
   const { queue, entry } = request
+  const { entries, expiry } = queued
   const ended = new LinkedSignal([waitLimit.cancellation.signal])
   const unsubscribe = expiry.onEnd((reason) => ended.abort(reason))
   const { signal } = ended
   // While the engine reconnects, no socket keeps the process alive.
   const stopKeepAlive = world.keepAlive()
   try {
-    let status = statusOf(entries, entry.id)
-    if (status.state === 'waiting' && waitLimit.timeoutMs !== 0) {
+    let status = entries && statusOf(entries, entry.id)
+    if (status === undefined || (status.state === 'waiting' && waitLimit.timeoutMs !== 0)) {
       const turn =
         'waitForTurn' in engine
           ? engine.waitForTurn(queue, entry, signal, waitLimit.deadlineMs)
-          : watchForTurn(engine, request, entries, signal, world)
+          : watchForTurn({ engine, waiters, queue, entry, signal, world }, queued)
       status = statusOf(await turn, entry.id)
     }
 
@@ -156,31 +153,6 @@ async function wait(
     stopKeepAlive()
     unsubscribe()
     ended.unlink()
-  }
-}
-
-/** Reads the queue after each notification, and returns it once the entry no longer waits in it. */
-async function watchForTurn(
-  engine: NotifyingSession,
-  { queue, entry }: AcquireRequest,
-  initial: readonly QueueEntry[],
-  signal: AbortSignal,
-  world: LockWorld,
-): Promise<readonly QueueEntry[]> {
-  const recheck = new Recheck(engine, queue, world)
-  let entries = initial
-  try {
-    for (;;) {
-      signal.throwIfAborted()
-      const status = statusOf(entries, entry.id)
-      if (status.state !== 'waiting') return entries
-
-      const entriesAhead = entries.findIndex(({ id }) => id === entry.id)
-      await recheck.due(status, entriesAhead, signal)
-      entries = await retryRead(signal, world, () => abortable(engine.list(queue), signal))
-    }
-  } finally {
-    recheck.close()
   }
 }
 
@@ -194,21 +166,4 @@ function refusalOf({ what, entry }: AcquireRequest, status: EntryStatus): Error 
       `${what}: permits is ${entry.permits}, but the semaphore is in use with ${status.permits}; use that number, or another name`,
     )
   return lockError('LOCK_TIMEOUT', `${what} is already held`)
-}
-
-/** Retries a read until it succeeds, the caller stops waiting or the entry expires. */
-async function retryRead<Answer>(
-  signal: AbortSignal,
-  world: LockWorld,
-  read: () => Promise<Answer>,
-): Promise<Answer> {
-  for (;;) {
-    signal.throwIfAborted()
-    try {
-      return await read()
-    } catch {
-      signal.throwIfAborted()
-      await sleep(world.timers, RETRY_MS)
-    }
-  }
 }

@@ -13,12 +13,14 @@ type Waiting = Extract<EntryStatus, { readonly state: 'waiting' }>
 
 /**
  * Decides when a waiter reads its queue again: when the engine notifies it, and periodically. A notification is only a hint,
- * because a dead connection or a failover can lose it.
+ * because a dead connection or a failover can lose it. Among the waiters of a session only the first reads periodically, since
+ * the others cannot be granted before it.
  */
 export class Recheck {
   readonly #session: NotifyingSession
   readonly #queue: string
   readonly #world: LockWorld
+  readonly #isFirst: () => boolean
   /** The watch is kept across periodic re-checks, as long as the waiter waits for the same entries. */
   #watch: { readonly target: string; readonly end: AbortController } | undefined
   #changedAtMs = 0
@@ -26,7 +28,8 @@ export class Recheck {
   #isNotified = false
   #wake = (): void => {}
 
-  constructor(session: NotifyingSession, queue: string, world: LockWorld) {
+  constructor(session: NotifyingSession, queue: string, world: LockWorld, isFirst: () => boolean) {
+    this.#isFirst = isFirst
     this.#session = session
     this.#queue = queue
     this.#world = world
@@ -39,12 +42,13 @@ export class Recheck {
     if (target !== this.#lastTarget) this.#changedAtMs = nowMs
     this.#lastTarget = target
     if (target !== this.#watch?.target) this.#startWatch(target, waiting)
-    if (!this.#isNotified) {
+    while (!this.#isNotified) {
       const intervalMs = Math.max(
         RECHECK_MS_PER_ENTRY * (entriesAhead - waiting.behind.length + 1),
-        RECHECK_SHARE_OF_WAIT * (nowMs - this.#changedAtMs),
+        RECHECK_SHARE_OF_WAIT * (this.#world.clock.monotonicMs() - this.#changedAtMs),
       )
       await this.#sleep(Math.ceil(Math.min(intervalMs, RECHECK_MS_MAX)), signal)
+      if (this.#watch === undefined || this.#isFirst()) break
     }
     if (this.#isNotified) this.close()
   }

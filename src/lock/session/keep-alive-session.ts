@@ -5,6 +5,7 @@ import type { Moment, QueueEntry } from '../core/index.ts'
 import { type LockWorld, momentOf, taskWorldOf } from '../world.ts'
 import { EntryRenewals } from './entry-renewals.ts'
 import { Expiry } from './expiry.ts'
+import { LocalWaiters } from './local-waiters.ts'
 import type { Enqueued, LockSession } from './lock-session.ts'
 import { PendingRemovals } from './pending-removals.ts'
 
@@ -21,6 +22,8 @@ const RETRY_WINDOW_TTLS = 3
 export class KeepAliveSession {
   readonly engine: LockSession
   readonly expiry: Expiry
+  /** Empty if the engine reads the queues on behalf of its waiters. */
+  readonly waiters: LocalWaiters = new LocalWaiters()
   readonly #world: LockWorld
   readonly #onAnswer: () => void
   readonly #renewal: BackgroundTask

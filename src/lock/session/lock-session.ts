@@ -19,10 +19,25 @@ export interface LockDriver {
   close(): Promise<void>
 }
 
-/** Result of `enqueue`. */
-export interface Enqueued {
-  /** The queue in FIFO order, including the new entry unless a try-lock was refused. */
+/**
+ * The entries of a queue that decide the status of one entry, in FIFO order. They include that entry if it is in the queue, and
+ * `statusOf` grants it only if the whole queue does.
+ */
+export interface QueueView {
   readonly entries: readonly QueueEntry[]
+  /** Present if `entries` may not be the whole queue: the number of entries ahead of that one, or an upper bound of it. */
+  readonly entriesAhead?: number | undefined
+}
+
+/** Result of `enqueue`. */
+export interface Enqueued extends Omit<QueueView, 'entries'> {
+  /**
+   * The view of the new entry, or the entries that refuse a try-lock. An entry comes last in it only if it is the last of the
+   * queue. Undefined if the engine has read nothing because of `isParked`.
+   */
+  readonly entries: readonly QueueEntry[] | undefined
+  /** A number that rises along the queue. Needed only from an engine that notifies waiters and has no tokens. */
+  readonly position?: number | undefined
   /** Higher than the token of every earlier entry of this queue; undefined if the engine cannot guarantee that. */
   readonly token: bigint | undefined
   /**
@@ -46,6 +61,8 @@ export interface EnqueueOptions {
    * the queue first, so it still adds the entry of a try-lock that loses a race for a free lock.
    */
   readonly isTry?: boolean
+  /** True if the entry would now be parked behind other waiters of this session. The engine then need not read the queue. */
+  readonly isParked?: (() => boolean) | undefined
 }
 
 /** An entry of this process, whose enqueue is confirmed. */
@@ -69,7 +86,12 @@ export type LockSession = NotifyingSession | PollingSession
 /** A session whose engine notifies each waiter, which then reads its queue. */
 export interface NotifyingSession extends BaseSession {
   /**
-   * Resolves once the event has happened to one of the entries, which must come from this session's `list` or
+   * Reads the view of an entry whose enqueue is confirmed. It is as new as the result of `list`, but its size does not grow with
+   * the queue. An engine that must read the whole queue shares that read among concurrent calls.
+   */
+  viewOf(queue: string, entry: QueueEntry, signal: AbortSignal): Promise<QueueView>
+  /**
+   * Resolves once the event has happened to one of the entries, which must come from this session's `viewOf` or
    * `enqueue`; also if it happened before the call. May resolve early, or never if the notification is lost. Rejects
    * with the signal's reason.
    */

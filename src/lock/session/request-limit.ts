@@ -36,6 +36,12 @@ export function withRequestLimit(session: LockSession, world: LockWorld): LockSe
     },
     enqueue: (...args) => limited(() => session.enqueue(...args)),
     list: (...args) => limited(() => session.list(...args)),
+    viewOf: (queue, entry, signal) =>
+      limited(() => {
+        // The reads of a burst of waiters that have given up would delay the removal of their entries.
+        signal.throwIfAborted()
+        return session.viewOf(queue, entry, signal)
+      }),
     markGranted: (queue, entry) => limited(() => session.markGranted(queue, entry)),
     dequeue: (queue, entry) => limited(() => session.dequeue(queue, entry)),
     waitFor: (...args) => session.waitFor(...args),

@@ -3,11 +3,15 @@ import { invalidOption, isFenbuError, shownError } from '../../platform/base/ind
 import { lockError } from '../core/index.ts'
 import { type LockWorld, momentOf } from '../world.ts'
 import { KeepAliveSession } from './keep-alive-session.ts'
-import type { LockEngine, LockSession } from './lock-session.ts'
+import type { LockEngine } from './lock-session.ts'
 import { withRequestLimit } from './request-limit.ts'
 
 /** Each session costs renewals, and on some engines a connection. */
 const TTLS_MAX = 16
+/** After a stall, one attempt can find the connection closed, and the next one the session of a shared connection expired. */
+const OPEN_ATTEMPTS_MAX = 3
+/** The errors with which a shared ZooKeeper connection reports that it has ended, or that its session has. */
+const INTERRUPTIONS = ['COORDINATION_CONNECTION_LOSS', 'COORDINATION_SESSION_EXPIRED', 'LOCK_LOST']
 
 /** The sessions of one process with an engine: one per `ttlMs`, replaced when it expires. */
 export class SessionPool {
@@ -55,7 +59,7 @@ export class SessionPool {
     void former?.close()
     this.#opened.delete(ttlMs)
     // The timers of the session outlive the request that needs it first.
-    const opening = runDetached(() => this.#open(ttlMs))
+    const opening = runDetached(() => this.#open(ttlMs, former !== undefined))
     this.#byTtl.set(ttlMs, opening)
     opening.catch(() => {
       if (this.#byTtl.get(ttlMs) === opening) this.#byTtl.delete(ttlMs)
@@ -63,10 +67,35 @@ export class SessionPool {
     return opening
   }
 
-  async #open(ttlMs: number): Promise<KeepAliveSession> {
-    let session: LockSession | undefined
+  /**
+   * A process that has stalled learns only from its next request that the engine has closed its connection meanwhile. That says
+   * nothing about the engine, so the attempt is repeated.
+   */
+  async #open(ttlMs: number, isReplacement: boolean): Promise<KeepAliveSession> {
+    const { clock } = this.#world
+    const giveUpMs = clock.monotonicMs() + ttlMs
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#openOnce(ttlMs)
+      } catch (cause) {
+        if (isFenbuError(cause, 'LOCK_TABLE_UNUSABLE') || isFenbuError(cause, 'ENGINE_TABLE_MISSING'))
+          throw cause
+
+        const wasInterrupted =
+          isFenbuError(cause) &&
+          (INTERRUPTIONS.includes(cause.code) || (isReplacement && cause.outcome === 'unknown'))
+        const mayRepeat = attempt < OPEN_ATTEMPTS_MAX && clock.monotonicMs() < giveUpMs && !this.#closed
+        if (wasInterrupted && mayRepeat) continue
+
+        const message = `cannot open a session with ${this.#engine.url}: ${shownError(cause)}`
+        throw lockError('LOCK_UNREACHABLE', message, { cause })
+      }
+    }
+  }
+
+  async #openOnce(ttlMs: number): Promise<KeepAliveSession> {
+    const session = await this.#engine.open(ttlMs)
     try {
-      session = await this.#engine.open(ttlMs)
       // Validity starts at a renewal: opening takes several round trips, which can use up most of a short TTL.
       const sentAt = momentOf(this.#world)
       await session.renew()
@@ -78,12 +107,9 @@ export class SessionPool {
       )
       this.#opened.set(ttlMs, opened)
       return opened
-    } catch (cause) {
-      await session?.close()
-      if (isFenbuError(cause, 'LOCK_TABLE_UNUSABLE') || isFenbuError(cause, 'ENGINE_TABLE_MISSING'))
-        throw cause
-      const message = `cannot open a session with ${this.#engine.url}: ${shownError(cause)}`
-      throw lockError('LOCK_UNREACHABLE', message, { cause })
+    } catch (error) {
+      await session.close()
+      throw error
     }
   }
 }

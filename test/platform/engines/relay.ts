@@ -12,6 +12,7 @@ export async function startRelay(url: string) {
   let refusesNew = false
   let bytesPerSecond = Number.POSITIVE_INFINITY
   let lostReplies = 0
+  let repliedBytes = 0
   const server = createServer((near) => {
     if (refusesNew) return void near.destroy()
     const far = connect(target, '127.0.0.1')
@@ -20,6 +21,7 @@ export async function startRelay(url: string) {
     /** Settles when the bytes that are delayed have been sent. */
     let delayed: Promise<void> | undefined
     const reply = (bytes: Buffer) => {
+      repliedBytes += bytes.length
       if (--link.repliesLeft === 0) {
         lostReplies++
         for (const socket of link.sockets) socket.destroy()
@@ -78,6 +80,8 @@ export async function startRelay(url: string) {
       for (const link of links) link.repliesLeft = nth
     },
     lostReplies: () => lostReplies,
+    /** The bytes that the engine has sent on all connections. */
+    repliedBytes: () => repliedBytes,
     /** Limits the rate at which each connection delivers large replies. */
     throttle(rate: number) {
       bytesPerSecond = rate

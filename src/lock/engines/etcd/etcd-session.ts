@@ -6,8 +6,9 @@ import {
   type RecordStore,
   refusesTryLock,
 } from '../../core/index.ts'
-import type { Enqueued, EnqueueOptions, NotifyingSession } from '../../session/lock-session.ts'
+import type { Enqueued, EnqueueOptions, NotifyingSession, QueueView } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
+import { SharedReads } from '../shared-reads.ts'
 import { EtcdRecords } from './etcd-records.ts'
 import {
   base64,
@@ -19,6 +20,7 @@ import {
   rangeOf,
   type StoredEntry,
   type TransactionReply,
+  tailRangeOf,
 } from './requests.ts'
 
 /** Reply of `lease/grant`; the TTL is in seconds. */
@@ -37,8 +39,9 @@ export class EtcdLockSession implements NotifyingSession {
   readonly #engine: EtcdEngine
   readonly #lease: string
   readonly #timeoutMs: number
-  /** Ids of the entries whose enqueue was confirmed. */
-  readonly #own = new Set<string>()
+  /** The token of each entry whose enqueue was confirmed, by id. */
+  readonly #own = new Map<string, bigint | undefined>()
+  readonly #wholeQueues = new SharedReads((queue) => this.list(queue))
   #ended: (reason: Error) => void = () => {}
 
   constructor(engine: EtcdEngine, lease: GrantedLease, tokenDomain: string) {
@@ -50,17 +53,30 @@ export class EtcdLockSession implements NotifyingSession {
     this.tokenDomain = tokenDomain
   }
 
-  async enqueue(queue: string, entry: QueueEntry, { isTry }: EnqueueOptions = {}): Promise<Enqueued> {
+  async enqueue(
+    queue: string,
+    entry: QueueEntry,
+    { isTry, isParked }: EnqueueOptions = {},
+  ): Promise<Enqueued> {
     if (isTry) {
-      const entries = await this.list(queue)
+      const { entries } = await this.#readView(queue, entry, undefined)
       if (refusesTryLock(entries, entry)) return { entries, token: undefined }
     }
 
-    const request = enqueueRequest(queue, entry, this.#lease)
-    const { header, responses } = await this.#engine.call<TransactionReply>('kv/txn', request)
-    const entries = entriesOf(responses.at(-1)!.response_range!, header.revision)
-    this.#own.add(entry.id)
-    return { entries, token: entries.find(({ id }) => id === entry.id)?.token }
+    const tail = isParked?.() ? undefined : tailRangeOf(queue, entry)
+    const request = enqueueRequest(queue, entry, this.#lease, tail)
+    const { header, succeeded, responses } = await this.#engine.call<TransactionReply>('kv/txn', request)
+    if (!succeeded) return await this.#find(queue, entry)
+
+    const token = BigInt(header.revision)
+    this.#own.set(entry.id, token)
+    if (tail === undefined) return { entries: undefined, token }
+    const view = viewIn(responses.at(-1)!.response_range!, header.revision, entry)
+    return { ...(view ?? { entries: await this.#wholeQueues.read(queue) }), token }
+  }
+
+  viewOf(queue: string, entry: QueueEntry): Promise<QueueView> {
+    return this.#readView(queue, entry, this.#own.get(entry.id))
   }
 
   async list(queue: string): Promise<readonly StoredEntry[]> {
@@ -117,4 +133,32 @@ export class EtcdLockSession implements NotifyingSession {
   async close(): Promise<void> {
     await Promise.allSettled([this.#engine.call('lease/revoke', { ID: this.#lease })])
   }
+
+  /** Without a token, it reads the view of an entry that would be added now. */
+  async #readView(queue: string, entry: QueueEntry, token: bigint | undefined): Promise<QueueView> {
+    const range = await this.#engine.call<Range>('kv/range', tailRangeOf(queue, entry, token))
+    return viewIn(range, range.header!.revision, entry) ?? { entries: await this.#wholeQueues.read(queue) }
+  }
+
+  /** Reads the entry that an earlier attempt has added. */
+  async #find(queue: string, { id }: QueueEntry): Promise<Enqueued> {
+    const entries = await this.#wholeQueues.read(queue)
+    const token = entries.find((entry) => entry.id === id)?.token
+    this.#own.set(id, token)
+    return { entries, token }
+  }
+}
+
+/** The view of an entry in a range of `tailRangeOf`. Undefined if its status depends on the entries that the range has left out. */
+function viewIn(tail: Range, revision: string, entry: QueueEntry): QueueView | undefined {
+  const entries = entriesOf(tail, revision)
+  const ahead = entries.filter(({ id }) => id !== entry.id)
+  if (!tail.more) return { entries, entriesAhead: ahead.length }
+
+  // Only the head of a semaphore refuses an entry, and its first waiter must watch all holders.
+  const isDecided =
+    entry.kind === 'permit'
+      ? ahead.length > entry.permits! && ahead.every(({ permits }) => permits === entry.permits)
+      : ahead.some(({ kind }) => entry.kind === 'exclusive' || kind === 'exclusive')
+  return isDecided ? { entries, entriesAhead: Number(tail.count) - 1 } : undefined
 }

@@ -19,6 +19,10 @@ interface KeyValue {
 export interface Range {
   readonly header?: { readonly revision: string }
   readonly kvs?: readonly KeyValue[]
+  /** True if the request's limit has left keys out. */
+  readonly more?: boolean
+  /** The number of keys in the range, whatever the request's limit and filters. */
+  readonly count?: string
 }
 
 export interface TransactionReply {
@@ -48,6 +52,16 @@ export function rangeOf(queue: string): object {
   return { key: base64(prefix), range_end: base64(end), sort_order: 'ASCEND', sort_target: 'CREATE' }
 }
 
+/**
+ * Range request for the last entries of the queue, or the last ones up to a token. They are enough to show that an entry has to wait,
+ * and which entry it has to watch, unless those ahead of it are readers.
+ */
+export function tailRangeOf(queue: string, { permits = 1 }: QueueEntry, tokenMax?: bigint): object {
+  const upTo = tokenMax === undefined ? {} : { max_create_revision: String(tokenMax) }
+  return { ...rangeOf(queue), ...upTo, sort_order: 'DESCEND', limit: String(permits + 2) }
+}
+
+/** Returns the entries in creation order, whatever the order of the range. */
 export function entriesOf({ kvs = [] }: Range, revision: string): readonly StoredEntry[] {
   return kvs
     .filter(({ value = '' }) => text(value) !== TOMBSTONE)
@@ -62,16 +76,16 @@ export function entriesOf({ kvs = [] }: Range, revision: string): readonly Store
         listedAt: BigInt(revision),
       }
     })
+    .sort((a, b) => Number(a.token - b.token))
 }
 
-/** Creates the key if it is absent, and lists the queue in both cases. */
-export function enqueueRequest(queue: string, entry: QueueEntry, lease: string): object {
+/** Creates the key if it is absent, and then reads `range` if there is one. */
+export function enqueueRequest(queue: string, entry: QueueEntry, lease: string, range?: object): object {
   const key = base64(keyOf(queue, entry))
-  const list = { request_range: rangeOf(queue) }
+  const put = { request_put: { key, value: base64('place'), lease } }
   return {
     compare: [{ key, target: 'CREATE', result: 'EQUAL', create_revision: '0' }],
-    success: [{ request_put: { key, value: base64('place'), lease } }, list],
-    failure: [list],
+    success: range === undefined ? [put] : [put, { request_range: range }],
   }
 }
 

@@ -1,7 +1,9 @@
-import { createHash } from 'node:crypto'
-import { type QueueState, stateLine } from './journal.ts'
+import { stateLine } from './journal.ts'
+import type { JournalPrefix } from './journal-prefixes.ts'
 
-const LINES_MAX = 8
+/** The approximate size of the line of a state: its own bytes, and those of each entry. */
+const STATE_BYTES = 40
+const ENTRY_BYTES = 90
 
 /** The start of a journal, and the line that can replace it. */
 export type Compaction = { readonly bytes: number; readonly digest: string; readonly state: string }
@@ -17,14 +19,13 @@ export class Compactions {
     this.#sizeMax = sizeMax
   }
 
-  /** A long queue is not sent back with each change. A compaction must halve the journal, or save the replay of many lines. */
-  plan(queue: string, journal: string, replayed: QueueState): void {
-    const state = stateLine(replayed)
+  /** A compaction must halve the journal, because it sends the whole queue and makes each other process read that again. */
+  plan(queue: string, read: JournalPrefix): void {
+    const { bytes, state } = read
     this.#byQueue.delete(queue)
-    if (journal.length < 2 * state.length && journal.split('\n').length <= LINES_MAX) return
+    if (bytes < 2 * (STATE_BYTES + ENTRY_BYTES * state.entries.length)) return
 
-    const digest = createHash('sha256').update(journal).digest('hex')
-    this.#byQueue.set(queue, { bytes: Buffer.byteLength(journal), digest, state })
+    this.#byQueue.set(queue, { bytes, digest: read.digest(), state: stateLine(state) })
     if (this.#byQueue.size > this.#sizeMax) this.#dropSmallerHalf()
   }
 

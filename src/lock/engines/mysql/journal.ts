@@ -13,16 +13,20 @@ export interface QueueState {
 /** A change, with the start of its statement in microseconds since 1970. */
 type ChangeLine = readonly [atUs: number, change: RowChange]
 
-const EMPTY: QueueState = { token: 0, entries: [] }
+export const EMPTY: QueueState = { token: 0, entries: [] }
 
-/** The result depends only on the text, so all processes agree on each grant, refusal and token. */
-export function replay(journal: string): QueueState {
-  let state = EMPTY
+/**
+ * The state after some whole lines, which continue a journal in the state `start`. The result depends only on the text, so all
+ * processes agree on each grant, refusal and token.
+ */
+export function replay(journal: string, start: QueueState = EMPTY): QueueState {
+  let queue = new ReplayedQueue(start)
   for (const text of journal.split('\n').slice(0, -1)) {
     const line: QueueState | ChangeLine = JSON.parse(text)
-    state = 'token' in line ? line : changed(state, ...line)
+    if ('token' in line) queue = new ReplayedQueue(line)
+    else queue.apply(...line)
   }
-  return state
+  return queue.state()
 }
 
 /** A grant needs no mark, because each waiter reads the whole queue. */
@@ -43,22 +47,53 @@ export function unexpired(entries: readonly StoredEntry[], nowMs: number): reado
   return entries.filter(({ ends }) => ends > nowMs)
 }
 
-function changed(state: QueueState, atUs: number, { remove, renew, add }: RowChange): QueueState {
-  const atMs = Math.floor(atUs / 1_000)
-  const entries = unexpired(state.entries, atMs)
-    .filter(({ id }) => !remove.includes(id))
-    .map((entry) => {
-      // A statement that has waited for the row carries an earlier time than the one before it, and must not shorten a lease.
-      const ttlMs = renew[entry.id]
-      return ttlMs === undefined ? entry : { ...entry, ends: Math.max(entry.ends, atMs + ttlMs) }
-    })
+/** Applies a line in a time that does not depend on the length of the queue, unless an entry may have expired. */
+class ReplayedQueue {
+  #token: number
+  /** By id, in FIFO order. */
+  readonly #entries = new Map<string, StoredEntry>()
+  /** No entry expires before this time. */
+  #soonestEndMs = Number.POSITIVE_INFINITY
 
-  // A token follows the clock, so that it rises even after a sweep or a failover has lost the row.
-  let { token } = state
-  for (const { entry, ttlMs, isTry } of add) {
-    if (entries.some(({ id }) => id === entry.id) || (isTry && refusesTryLock(entries, entry))) continue
-    token = Math.max(token + 1, atUs)
-    entries.push({ ...entry, token: String(token), ends: atMs + ttlMs })
+  constructor({ token, entries }: QueueState) {
+    this.#token = token
+    for (const entry of entries) this.#set(entry)
   }
-  return { token, entries }
+
+  state(): QueueState {
+    return { token: this.#token, entries: [...this.#entries.values()] }
+  }
+
+  apply(atUs: number, { remove, renew, add }: RowChange): void {
+    const atMs = Math.floor(atUs / 1_000)
+    if (atMs >= this.#soonestEndMs) this.#removeExpired(atMs)
+    for (const id of remove) this.#entries.delete(id)
+
+    for (const [id, ttlMs] of Object.entries(renew)) {
+      // A statement that has waited for the row carries an earlier time than the one before it, and must not shorten a lease.
+      const entry = this.#entries.get(id)
+      if (entry !== undefined) this.#set({ ...entry, ends: Math.max(entry.ends, atMs + ttlMs) })
+    }
+
+    for (const { entry, ttlMs, isTry } of add) {
+      if (this.#entries.has(entry.id) || (isTry && refusesTryLock([...this.#entries.values()], entry)))
+        continue
+
+      // A token follows the clock, so that it rises even after a sweep or a failover has lost the row.
+      this.#token = Math.max(this.#token + 1, atUs)
+      this.#set({ ...entry, token: String(this.#token), ends: atMs + ttlMs })
+    }
+  }
+
+  #set(entry: StoredEntry): void {
+    this.#entries.set(entry.id, entry)
+    this.#soonestEndMs = Math.min(this.#soonestEndMs, entry.ends)
+  }
+
+  #removeExpired(nowMs: number): void {
+    const kept = unexpired([...this.#entries.values()], nowMs)
+    this.#entries.clear()
+    this.#soonestEndMs = Number.POSITIVE_INFINITY
+    for (const entry of kept) this.#set(entry)
+  }
 }

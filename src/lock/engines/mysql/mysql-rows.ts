@@ -10,9 +10,10 @@ import {
 import { MYSQL_NOW_US, NOW_MS, type TableDefinition } from '../../../platform/sql/index.ts'
 import { lockError, refusesTryLock } from '../../core/index.ts'
 import type { OwnEntry } from '../../session/lock-session.ts'
-import type { ChangedRow, LockRows, RowChange, StoredEntry } from '../sql/lock-rows.ts'
+import type { ChangedRow, FirstWaiterOf, LockRows, RowChange, StoredEntry } from '../sql/lock-rows.ts'
 import { Compactions } from './compactions.ts'
 import { changeLineSql, needsLine, replay, unexpired } from './journal.ts'
+import { JournalPrefix, JournalPrefixes } from './journal-prefixes.ts'
 
 /** Version 1 of the tables. A queue has a prefix and up to 200 characters. `delete_ms` is the time from which its row is unused. */
 export const MYSQL_LOCK_TABLES: readonly TableDefinition[] = [
@@ -51,9 +52,23 @@ on duplicate key update journal = concat(if(${isUnchanged}, ${compacted}, journa
 }
 
 const DOMAIN = 'select domain from fenbu_lock_domain where slot = 1'
-const COLUMNS = `queue, journal, ${NOW_MS.mysql} as now_ms, (${DOMAIN}) as domain`
 const IS_UNUSED = `delete_ms < ${NOW_MS.mysql}`
 const HAS_TABLES = 'select 1 as one from fenbu_lock, fenbu_lock_domain limit 0'
+
+/**
+ * Parameters: queues; then a queue, a number of bytes and their digest for each known prefix. Returns the rows, without the prefixes
+ * with which their journals still begin.
+ */
+function readSql(prefixes: number): string {
+  const cases = Array.from({ length: prefixes }, (_, at) => {
+    const [queue, bytes, digest] = [2, 3, 4].map((first) => `$${first + 3 * at}`)
+    const isKept = `sha2(left(journal, ${bytes}), 256) = cast(${digest} as binary)`
+    return `when queue = ${queue} and ${isKept} then substring(journal, ${bytes} + 1)`
+  })
+  const journal = prefixes === 0 ? 'journal' : `case ${cases.join(' ')} else journal end as journal`
+  return `select queue, ${journal}, length(journal) as bytes, ${NOW_MS.mysql} as now_ms, (${DOMAIN}) as domain
+from fenbu_lock where queue in $1`
+}
 
 /** Parameter: queues. Returns those whose rows another transaction has locked. */
 const LOCKED = `select queue from fenbu_lock
@@ -71,6 +86,8 @@ const COMPACTIONS_MAX = 2_000
 interface Row {
   readonly queue: string
   readonly journal: string
+  /** The size of the stored journal. */
+  readonly bytes: number | string
   readonly now_ms: number | string
   readonly domain: string | null
 }
@@ -87,6 +104,7 @@ export class MysqlRows implements LockRows {
   readonly #commands: MysqlEngine
   readonly #renewals: MysqlEngine
   readonly #compactions = new Compactions(COMPACTIONS_MAX)
+  readonly #prefixes = new JournalPrefixes()
   /** Settles after the last read on the connections for commands. */
   #lastRead: Promise<unknown> = Promise.resolve()
 
@@ -98,13 +116,13 @@ export class MysqlRows implements LockRows {
 
   async change(
     wanted: ReadonlyMap<string, RowChange>,
-    hasWaiters: (queue: string) => boolean,
+    firstWaiterOf: FirstWaiterOf,
   ): Promise<ReadonlyMap<string, ChangedRow>> {
     const changes = await this.#appendToUnlocked(this.#commands, wanted).catch(rethrowDenial)
 
     // A release for which nobody in this process waits saves its second round trip.
     const needsResult = ([queue, { add, renew }]: [string, RowChange]): boolean =>
-      add.length > 0 || Object.keys(renew).length > 0 || hasWaiters(queue)
+      add.length > 0 || Object.keys(renew).length > 0 || firstWaiterOf(queue) !== undefined
     if (![...changes].some(needsResult))
       return new Map([...changes.keys()].map((queue) => [queue, { domain: null }]))
 
@@ -243,7 +261,9 @@ export class MysqlRows implements LockRows {
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([name, change]) => {
         const ttlMs = Math.max(0, ...Object.values(change.renew), ...change.add.map((added) => added.ttlMs))
-        return { name, line: JSON.stringify(change), ttl_ms: ttlMs, ...this.#compactions.take(name) }
+        const compaction = this.#compactions.take(name)
+        if (compaction.bytes > 0) this.#prefixes.compacted(name, compaction.state)
+        return { name, line: JSON.stringify(change), ttl_ms: ttlMs, ...compaction }
       })
 
     // Only a renewal has more rows than one statement takes.
@@ -264,16 +284,17 @@ export class MysqlRows implements LockRows {
     queues: readonly string[],
     limit?: EngineCallOptions,
   ): Promise<ReadonlyMap<string, ReadRow>> {
-    const rows = await engine.read<Row>(
-      `select ${COLUMNS} from fenbu_lock where queue in $1`,
-      [queues],
-      limit,
-    )
+    const known = this.#prefixes.of(queues)
+    const prefixValues = [...known].flatMap(([queue, prefix]) => [queue, prefix.bytes, prefix.digest()])
+    const rows = await engine.read<Row>(readSql(known.size), [queues, ...prefixValues], limit)
+
     return new Map(
-      rows.map(({ queue, journal, now_ms: nowMs, domain }) => {
-        const state = replay(journal)
-        this.#compactions.plan(queue, journal, state)
-        return [queue, { entries: state.entries, nowMs: Number(nowMs), domain }]
+      rows.map(({ queue, journal, bytes, now_ms: nowMs, domain }) => {
+        const isWhole = Buffer.byteLength(journal) === Number(bytes)
+        const read = new JournalPrefix(journal, isWhole ? undefined : known.get(queue))
+        this.#prefixes.keep(queue, read)
+        this.#compactions.plan(queue, read)
+        return [queue, { entries: read.state.entries, nowMs: Number(nowMs), domain }]
       }),
     )
   }
@@ -287,7 +308,9 @@ export async function listMysqlQueues(
   const text = `select queue, journal, ${NOW_MS.mysql} as now_ms from fenbu_lock where queue > $1 order by queue limit ${ROWS_PER_STATEMENT}`
   const queues = new Map<string, readonly StoredEntry[]>()
   for (let after: string | undefined = ''; after !== undefined; ) {
-    const rows: readonly Row[] = await engine.read<Row>(text, [after], { timeoutMs })
+    const rows: readonly Pick<Row, 'queue' | 'journal' | 'now_ms'>[] = await engine.read(text, [after], {
+      timeoutMs,
+    })
     for (const { queue, journal, now_ms: nowMs } of rows) {
       const entries = unexpired(replay(journal).entries, Number(nowMs))
       if (entries.length > 0) queues.set(queue, entries)

@@ -1,6 +1,6 @@
 import type { EngineCallOptions } from '../../../platform/engines/index.ts'
 import type { OwnEntry } from '../../session/lock-session.ts'
-import type { ChangedRow, LockRows, RowChange, StoredEntry } from '../sql/lock-rows.ts'
+import type { ChangedRow, FirstWaiterOf, LockRows, RowChange, StoredEntry } from '../sql/lock-rows.ts'
 import type { LockConnections } from './lock-connections.ts'
 import type { LockStatements } from './statements.ts'
 
@@ -29,9 +29,17 @@ export class PostgresRows implements LockRows {
     this.#statements = statements
   }
 
-  async change(changes: ReadonlyMap<string, RowChange>): Promise<ReadonlyMap<string, ChangedRow>> {
+  async change(
+    changes: ReadonlyMap<string, RowChange>,
+    firstWaiterOf: FirstWaiterOf,
+  ): Promise<ReadonlyMap<string, ChangedRow>> {
     const { commands } = this.#connections
-    const values = [[...changes.keys()], JSON.stringify(Object.fromEntries(changes))]
+    const ids = [...changes].flatMap(([queue, { add, renew }]) => [
+      firstWaiterOf(queue),
+      ...add.map(({ entry }) => entry.id),
+      ...Object.keys(renew),
+    ])
+    const values = [[...changes.keys()], JSON.stringify(Object.fromEntries(changes)), idSetOf(ids)]
     const hasTryLock = [...changes.values()].some(({ add }) => add.some(({ isTry }) => isTry))
 
     // Only the form for one row is prepared. The other searches the table, and a plan made for a small table would scan a large one.
@@ -43,8 +51,14 @@ export class PostgresRows implements LockRows {
     return new Map(rows.map(({ queue, places, domain }) => [queue, { entries: JSON.parse(places), domain }]))
   }
 
-  async read(queues: readonly string[]): Promise<ReadonlyMap<string, readonly StoredEntry[]>> {
-    const rows = await this.#connections.commands.query<Row>(this.#statements.list, [queues])
+  async read(
+    queues: readonly string[],
+    firstWaiterOf?: FirstWaiterOf,
+  ): Promise<ReadonlyMap<string, readonly StoredEntry[]>> {
+    const { commands } = this.#connections
+    const rows = firstWaiterOf
+      ? await commands.query<Row>(this.#statements.poll, [queues, idSetOf(queues.map(firstWaiterOf))])
+      : await commands.query<Row>(this.#statements.list, [queues])
     return new Map(rows.map(({ queue, places }) => [queue, JSON.parse(places)]))
   }
 
@@ -97,4 +111,9 @@ export class PostgresRows implements LockRows {
   async createDomain(id: string): Promise<void> {
     await this.#connections.commands.query(this.#statements.createDomain(id))
   }
+}
+
+/** A JSON object with the ids as its keys, which PostgreSQL finds by binary search. */
+function idSetOf(ids: readonly (string | undefined)[]): string {
+  return JSON.stringify(Object.fromEntries(ids.filter((id) => id !== undefined).map((id) => [id, true])))
 }

@@ -13,15 +13,20 @@ export interface LockStatements {
   createDomain(id: string): string
   /** Returns the server's time. */
   readonly clock: string
-  /** Queues, and a JSON object with the `RowChange` of each. Returns each changed queue with its entries and the token domain. */
+  /**
+   * Queues, a JSON object with the `RowChange` of each, and one whose keys are the ids for an excerpt. Returns each changed queue with
+   * an excerpt of its entries and the token domain.
+   */
   readonly change: Write
   /** Like `change`, which ignores `isTry`. PostgreSQL needs longer to plan and to run this one. */
   readonly changeWithTryLocks: Write
   /** Queues. Returns each existing one with its entries. */
   readonly list: string
+  /** Queues, and a JSON object whose keys are ids. Returns each existing queue with an excerpt of its entries. */
+  readonly poll: string
   /** Returns each queue that has entries, with the unexpired ones. */
   readonly listAll: string
-  /** Queues, ids, TTL in ms. Returns each existing queue with its entries, which are null if its row is locked. */
+  /** Queues, ids, TTL in ms. Returns each existing queue with its renewed entries, which are null if its row is locked. */
   readonly renew: string
   /** Number of rows. Deletes up to that many unused rows from a random sample of the table's pages. */
   readonly sweep: string
@@ -50,6 +55,25 @@ function entriesWith(expression: string, condition: string): string {
   return `(select coalesce(jsonb_agg(${expression} order by number), '[]')
   from jsonb_array_elements(queues.places) with ordinality as listed(place, number)
   where (place->>'ends')::bigint > ${STATEMENT_MS} and ${condition})`
+}
+
+/** A queue with more entries is returned as an excerpt. */
+const WHOLE_QUEUE_MAX = 8
+
+/**
+ * The excerpt of a list of entries that `LockRows` describes, as text. The keys of the object `ids` name the entries to include. No
+ * entry is granted behind a writer, or behind as many entries as the head of a semaphore has permits.
+ */
+function excerptOf(entries: string, ids: string): string {
+  const listed = `jsonb_array_elements(${entries}) with ordinality as listed(place, number)`
+  const firstWriter = `select number from ${listed} where place->>'kind' = 'exclusive' order by number limit 1`
+  const granted = `case ${entries}->0->>'kind' when 'exclusive' then 1 when 'permit' then (${entries}->0->>'permits')::int
+    else coalesce((${firstWriter}), jsonb_array_length(${entries})) end`
+  const isIncluded = `number <= (select ${granted}) or number = (select jsonb_array_length(${entries}))
+    or ${ids}::jsonb->(place->>'id') is not null`
+  return `(case when jsonb_array_length(${entries}) <= ${WHOLE_QUEUE_MAX} then ${entries} else (
+  select jsonb_agg(place || jsonb_build_object('position', number - 1) order by number) from ${listed} where ${isIncluded}
+) end)::text`
 }
 
 /** The `RowChange` of the current row. */
@@ -150,7 +174,7 @@ from unnest((select $1::text[])) as queues(queue) where ${isWritable} order by q
 on conflict (queue) do update set
   token = ${NEXT_TOKEN} + ${ADDITIONS} - 1, used_at = now(),
   places = case when ${IS_LIKE_NEW} then excluded.places else ${append(KEPT_ENTRIES, NEXT_TOKEN)} end
-returning queue, places::text, (${domain}), ${NOTIFY}`,
+returning queue, ${excerptOf('places', '$3')} as places, (${domain}), ${NOTIFY}`,
     )
 
   return {
@@ -163,11 +187,13 @@ insert into ${schema}.fenbu_lock_domain select ${postgresLiteral(id)} where not 
     change: changeWith(appendAll),
     changeWithTryLocks: changeWith(appendUnlessRefused),
     list: `select queue, ${entriesWith('place', 'true')}::text as places from ${locks} as queues where queue = any($1)`,
+    poll: `select queue, ${excerptOf('live', '$2')} as places
+from (select queue, ${entriesWith('place', 'true')} as live from ${locks} as queues where queue = any($1) offset 0) as found`,
     listAll: `select queue, ${entriesWith('place', 'true')}::text as places from ${locks} queues where queues.places <> '[]'`,
     renew: `with renewed as (
   update ${locks} as queues set places = ${renewedEntries}
   where queue = any(array(select queue from ${locks} where queue = any($1) for update skip locked))
-  returning queue, places
+  returning queue, ${entriesWith('place', "place->>'id' = any($2)")} as places
 )
 select queue, renewed.places::text from ${locks} as stored left join renewed using (queue) where queue = any($1)`,
     sweep: `delete from ${locks} where queue = any(array(

@@ -2,10 +2,16 @@ import { nodeTimers } from '../../../platform/engines/index.ts'
 import type { RedisEngine, RedisScript } from '../../../platform/engines/redis/index.ts'
 import { type EntryEvent, entryOf, labelOf, type QueueEntry } from '../../core/index.ts'
 import { EntryMap } from '../../session/entry-map.ts'
-import type { Enqueued, EnqueueOptions, NotifyingSession, OwnEntry } from '../../session/lock-session.ts'
+import type {
+  Enqueued,
+  EnqueueOptions,
+  NotifyingSession,
+  OwnEntry,
+  QueueView,
+} from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
 import { renewalLimit, renewByQueue } from '../renewals.ts'
-import { CLOCK, DEQUEUE, ENQUEUE, LIST, MARK_GRANTED, RENEW, STATE } from './scripts.ts'
+import { CLOCK, DEQUEUE, ENQUEUE, LIST, MARK_GRANTED, RENEW, STATE, VIEW } from './scripts.ts'
 
 /** An entry with the keys of its queue, and its member in their sorted sets. */
 interface StoredEntry {
@@ -37,7 +43,7 @@ export class RedisLockSession implements NotifyingSession {
     this.#own.set(entry, { entry, keys, member })
 
     const args = [member, String(this.ttlMs)]
-    if (isTry) args.push(labelOf(entry))
+    if (isTry) args.push('try')
 
     return this.#engine.run(ENQUEUE, keys, args).then((reply) => {
       const isAlone = !Array.isArray(reply)
@@ -45,12 +51,17 @@ export class RedisLockSession implements NotifyingSession {
       const endsMs = Number(isAlone ? reply : reply[0])
       const remainingMs = async (): Promise<number> =>
         endsMs - Number(await this.#engine.run(CLOCK, keys.slice(0, 1), [], renewalLimit(this.ttlMs)))
-      return { entries: isAlone ? [entry] : entriesOf(reply.slice(1)), token: undefined, remainingMs }
+      if (isAlone) return { entries: [entry], token: undefined, remainingMs }
+      return { ...viewFrom(reply.slice(2)), position: Number(reply[1]), token: undefined, remainingMs }
     })
   }
 
   async list(queue: string): Promise<readonly QueueEntry[]> {
     return entriesOf(await this.#run(LIST, queue, []))
+  }
+
+  async viewOf(queue: string, entry: QueueEntry): Promise<QueueView> {
+    return viewFrom((await this.#run(VIEW, queue, [memberOf(entry)])) as readonly unknown[])
   }
 
   async waitFor(
@@ -127,6 +138,10 @@ export function keysOf(queue: string): readonly string[] {
 
 function memberOf(entry: QueueEntry): string {
   return `${entry.id}:${labelOf(entry)}`
+}
+
+function viewFrom([rank, ...members]: readonly unknown[]): QueueView {
+  return { entries: entriesOf(members), entriesAhead: Number(rank) }
 }
 
 export function entriesOf(members: unknown): readonly QueueEntry[] {

@@ -36,12 +36,48 @@ for _, dead in ipairs(redis.call('ZRANGEBYSCORE', ends, '-inf', now)) do drop(de
 `
 const BEGIN = `${NOW}${SWEEP}`
 
+/**
+ * Defines `view`, which returns the number of entries ahead of a score, followed by those of them that decide the status of an entry
+ * with that score and label. This must agree with `statusOf`. The rank is searched for, because the documented ACL lacks `ZRANK`.
+ */
+const VIEW_FUNCTION = `
+local function rankOf(score)
+  local low, high = 0, score - (redis.call('ZRANGE', places, 0, 0, 'WITHSCORES')[2] or score)
+  while low < high do
+    local middle = math.floor((low + high) / 2)
+    local found = redis.call('ZRANGE', places, middle, middle, 'WITHSCORES')[2]
+    if found and tonumber(found) < score then low = middle + 1 else high = middle end
+  end
+  return low
+end
+local function writerBefore(rank)
+  for last = rank - 1, 0, -100 do
+    local page = redis.call('ZRANGE', places, math.max(0, last - 99), last)
+    for at = #page, 1, -1 do
+      if string.find(page[at], ':exclusive', 1, true) then return page[at] end
+    end
+  end
+end
+local function view(score, label)
+  local rank = rankOf(score)
+  if rank == 0 then return {0} end
+  if label == 'shared' then return {rank, writerBefore(rank)} end
+  local permits = tonumber(string.match(label, '%d+') or 0)
+  local reply = permits > 0 and redis.call('ZRANGE', places, 0, math.min(rank, permits) - 1) or {}
+  table.insert(reply, 1, rank)
+  if rank > permits then table.insert(reply, redis.call('ZRANGE', places, rank - 1, rank - 1)[1]) end
+  return reply
+end
+local label = string.match(ARGV[1], ':(.*)')
+local score = tonumber(redis.call('ZSCORE', places, ARGV[1]) or '')
+`
+
 const queueScript = (text: string): RedisScript => slotScript(text, 2)
 
 /**
- * Arguments: entry, TTL in ms, and for a try-lock the entry's label. Returns a list of the entry's expiry time and the queue in FIFO
- * order. An uncontended lock takes a fast path, which returns only the expiry time. A try-lock that `statusOf` would not grant is
- * not added.
+ * Arguments: entry, TTL in ms, and a third one for a try-lock. Returns a list of the entry's expiry time, its score and its `view`,
+ * followed by the entry and the one behind it. An uncontended lock takes a fast path, which returns only the expiry time. A try-lock
+ * that `statusOf` would not grant is not added.
  */
 export const ENQUEUE: RedisScript = queueScript(`${NOW}
 if not isMigrating and redis.call('EXISTS', places, ends) == 0 then
@@ -51,25 +87,30 @@ if not isMigrating and redis.call('EXISTS', places, ends) == 0 then
   redis.call('PEXPIREAT', places, expiry)
   redis.call('PEXPIREAT', ends, expiry)
   return now + ARGV[2]
-end${SWEEP}
-if not redis.call('ZSCORE', places, ARGV[1]) then
-  if ARGV[3] then
-    local ahead = redis.call('ZRANGE', places, 0, -1)
-    local permits = tonumber(string.match(ARGV[3], '%d+') or '')
-    for number, place in ipairs(ahead) do
-      if ARGV[3] == 'exclusive' or string.match(place, ':(.*)') ~= ARGV[3] or number == permits then
-        table.insert(ahead, 1, 0)
-        return ahead
-      end
-    end
+end${SWEEP}${VIEW_FUNCTION}
+local isNew = not score
+score = score or (redis.call('ZRANGE', places, -1, -1, 'WITHSCORES')[2] or 0) + 1
+local reply = view(score, label)
+local rank = reply[1]
+table.insert(reply, 1, score)
+table.insert(reply, 1, now + ARGV[2])
+if isNew and ARGV[3] then
+  local permits = tonumber(string.match(label, '%d+') or '')
+  for number, place in ipairs({unpack(reply, 4)}) do
+    if label == 'exclusive' or string.match(place, ':(.*)') ~= label or number == permits then return reply end
   end
-  local last = redis.call('ZRANGE', places, -1, -1, 'WITHSCORES')[2] or 0
-  redis.call('ZADD', places, last + 1, ARGV[1])
 end
+if isNew then redis.call('ZADD', places, score, ARGV[1]) end
 redis.call('ZADD', ends, now + ARGV[2], ARGV[1])
 keep()
-local reply = redis.call('ZRANGE', places, 0, -1)
-table.insert(reply, 1, now + ARGV[2])
+for _, place in ipairs(redis.call('ZRANGE', places, rank, rank + 1)) do table.insert(reply, place) end
+return reply`)
+
+/** Argument: entry. Returns its `view` followed by the entry, or only 0 if it is gone. */
+export const VIEW: RedisScript = queueScript(`${BEGIN}${VIEW_FUNCTION}
+if not score then return {0} end
+local reply = view(score, label)
+table.insert(reply, ARGV[1])
 return reply`)
 
 /** Takes one key of a queue. Returns the time of the server that stores it. */

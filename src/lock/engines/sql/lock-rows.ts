@@ -7,7 +7,12 @@ export interface StoredEntry extends QueueEntry {
   readonly token: string
   /** Expiry time, in ms since 1970 by the server's clock. */
   readonly ends: number
+  /** The number of entries ahead of it. Present in an excerpt of a queue; see `LockRows`. */
+  readonly position?: number
 }
+
+/** Returns the id of this client's first waiter in a queue, if it has one. */
+export type FirstWaiterOf = (queue: string) => string | undefined
 
 /** The changes that one statement makes to one queue. */
 export interface RowChange {
@@ -37,19 +42,28 @@ export interface RowDatabase {
 /**
  * The lock tables of one SQL database, in which each queue is one row. Entries are returned in FIFO order, without the expired
  * ones. `change` and `read` resolve in the order of the states that they show. Calls fail with `ENGINE_…`.
+ *
+ * A call with `firstWaiterOf` may return an excerpt of a long queue. That has every granted entry, the last entry, the first waiter
+ * and the entries that the call adds or renews. `statusOf` therefore grants the same entries in it as in the whole queue.
  */
 export interface LockRows extends RowDatabase {
   /**
    * Changes each row atomically. Among several rows, it may leave the locked ones unchanged and out of its result.
-   * The entries of a queue may be missing from its result if it only lost entries, and `hasWaiters` is false for it.
+   * The entries of a queue may be missing from its result if it only lost entries, and it has no first waiter.
    */
   change(
     changes: ReadonlyMap<string, RowChange>,
-    hasWaiters: (queue: string) => boolean,
+    firstWaiterOf: FirstWaiterOf,
   ): Promise<ReadonlyMap<string, ChangedRow>>
   /** A queue without a row is left out. */
-  read(queues: readonly string[]): Promise<ReadonlyMap<string, readonly StoredEntry[]>>
-  /** Extends the entries, without waiting for other calls. Returns each existing queue, with null if its row may be locked. */
+  read(
+    queues: readonly string[],
+    firstWaiterOf?: FirstWaiterOf,
+  ): Promise<ReadonlyMap<string, readonly StoredEntry[]>>
+  /**
+   * Extends the entries, without waiting for other calls. Returns each existing queue with at least the renewed entries,
+   * or with null if its row may be locked.
+   */
   renew(
     entries: readonly OwnEntry[],
     ttlMs: number,

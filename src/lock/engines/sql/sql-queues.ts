@@ -1,7 +1,7 @@
 import type { QueueEntry } from '../../core/index.ts'
 import type { Caller } from '../../session/lock-session.ts'
 import { NODE_WORLD } from '../../world.ts'
-import type { ChangedRow, LockRows, RowChange, StoredEntry } from './lock-rows.ts'
+import type { ChangedRow, FirstWaiterOf, LockRows, RowChange, StoredEntry } from './lock-rows.ts'
 import { QueuePoller } from './queue-poller.ts'
 import { RowBatcher } from './row-batcher.ts'
 import { TokenDomain } from './token-domain.ts'
@@ -18,7 +18,7 @@ export class SqlQueues {
   readonly poller: QueuePoller
   readonly #changes: RowBatcher<Change, ChangedRow>
   /** Reads are separate, because a locked row does not block them. */
-  readonly #reads: RowBatcher<void, readonly StoredEntry[]>
+  readonly #reads: RowBatcher<'whole' | 'excerpt', readonly StoredEntry[]>
   /** Ids of the entries that this client has added, until their removal has succeeded or failed. */
   readonly #own = new Set<string>()
 
@@ -27,7 +27,7 @@ export class SqlQueues {
     this.domain = new TokenDomain(rows)
     this.poller = new QueuePoller(this, NODE_WORLD)
     this.#changes = new RowBatcher(rows, { send: (changes) => this.#sendChanges(changes), conflicts })
-    this.#reads = new RowBatcher(rows, { send: (reads) => this.#sendReads([...reads.keys()]) })
+    this.#reads = new RowBatcher(rows, { send: (reads) => this.#sendReads(reads) })
   }
 
   /** Returns the queue as the statement left it, which may have made other changes too. A removal or a grant may return none. */
@@ -47,7 +47,11 @@ export class SqlQueues {
   }
 
   read(queue: string): Promise<readonly StoredEntry[]> {
-    return this.#reads.run(queue)
+    return this.#reads.run(queue, 'whole')
+  }
+
+  poll(queue: string): Promise<unknown> {
+    return this.#reads.run(queue, 'excerpt')
   }
 
   isOwn({ id }: QueueEntry): boolean {
@@ -57,19 +61,34 @@ export class SqlQueues {
   async #sendChanges(
     changes: ReadonlyMap<string, readonly Change[]>,
   ): Promise<ReadonlyMap<string, ChangedRow>> {
+    const firstWaiterOf = this.#firstWaiters(changes.keys())
     const changed = await this.rows.change(
       new Map([...changes].map(([queue, each]) => [queue, rowChangeOf(each)])),
-      (queue) => this.poller.hasWaiters(queue),
+      // MySQL asks after its first round trip, in which a waiter may have arrived.
+      (queue) => this.poller.firstWaiter(queue),
     )
-    for (const [queue, { entries }] of changed) if (entries) this.poller.observe(queue, entries)
+    for (const [queue, { entries }] of changed)
+      if (entries) this.poller.observe(queue, entries, firstWaiterOf(queue))
     return changed
   }
 
-  async #sendReads(queues: readonly string[]): Promise<Map<string, readonly StoredEntry[]>> {
-    const found = await this.rows.read(queues)
+  async #sendReads(
+    reads: ReadonlyMap<string, readonly ('whole' | 'excerpt')[]>,
+  ): Promise<Map<string, readonly StoredEntry[]>> {
+    const queues = [...reads.keys()]
+    const firstWaiterOf = this.#firstWaiters(queues)
+    const needsWhole = [...reads.values()].some((each) => each.includes('whole'))
+    const found = await this.rows.read(queues, needsWhole ? undefined : firstWaiterOf)
+
     const all = new Map(queues.map((queue) => [queue, found.get(queue) ?? []]))
-    for (const [queue, entries] of all) this.poller.observe(queue, entries)
+    for (const [queue, entries] of all) this.poller.observe(queue, entries, firstWaiterOf(queue))
     return all
+  }
+
+  /** The first waiters at the start of a statement. An excerpt shows only of them whether they are gone. */
+  #firstWaiters(queues: Iterable<string>): FirstWaiterOf {
+    const ids = new Map([...queues].map((queue) => [queue, this.poller.firstWaiter(queue)]))
+    return (queue) => ids.get(queue)
   }
 }
 

@@ -9,9 +9,11 @@ import {
   type RecordStore,
   refusesTryLock,
 } from '../../core/index.ts'
-import type { Enqueued, EnqueueOptions, NotifyingSession } from '../../session/lock-session.ts'
+import type { Enqueued, EnqueueOptions, NotifyingSession, QueueView } from '../../session/lock-session.ts'
 import { NODE_WORLD, taskWorldOf } from '../../world.ts'
 import { firstOf } from '../first-event.ts'
+import { SharedReads } from '../shared-reads.ts'
+import { KnownListing, SHORT_QUEUE_MAX } from './known-listing.ts'
 import { entriesOf, folderOf, type NodeEntry, nodePrefix } from './layout.ts'
 import { NodeWatches } from './node-watches.ts'
 import { ZooKeeperRecords } from './zookeeper-records.ts'
@@ -29,6 +31,8 @@ interface OwnEntry {
   readonly folder: string
   /** Undefined while the outcome of the creation is unknown. */
   path: string | undefined
+  /** The last listing that had the entry, if that was long. */
+  listing?: KnownListing | undefined
 }
 
 /**
@@ -44,6 +48,8 @@ export class ZooKeeperLockSession implements NotifyingSession {
   readonly #watches: NodeWatches
   /** The entries that may exist, by id. */
   readonly #own = new Map<string, OwnEntry>()
+  readonly #listings = new SharedReads((queue) => this.#listForWaiters(queue))
+  readonly #currentListings = new SharedReads((queue) => this.list(queue, true))
   /** The data of each entry, for `fenbu locks`. No client depends on it. */
   readonly #process = new TextEncoder().encode(`${hostname()}:${process.pid}`)
   #ttlMs: number
@@ -75,7 +81,11 @@ export class ZooKeeperLockSession implements NotifyingSession {
     return this.#ttlMs
   }
 
-  async enqueue(queue: string, entry: QueueEntry, { isTry }: EnqueueOptions = {}): Promise<Enqueued> {
+  async enqueue(
+    queue: string,
+    entry: QueueEntry,
+    { isTry, isParked }: EnqueueOptions = {},
+  ): Promise<Enqueued> {
     const folder = folderOf(this.#root, queue)
     const own = this.#own.get(entry.id)
     if (own !== undefined) {
@@ -84,12 +94,12 @@ export class ZooKeeperLockSession implements NotifyingSession {
     }
 
     if (isTry) {
-      const entries = await this.list(queue, true)
+      const entries = await this.#currentListings.read(queue)
       if (refusesTryLock(entries, entry)) return { entries, token: undefined }
     }
 
     for (let attempt = 0; attempt < FOLDERS_MAX; attempt++) {
-      const enqueued = await this.#create(folder, entry)
+      const enqueued = await this.#create(queue, folder, entry, isParked?.() ?? false)
       if (enqueued !== undefined) return enqueued
       await this.#createFolder(folder)
     }
@@ -104,6 +114,10 @@ export class ZooKeeperLockSession implements NotifyingSession {
     const folder = folderOf(this.#root, queue)
     const listed = await unlessCode(this.#client().children(folder), 'COORDINATION_NO_NODE')
     return entriesOf(folder, listed?.children ?? [])
+  }
+
+  async viewOf(queue: string, { id }: QueueEntry): Promise<QueueView> {
+    return (await this.#own.get(id)?.listing?.viewOf(id)) ?? { entries: await this.#listings.read(queue) }
   }
 
   async waitFor(
@@ -182,14 +196,19 @@ export class ZooKeeperLockSession implements NotifyingSession {
   }
 
   /** Pipelines the create and the listing. Returns undefined if the parent does not exist. */
-  async #create(folder: string, entry: QueueEntry): Promise<Enqueued | undefined> {
+  async #create(
+    queue: string,
+    folder: string,
+    entry: QueueEntry,
+    isParked: boolean,
+  ): Promise<Enqueued | undefined> {
     const client = this.#client()
     const own: OwnEntry = { folder, path: undefined }
     this.#own.set(entry.id, own)
     const creating = client.create(nodePrefix(folder, entry), this.#process, { mode: 'ephemeral-sequential' })
     // Deferred behind all creates of this tick: a fenbu server delays a write that has many reads ahead of it, which
     // costs another fsync.
-    const listing = Promise.resolve().then(() => client.children(folder))
+    const listing = isParked ? undefined : this.#listings.read(queue)
     const [created, listed] = await Promise.allSettled([creating, listing])
     if (created.status === 'rejected') {
       if (isFenbuError(created.reason) && created.reason.outcome === 'not-executed')
@@ -198,8 +217,20 @@ export class ZooKeeperLockSession implements NotifyingSession {
       throw created.reason
     }
     own.path = created.value.path
-    const { children } = listed.status === 'fulfilled' ? listed.value : await client.children(folder)
-    return { entries: entriesOf(folder, children), token: created.value.stat.czxid }
+    const entries = listed.status === 'fulfilled' ? listed.value : await this.#listings.read(queue)
+    return { entries, token: created.value.stat.czxid }
+  }
+
+  /** Lists the queue, and keeps a long listing for the next reads of the session's entries in it. */
+  async #listForWaiters(queue: string): Promise<readonly NodeEntry[]> {
+    const entries = await this.list(queue)
+    const exists = async (path: string): Promise<boolean> => Boolean(await this.#client().exists(path))
+    const listing = entries.length > SHORT_QUEUE_MAX ? new KnownListing(entries, exists) : undefined
+    for (const { id } of entries) {
+      const own = this.#own.get(id)
+      if (own !== undefined) own.listing = listing
+    }
+    return entries
   }
 
   /** Creates a container znode, which the server removes some time after its last child. */
