@@ -73,11 +73,11 @@ export class TripleLink implements Link {
     session.on('close', () => events.closed(new Error('the provider closed the connection')))
   }
 
-  /** Node would queue a stream above the provider's limit, and does not tell whether such a stream was sent. */
   get requestsMax(): number {
     return this.#streamsMax
   }
 
+  /** Node would queue a stream above the provider's limit, and does not tell whether such a stream was sent. */
   get isFull(): boolean {
     return this.#exchanges.size >= this.#streamsMax || this.#session.destroyed
   }

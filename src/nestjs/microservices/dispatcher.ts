@@ -7,7 +7,7 @@ import { BusySlots } from './busy-slots.ts'
 import { HandlerRun } from './handler-run.ts'
 import type { DispatchOptions } from './options.ts'
 import { INTERNAL_ERROR, Replies } from './replies.ts'
-import { RmqChannel } from './rmq-channel.ts'
+import { RmqChannel, runAsSender, type Sender } from './rmq-channel.ts'
 import { RmqMessage } from './rmq-message.ts'
 import { Settlement, warnOfTransport } from './settlement.ts'
 
@@ -78,11 +78,13 @@ export class Dispatcher {
       )
     }
 
-    const channel = this.#channel.forDelivery()
-    const context = new RmqContext([message, channel.methods, pattern])
+    const context = new RmqContext([message, this.#channel.methods, pattern])
     if (!replies) retriedEvents.add(context)
     const run = new HandlerRun(this.#options, delivery, settlement, replies)
-    const work = (): unknown => this.#withHooks(context, () => run.execute(handler, data, context, limit))
+    const sender: Sender = { failure: undefined }
+    const execute = (): unknown => run.execute(handler, data, context, limit)
+    const work = (): unknown =>
+      this.#withHooks(context, replies ? execute : () => runAsSender(sender, execute))
     this.#runs.set(
       run,
       run.settleAfter(work).then(() => void this.#runs.delete(run)),
@@ -99,7 +101,7 @@ export class Dispatcher {
     if (replies || delivery.rejection) return
 
     // On a real channel, the broker would have closed the channel, and the acknowledgement would have had no effect.
-    if (channel.failure) throw channel.failure.error
+    if (sender.failure) throw sender.failure.error
     if (this.#channel.isPublishing) await this.#channel.confirmed()
   }
 

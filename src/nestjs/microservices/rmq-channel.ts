@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { HEADER, type RawQueue } from '../../mq/internal.ts'
 import { describeError, invalidOption } from '../../platform/base/index.ts'
@@ -16,29 +17,37 @@ type Publication = [
   onConfirm?: (error: unknown) => void,
 ]
 
-/** The channel as the handlers of one delivery see it. */
-export interface DeliveryChannel {
-  /** The result of `RmqContext.getChannelRef`, with amqplib's parameters and defaults. */
-  readonly methods: object
-  /** The first failure of a message that was published through `methods`. */
+/** The handlers of one event, as the sender of messages. */
+export interface Sender {
+  /** The first failure of one of its messages. */
   failure: { readonly error: unknown } | undefined
 }
 
-const SETTLING_METHODS = {
-  ack: (message: unknown, allUpTo?: boolean): void => RmqMessage.settle(message, 'ack', allUpTo),
-  nack: (message: unknown, allUpTo?: boolean, requeue = true): void =>
-    RmqMessage.settle(message, requeue ? 'requeue' : 'reject', allUpTo),
-  reject: (message: unknown, requeue = true): void =>
-    RmqMessage.settle(message, requeue ? 'requeue' : 'reject'),
+/** The channel object is the same for all events, and an application may keep it, so it cannot tell who publishes. */
+const senders = new AsyncLocalStorage<Sender>()
+
+/** Runs the handlers of an event, and records in `sender` if a message that they publish fails. */
+export function runAsSender<Result>(sender: Sender, handlers: () => Result): Result {
+  return senders.run(sender, handlers)
 }
 
 /**
  * The channel that all handlers of a transport share. On a real channel, an acknowledgement cannot overtake an
  * earlier message, and hand-made retries rely on that. Here they use two connections, so the acknowledgement
- * of an event waits for `confirmed`. It waits for the messages of all handlers, because an application may keep
- * the channel of one delivery and publish through it for another.
+ * of an event waits for `confirmed`.
  */
 export class RmqChannel {
+  /** The result of `RmqContext.getChannelRef`, with amqplib's parameters and defaults. */
+  readonly methods: object = {
+    ack: (message: unknown, allUpTo?: boolean): void => RmqMessage.settle(message, 'ack', allUpTo),
+    nack: (message: unknown, allUpTo?: boolean, requeue = true): void =>
+      RmqMessage.settle(message, requeue ? 'requeue' : 'reject', allUpTo),
+    reject: (message: unknown, requeue = true): void =>
+      RmqMessage.settle(message, requeue ? 'requeue' : 'reject'),
+    sendToQueue: (queue: string, ...rest: Publication): boolean => this.#publish('', queue, ...rest),
+    publish: (exchange = '', routingKey = '', ...rest: Publication): boolean =>
+      this.#publish(exchange, routingKey, ...rest),
+  }
   readonly #where: string
   readonly #queue: RawQueue
   #unconfirmed = 0
@@ -49,21 +58,6 @@ export class RmqChannel {
   constructor(where: string, queue: RawQueue) {
     this.#where = where
     this.#queue = queue
-  }
-
-  /** Each delivery has its own methods, so that a failure which precedes its acknowledgement can be traced to it. */
-  forDelivery(): DeliveryChannel {
-    const { ack, nack, reject } = SETTLING_METHODS
-    const sendToQueue = (queue: string, ...rest: Publication): boolean =>
-      this.#publish(channel, '', queue, ...rest)
-    const publish = (exchange = '', routingKey = '', ...rest: Publication): boolean =>
-      this.#publish(channel, exchange, routingKey, ...rest)
-
-    const channel: DeliveryChannel = {
-      methods: { ack, nack, reject, sendToQueue, publish },
-      failure: undefined,
-    }
-    return channel
   }
 
   get isPublishing(): boolean {
@@ -78,12 +72,7 @@ export class RmqChannel {
   }
 
   /** Throws `OPTION_INVALID`. Always returns true, because the channel has no `drain` event. */
-  #publish(
-    sender: DeliveryChannel,
-    exchange: string,
-    routingKey: string,
-    ...[content, options, onConfirm]: Publication
-  ): boolean {
+  #publish(exchange: string, routingKey: string, ...[content, options, onConfirm]: Publication): boolean {
     const where = this.#where
     if (typeof exchange !== 'string') throw invalidOption(where, 'exchange', exchange, 'a string')
     if (typeof routingKey !== 'string')
@@ -95,7 +84,6 @@ export class RmqChannel {
     const properties = propertiesOf({ ...options, headers: Object.fromEntries(headers) })
 
     const sent = this.#track(
-      sender,
       this.#queue.publish(exchange, routingKey, Buffer.from(content), properties),
       onConfirm,
     )
@@ -103,7 +91,8 @@ export class RmqChannel {
     return true
   }
 
-  async #track(sender: DeliveryChannel, sent: Promise<void>, onConfirm: Publication[2]): Promise<void> {
+  async #track(sent: Promise<void>, onConfirm: Publication[2]): Promise<void> {
+    const sender = senders.getStore()
     let failure: unknown = null
     this.#unconfirmed++
     try {
@@ -113,7 +102,7 @@ export class RmqChannel {
       await nextTurn()
       failure = error
       this.#lastFailure = { error }
-      sender.failure ??= this.#lastFailure
+      if (sender) sender.failure ??= this.#lastFailure
       warnOfTransport(`${this.#where}: sendToQueue or publish failed: ${describeError(error)}`)
     }
 

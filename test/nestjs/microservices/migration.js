@@ -100,13 +100,16 @@ export function migration({ common, core, microservices, rxjs, RemoteError, Remo
 
     async 'retries only the event whose copy was refused before its acknowledgement'(scene) {
       const runs = []
+      const channels = new Set()
       let hasFailed = false
       const handle = async (name, context) => {
         const { content, fields } = context.getMessage()
         runs.push(name)
+        channels.add(context.getChannelRef())
         if (name === 'other') await until(() => hasFailed)
         else if (!fields.redelivered) {
-          const channel = context.getChannelRef()
+          // The application has kept the channel of its first event.
+          const [channel] = channels
           await new Promise((resolve) => channel.publish(`${scene.queue}.missing`, '', content, {}, resolve))
           hasFailed = true
         }
@@ -118,6 +121,7 @@ export function migration({ common, core, microservices, rxjs, RemoteError, Remo
       for (const name of ['other', 'copied']) await client.emit('mail', name)
       await until(() => countersOf(transport).handled === 2)
       assert.deepEqual(runs, ['other', 'copied', 'copied'])
+      assert.equal(channels.size, 1)
     },
 
     async 'answers a request through RemoteErrorFilter'(scene) {
