@@ -1,5 +1,6 @@
 import { POSTGRES_ON_DISK, postgresLiteral } from '../../../platform/engines/index.ts'
 import { CLOCK_MS, creationLock, STATEMENT_MS, STATEMENT_US } from '../../../platform/sql/index.ts'
+import type { RowChange } from '../sql/lock-rows.ts'
 
 /**
  * The statements on the lock tables of one schema. Each queue is one row, changed atomically. Its column `places` holds
@@ -83,12 +84,19 @@ const NEXT_TOKEN = `greatest(queues.token + 1, ${STATEMENT_US})`
 /** True if the row gets the entries that were already computed for inserting it. */
 const IS_LIKE_NEW = `queues.places = '[]' and queues.token < ${STATEMENT_US}`
 
-/** The row's entries after its removals, grants and renewals. */
+/** A part of the row's change. As a subquery it is extracted once, and not for each entry. */
+function partOfChange(name: keyof RowChange): string {
+  return `(select ${CHANGE}->'${name}')`
+}
+
+/** The row's entries after its removals, grants and renewals. Most stay as they are, and rebuilding one is slow. */
 const KEPT_ENTRIES = entriesWith(
-  `place || jsonb_strip_nulls(jsonb_build_object(
+  `case when ${partOfChange('grant')} @> (place->'id') or ${partOfChange('renew')}->(place->>'id') is not null
+  then place || jsonb_strip_nulls(jsonb_build_object(
     'passed', nullif(${CHANGE}->'grant' @> (place->'id'), false),
-    'ends', ${CLOCK_MS} + (${CHANGE}->'renew'->>(place->>'id'))::bigint))`,
-  `not ${CHANGE}->'remove' @> (place->'id')`,
+    'ends', ${CLOCK_MS} + (${CHANGE}->'renew'->>(place->>'id'))::bigint))
+  else place end`,
+  `not ${partOfChange('remove')} @> (place->'id')`,
 )
 
 /** Builds the list of the entries `kept`, followed by the row's additions. */
