@@ -333,7 +333,8 @@ const CLASSIFIERS: Record<SqlDialect | 'mssql', (error: DriverError) => SqlError
     const message = String(error.message)
     if (/^(?:\w+: )*UNIQUE constraint failed/.test(message)) return 'duplicate-key'
     if (/^(?:\w+: )*FOREIGN KEY constraint failed/.test(message)) return 'foreign-key'
-    if (/^(?:\w+: )*no such table: /.test(message)) return 'missing-table'
+    // Knex puts the statement before the message.
+    if (/^(?:\w+: )*no such table: | - (?:\w+: )*no such table: [\w.]+$/.test(message)) return 'missing-table'
     if (/cannot start a transaction within a transaction$/.test(message)) return 'in-transaction'
     return SQLITE.get(sqliteResultOf(error))
   },
