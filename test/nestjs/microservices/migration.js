@@ -35,12 +35,16 @@ export function migration({ common, core, microservices, rxjs, RemoteError, Remo
   const notFound = { error: { status: 'error', statusCode: 404, message: 'no item' } }
 
   /** A subclass whose `catch` is `override`, which gets a function that calls `super.catch`. */
-  const overriding = (override) =>
-    class extends RemoteErrorFilter {
+  let subclasses = 0
+  const overriding = (override) => {
+    class Subclass extends RemoteErrorFilter {
       catch(error, host) {
         return override(() => super.catch(error, host))
       }
     }
+    // NestJS 10 tells the filters of a module apart by their names.
+    return Object.defineProperty(Subclass, 'name', { value: `Subclass${++subclasses}` })
+  }
   const afterReport = (override) => overriding((inherited) => Promise.resolve(inherited).then(override))
   const drop = (inherited) => void inherited()
 
