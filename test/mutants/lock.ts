@@ -323,7 +323,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: 'for last = rank - 1, rank - 1 do',
     why: 'A reader behind 100 others would share the lock with a writer.',
     tests: ['test/lock/long-queues.interop.test.ts'],
-    title: 'on Redis keeps readers waiting',
+    title: 'keeps readers waiting',
   },
   {
     id: 'lock takes the token of a free row from the clock alone',

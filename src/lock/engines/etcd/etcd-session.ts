@@ -10,6 +10,7 @@ import type { Enqueued, EnqueueOptions, NotifyingSession, QueueView } from '../.
 import { firstOf } from '../first-event.ts'
 import { SharedReads } from '../shared-reads.ts'
 import { EtcdRecords } from './etcd-records.ts'
+import { ReadLimit } from './read-limit.ts'
 import {
   base64,
   dequeueRequest,
@@ -42,6 +43,8 @@ export class EtcdLockSession implements NotifyingSession {
   /** The token of each entry whose enqueue was confirmed, by id. */
   readonly #own = new Map<string, bigint | undefined>()
   readonly #wholeQueues = new SharedReads((queue) => this.list(queue))
+  /** Only for writers. Many readers or holders of permits can be granted at once, and must not learn that in turns. */
+  readonly #reads = new ReadLimit()
   #ended: (reason: Error) => void = () => {}
 
   constructor(engine: EtcdEngine, lease: GrantedLease, tokenDomain: string) {
@@ -63,9 +66,13 @@ export class EtcdLockSession implements NotifyingSession {
       if (refusesTryLock(entries, entry)) return { entries, token: undefined }
     }
 
-    const tail = isParked?.() ? undefined : tailRangeOf(queue, entry)
-    const request = enqueueRequest(queue, entry, this.#lease, tail)
-    const { header, succeeded, responses } = await this.#engine.call<TransactionReply>('kv/txn', request)
+    // The entry takes its place at once, and reads its view later if other reads are in flight.
+    const isLimited = entry.kind === 'exclusive' && !isTry
+    const readsLater = isParked?.() || (isLimited && this.#reads.isReached(queue))
+    const tail = readsLater ? undefined : tailRangeOf(queue, entry)
+    const send = (): Promise<TransactionReply> =>
+      this.#engine.call('kv/txn', enqueueRequest(queue, entry, this.#lease, tail))
+    const { header, succeeded, responses } = await (isLimited && tail ? this.#reads.run(queue, send) : send())
     if (!succeeded) return await this.#find(queue, entry)
 
     const token = BigInt(header.revision)
@@ -75,8 +82,12 @@ export class EtcdLockSession implements NotifyingSession {
     return { ...(view ?? { entries: await this.#wholeQueues.read(queue) }), token }
   }
 
-  viewOf(queue: string, entry: QueueEntry): Promise<QueueView> {
-    return this.#readView(queue, entry, this.#own.get(entry.id))
+  viewOf(queue: string, entry: QueueEntry, signal: AbortSignal): Promise<QueueView> {
+    const read = async (): Promise<QueueView> => {
+      signal.throwIfAborted()
+      return await this.#readView(queue, entry, this.#own.get(entry.id))
+    }
+    return entry.kind === 'exclusive' ? this.#reads.run(queue, read) : read()
   }
 
   async list(queue: string): Promise<readonly StoredEntry[]> {
