@@ -50,8 +50,8 @@ export function verifyMsOption(where: string, verifyMs: number | undefined): num
 export class StoredRuleSource extends RuleHolder {
   readonly #backend: RuleBackend
   readonly #task: BackgroundTask
-  /** Timestamp of the current rules. It is compared too, because a rebuilt ensemble restarts its versions at 1. */
-  #setAtMs: number | undefined
+  /** The record of the current rules. Its version does not identify it: an operator can edit it, and a rebuilt ensemble restarts at 1. */
+  #record: Uint8Array | undefined
 
   constructor(backend: RuleBackend, verifyMs: number, world: TaskWorld = nodeTaskWorld) {
     super(`rules in ${backend.location}`)
@@ -97,13 +97,15 @@ export class StoredRuleSource extends RuleHolder {
       else this.failed(governanceError('GOVERNANCE_RULES_NOT_FOUND', `${this.name} were deleted`))
       return
     }
+    if (this.#record !== undefined && Buffer.compare(data, this.#record) === 0) {
+      this.unchanged()
+      return
+    }
+
     try {
-      const { version, atMs, book } = decodeRecord(this.#backend.location, data)
-      if (version === this.current?.version && atMs === this.#setAtMs) this.unchanged()
-      else {
-        this.#setAtMs = atMs
-        this.offer(version, () => book)
-      }
+      const { version, book } = decodeRecord(this.#backend.location, data)
+      this.#record = data
+      this.offer(version, () => book)
     } catch (error) {
       this.failed(error)
     }
