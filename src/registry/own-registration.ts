@@ -172,11 +172,13 @@ export class OwnRegistration implements RegistrationHandle {
       await runWithTimeout(nodeTimers, { timeoutMs, timedOut }, (signal) => this.#drainAndRemove(signal))
     } catch (error) {
       this.#orphans.add(this.#record)
-      throw registryError(
-        'REGISTRY_UNREACHABLE',
-        `${url} did not confirm the removal of ${this.#record.name} within ${timeoutMs} ms; it is removed when the registry is back, or ends with the session`,
-        { cause: driver.isRefusal(error) ? error : (this.#context.problemOf(this) ?? error) },
-      )
+      const isRefused = driver.isRefusal(error)
+      const message = isRefused
+        ? `${url} refuses the removal of ${this.#record.name}; it is removed when the registry permits that, or ends with the session`
+        : `${url} did not confirm the removal of ${this.#record.name} within ${timeoutMs} ms; it is removed when the registry is back, or ends with the session`
+      throw registryError('REGISTRY_UNREACHABLE', message, {
+        cause: isRefused ? error : (this.#context.problemOf(this) ?? error),
+      })
     }
   }
 
