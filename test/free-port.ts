@@ -16,10 +16,15 @@ export async function freePort(): Promise<number> {
 }
 
 /** Returns consecutive ports, each reserved like that of `freePort`. */
-export async function freePorts(count: number): Promise<number[]> {
+export function freePorts(count: number): Promise<number[]> {
+  return freePortsAt(Array.from({ length: count }, (_, index) => index))
+}
+
+/** Returns a port for each of the ascending offsets, which count from the first port. */
+export async function freePortsAt(offsets: readonly number[]): Promise<number[]> {
   for (;;) {
-    const first = randomInt(PORT_MIN, PORT_END - count)
-    const ports = Array.from({ length: count }, (_, index) => first + index)
+    const first = randomInt(PORT_MIN, PORT_END - (offsets.at(-1) ?? 0) - 1)
+    const ports = offsets.map((offset) => first + offset)
     if ((await Promise.all(ports.map(reserve))).every(Boolean)) return ports
   }
 }

@@ -24,8 +24,8 @@ export const LOOPBACK = '2130706433'
 export const DUBBO_VERSIONS = { '3.3.4': '5.7.1', '3.2.16': '5.7.1', '2.7.23': '4.3.0' }
 
 /**
- * Starts the Dubbo peer. `registry` is the `host:port` of ZooKeeper or a fenbu server. `settings` may have `group`,
- * `token`, `tag` and `threads`.
+ * Starts the Dubbo peer. `registry` is the `host:port` of ZooKeeper or a fenbu server, or the URL of Nacos. `settings` may
+ * have `group`, `mode`, `token`, `tag` and `threads`.
  */
 export async function startDubboPeer(
   registry,
@@ -46,15 +46,18 @@ export async function startDubboPeer(
     target: `target/${version}`,
     properties: [`-Ddubbo.version=${version}`, `-Dcurator.version=${DUBBO_VERSIONS[version]}`],
   }
-  const args = ['demo.DubboPeer', registry, triplePort, dubboPort]
+  const address = registry.startsWith('nacos:') ? dubboUrlOf(nacosSettingsOf(registry)) : registry
+  const args = ['demo.DubboPeer', address, triplePort, dubboPort]
   return { ...(await start('dubbo', [...flags, ...args], variant)), triplePort, dubboPort }
 }
 
 /**
- * Starts the Spring Cloud peer. `discovery` is `zookeeper`, `consul` or `eureka`, and `address` its `host:port`. `more` has
- * further Spring properties.
+ * Starts the Spring Cloud peer. `discovery` is `zookeeper`, `consul` or `eureka` with its `host:port` as `address`, or
+ * `nacos` with its URL. `more` has further Spring properties.
  */
-export async function startSpringPeer(discovery, address, more = {}) {
+export async function startSpringPeer(discovery, given, more = {}) {
+  const nacos = discovery === 'nacos' ? nacosSettingsOf(given) : undefined
+  const address = nacos?.['server-addr'] ?? given
   const [port] = await freePorts(1)
   const [host, registryPort] = address.split(':')
   const settings = {
@@ -75,9 +78,25 @@ export async function startSpringPeer(discovery, address, more = {}) {
     'eureka.client.service-url.defaultZone': `http://${address}/eureka`,
     'eureka.instance.hostname': '127.0.0.1',
     'eureka.instance.ip-address': '127.0.0.1',
+    'spring.cloud.nacos.discovery.enabled': discovery === 'nacos',
+    'spring.cloud.nacos.discovery.ip': '127.0.0.1',
+    ...Object.fromEntries(
+      Object.entries(nacos ?? {}).map(([name, value]) => [`spring.cloud.nacos.discovery.${name}`, value]),
+    ),
     ...more,
   }
   return { ...(await startSpringBoot('spring', 'demo.SpringPeer', settings)), port }
+}
+
+/** The parts of `nacos://user:password@host:port/namespace`, under the names that Java uses. */
+function nacosSettingsOf(url) {
+  const { host, username, password, pathname } = new URL(url)
+  const settings = { 'server-addr': host, username, password, namespace: pathname.slice(1) }
+  return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== ''))
+}
+
+function dubboUrlOf({ 'server-addr': address, ...parameters }) {
+  return `nacos://${address}?${new URLSearchParams(parameters)}`
 }
 
 /** Starts a single Eureka server, by default on a free port. `more` has further Spring properties. */

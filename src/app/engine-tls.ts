@@ -6,7 +6,7 @@ import type { ResolvedConnectOptions, StoreTls } from './options.ts'
 import type { ResolvedTargets } from './targets.ts'
 
 /** An embedded server listens on loopback without TLS, and a database takes its settings from its URL. */
-const TAKES_TLS = /^(?:zookeeper|fenbu|etcd|consul|amqps|rediss|valkeys):/i
+const TAKES_TLS = /^(?:zookeeper|fenbu|etcd|consul|nacos|amqps|rediss|valkeys):/i
 const UNENCRYPTED = /^(?:redis|valkey|amqp):|^(?:postgres(?:ql)?|mysql|mariadb):(?!.*[?&](?:use)?ssl)/i
 
 /** The option `tls` for a connection to this URL, if its scheme takes one. */

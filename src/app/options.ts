@@ -35,7 +35,7 @@ export interface ConnectOptions {
    */
   readonly drainTimeoutMs?: number
   /**
-   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:`, `amqps:` and `rediss:` URLs. A database takes its TLS parameters from
+   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:`, `nacos:`, `amqps:` and `rediss:` URLs. A database takes its TLS parameters from
    * its URL. `connect` warns of each URL that stays unencrypted.
    * `ca` verifies the server, `cert` and `key` identify the client.
    * Calls between services use `provide.tls` and `consume.tls` instead.
@@ -54,7 +54,8 @@ export interface ConnectOptions {
   readonly governance?: {
     /**
      * Source of the rules. Default `tree`: where `fenbu rules set` stores them, which is the coordination tree, or else a
-     * registry on Redis, etcd or Consul, or the first of several. An SQL database stores no rules. `none` turns them off.
+     * registry on Redis, etcd or Consul, or the first of several. An SQL database stores no rules, and for Nacos pass
+     * `rulesFromUrl`. `none` turns them off.
      * A source that you pass in is not closed with the application.
      */
     readonly rules?: RuleSource | 'tree' | 'none'

@@ -1,5 +1,5 @@
 import { normalizeUrl } from '../platform/base/index.ts'
-import { canServeAs, isMysql, isPostgres, schemeOf } from '../platform/engines/index.ts'
+import { canServeAs, isMysql, isNacos, isPostgres, schemeOf } from '../platform/engines/index.ts'
 
 /** The engines of the capabilities that an application gets from its registry, unless it names others. */
 export interface RegistryTargets {
@@ -18,9 +18,9 @@ export function registryTargets(
   coordination: string | undefined,
   givenLimits: string | URL | undefined,
 ): RegistryTargets {
-  // A static list and an SQL database store neither rules nor limits.
+  // A static list and an SQL database store neither rules nor limits. An account on Nacos may lack the rights for rules.
   const first = registries.find(
-    (url) => schemeOf(url, 'registry') !== 'static' && !isPostgres(url) && !isMysql(url),
+    (url) => schemeOf(url, 'registry') !== 'static' && !isPostgres(url) && !isMysql(url) && !isNacos(url),
   )
   for (const url of registries) schemeOf(url, 'registry')
   const hasRules =
@@ -45,7 +45,7 @@ export function lockOfRegistry([url, ...more]: readonly string[]): string | unde
   return isUsable && canServeAs(schemeOf(url, 'registry'), 'lock') ? url : undefined
 }
 
-/** True for Redis, etcd, Consul and the SQL databases. */
+/** True for Redis, etcd, Consul, Nacos and the SQL databases. */
 export function isOutsideTree(registry: string): boolean {
   return !['zookeeper', 'fenbu', 'embedded', 'static'].includes(schemeOf(registry, 'registry'))
 }

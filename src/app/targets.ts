@@ -18,7 +18,7 @@ export interface ConnectTargets {
   /** `zookeeper://zk1,zk2/path`, `fenbu://host`, `embedded:` or `embedded:./data`. */
   readonly coordination?: string | URL
   /**
-   * As `coordination`, `redis://host`, `etcd://host`, `consul://host`, `postgres://host/database`,
+   * As `coordination`, `redis://host`, `etcd://host`, `consul://host`, `nacos://host`, `postgres://host/database`,
    * `mysql://host/database`, or `static:service=host:port,dns:name:port`. With a list, services register in all and the instance lists are merged.
    * Default: the engine of `coordination`, or an empty registry.
    */

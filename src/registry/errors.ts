@@ -15,7 +15,7 @@ export const REGISTRY_ERRORS: ErrorTable<RegistryErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The registry URL cannot be parsed.',
     remedy:
-      'Write zookeeper://host:port/path, fenbu://host:port, redis://host, etcd://host, consul://host, postgres://host/database, or static:service=host:port,host:port;other=…',
+      'Write zookeeper://host:port/path, fenbu://host:port, redis://host, etcd://host, consul://host, nacos://host, postgres://host/database, or static:service=host:port,host:port;other=…',
   },
   REGISTRY_UNREACHABLE: {
     outcome: 'unknown',

@@ -15,7 +15,7 @@ import { registryUrls } from './registry-urls.ts'
 
 /**
  * Opens the registry of a URL: `zookeeper://host:port/path`, `fenbu://host:port`, `redis://host`, `etcd://host`,
- * `consul://host`, `postgres://host/database`, `mysql://host/database`, or
+ * `consul://host`, `nacos://host/namespace`, `postgres://host/database`, `mysql://host/database`, or
  * `static:service=host:port,host:port;other=dns:name:port`. With a list of URLs, instances register in
  * all of them, and their lists are merged. Reads the cache file and does not wait for the registry. Fails with
  * `ENGINE_…` for an unsupported URL, and with `REGISTRY_URL_INVALID`.
@@ -85,6 +85,7 @@ async function openDriver(url: string, options: ResolvedRegistryOptions): Promis
       `${url} is not a running server; use connect() of fenbu to start an embedded one`,
     )
   if (scheme === 'zookeeper' || scheme === 'fenbu') return openZooKeeperDriver(url, options)
+  if (scheme === 'nacos') return new (await import('./nacos/nacos-driver.ts')).NacosDriver(url, options)
   const { LeaseDriver } = await import('./leased/lease-driver.ts')
   return new LeaseDriver(await openLeaseStore(scheme, engineUrl(url), options), options)
 }

@@ -35,10 +35,10 @@ export interface RegistryOptions {
   readonly registerTimeoutMs?: number
   /** Timeout of `update` and `deregister`, in ms. Default 3 000. */
   readonly changeTimeoutMs?: number
-  /** Time after which the registrations of a dead process expire, in ms; the registry may clamp it. Default 10 000. */
+  /** Time after which the registrations of a dead process expire, in ms; the registry may clamp it, and Nacos has its own. Default 10 000. */
   readonly sessionTimeoutMs?: number
   /**
-   * Enables TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:` and `eureka:`, and configures it for `rediss:`. `ca` verifies the
+   * Enables TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:`, `nacos:` and `eureka:`, and configures it for `rediss:`. `ca` verifies the
    * servers; `cert` and `key` identify this client.
    */
   readonly tls?: TlsOptions

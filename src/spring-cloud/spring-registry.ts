@@ -13,7 +13,7 @@ export type SpringRegistryOptions = Omit<RegistryOptions, 'root'>
 const EUREKA_LEASE_MS = 90_000
 
 /**
- * Opens the registry of Spring Cloud in ZooKeeper, a fenbu server, Consul or Eureka. Services are named by their
+ * Opens the registry of Spring Cloud in ZooKeeper, a fenbu server, Nacos, Consul or Eureka. Services are named by their
  * `spring.application.name`. `register` announces an HTTP endpoint, which Feign clients then find by name.
  */
 export async function openSpringRegistry(
@@ -28,6 +28,7 @@ export async function openSpringRegistry(
     {
       name: 'Spring Cloud',
       tree: () => springTree,
+      nacos: async () => (await import('./nacos-layout.ts')).springNacosLayout,
       consul: springConsulLayout,
       eureka: async (eurekaUrl, resolved) => {
         const { EurekaStore } = await import('./eureka-store.ts')

@@ -36,6 +36,7 @@ const CLIENTS = {
   etcd: 'platform/engines/etcd/etcd.js',
   eureka: 'platform/engines/eureka/eureka.js',
   mysql: 'platform/engines/mysql/mysql.js',
+  nacos: 'platform/engines/nacos/nacos.js',
   postgres: 'platform/engines/postgres/postgres.js',
   redis: 'platform/engines/redis/redis.js',
   zookeeper: 'coordination/internal.js',
@@ -101,6 +102,7 @@ describe('using the URL of an engine', () => {
     ['fenbu/lock', 'redis'],
     ['fenbu/lock', 'zookeeper'],
     ['fenbu/registry', 'consul'],
+    ['fenbu/registry', 'nacos'],
     ['fenbu/session', 'postgres'],
   ])('%s loads the client of %s and no other', async (entry, engine) => {
     // The program plays the engine, and exits as soon as the client connects.
@@ -110,7 +112,7 @@ describe('using the URL of an engine', () => {
       import * as entry from '${entry}'
       const server = createServer(() => process.exit(0)).listen(0, '127.0.0.1')
       await once(server, 'listening')
-      const url = '${engine}://127.0.0.1:' + server.address().port
+      const url = '${engine}://127.0.0.1:' + (server.address().port - ${engine === 'nacos' ? 1_000 : 0})
       ${USES[entry]}`)
 
     expect(clientsIn(modules)).toEqual([engine])

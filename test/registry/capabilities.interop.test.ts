@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { govern, openRuleStore } from '../../src/governance/index.ts'
+import { govern, openRuleStore, rulesFromUrl } from '../../src/governance/index.ts'
 import { connect } from '../../src/index.ts'
 import { fenced } from '../../src/lock/index.ts'
 import { startServer } from '../../src/testing/index.ts'
@@ -13,6 +13,7 @@ import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { command } from '../interop/real-redis-topologies.ts'
 import { sharedConsul, sharedEtcd, sharedMariaDb, sharedZooKeeper } from '../interop/shared-engines.ts'
+import { startNacosStandIn } from '../nacos/stand-in.ts'
 import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { until } from './outage.ts'
 
@@ -41,6 +42,11 @@ const ENGINES = {
   },
   async Consul() {
     const { url } = await sharedConsul()
+    return (namespace) => `${url}/${namespace}`
+  },
+  async Nacos(stops) {
+    const { url, stop } = await startNacosStandIn()
+    stops.push(stop)
     return (namespace) => `${url}/${namespace}`
   },
   async PostgreSQL(stops) {
@@ -181,8 +187,11 @@ const PAGES = {
 }
 const results = new Map(CAPABILITIES.map(({ en }) => [en, []]))
 
-function open(url) {
-  return connect(url, { timeoutMs: 60_000, limits: { timeoutMs: 60_000 } })
+async function open(url) {
+  const rules = url.startsWith('nacos:') ? await rulesFromUrl(url) : undefined
+  const app = await connect(url, { timeoutMs: 60_000, limits: { timeoutMs: 60_000 }, governance: { rules } })
+  const close = app.close.bind(app)
+  return Object.assign(app, { close: () => close().then(() => rules?.close()) })
 }
 
 describe.each(Object.keys(ENGINES))('an application with only the URL of %s', (name) => {

@@ -21,6 +21,8 @@ export interface RegistryEngine {
   /** Starts it again on the same data and address. */
   start(): Promise<void>
   stop(): Promise<void>
+  /** For an engine that does not serve at the port of its URL alone. */
+  openProxy?(): Promise<{ readonly url: string; readonly proxy: FaultProxy; close(): Promise<unknown> }>
   /** Raw access to the records of an engine with leases. Those in a tree are reached through a client. */
   plant?(service: string, name: string, data: Uint8Array): Promise<unknown>
   erase?(service: string, id: string): Promise<unknown>
@@ -44,21 +46,22 @@ const FAST: RegistryOptions = {
 export function describeRegistry(
   engineName: string,
   startEngine: () => Promise<RegistryEngine>,
-  { hasSessions = true, withSlowTests = true } = {},
+  { hasSessions = true, withSlowTests = true, canErase = true } = {},
 ): void {
   describe(`the registry on ${engineName}`, () => {
     let engine: RegistryEngine
+    let shaky: Awaited<ReturnType<typeof proxyBefore>>
     let proxy: FaultProxy
     const opened: (Registry | CoordinationClient)[] = []
     let serial = 0
 
     beforeAll(async () => {
       engine = await startEngine()
-      const [address] = parseHosts(new URL(engine.url).host)
-      proxy = await FaultProxy.open(address!)
+      shaky = await (engine.openProxy?.() ?? proxyBefore(engine.url))
+      proxy = shaky.proxy
     })
     afterAll(async () => {
-      await proxy?.close()
+      await shaky?.close()
       await engine?.stop()
     })
     afterEach(async () => {
@@ -75,7 +78,7 @@ export function describeRegistry(
       opened.push(registry)
       return registry
     }
-    const shakyUrl = (): string => engine.url.replace(/(?<=:)\d+(?=\/|$)/, String(proxy.address.port))
+    const shakyUrl = (): string => shaky.url
     const rawClient = (): CoordinationClient => {
       const client = connect(engine.url)
       opened.push(client)
@@ -200,17 +203,18 @@ export function describeRegistry(
       )
     })
 
-    it('re-creates a registration that was deleted', async () => {
-      const [provider, { erase, has }, name] = [
-        await open(hasSessions ? {} : { verifyMs: 100 }),
-        records(),
-        service(),
-      ]
-      const { instance } = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
-      await erase(name, instance.id)
-      await eventually(async () => (await has(name, instance.id)) || undefined)
-      expect(await until((await open()).watch(name), (list) => list.instances[0])).toEqual(instance)
-    })
+    if (canErase)
+      it('re-creates a registration that was deleted', async () => {
+        const [provider, { erase, has }, name] = [
+          await open(hasSessions ? {} : { verifyMs: 100 }),
+          records(),
+          service(),
+        ]
+        const { instance } = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
+        await erase(name, instance.id)
+        await eventually(async () => (await has(name, instance.id)) || undefined)
+        expect(await until((await open()).watch(name), (list) => list.instances[0])).toEqual(instance)
+      })
 
     if (hasSessions)
       it('re-creates its node if another session owns it, so that it outlives that session', async () => {
@@ -528,6 +532,16 @@ export function describeRegistry(
       await expect(registry.register(description)).rejects.toMatchObject({ code: 'OPTION_INVALID' })
     })
   })
+}
+
+async function proxyBefore(url: string) {
+  const [address] = parseHosts(new URL(url).host)
+  const proxy = await FaultProxy.open(address!)
+  return {
+    url: url.replace(/(?<=:)\d+(?=\/|$)/, String(proxy.address.port)),
+    proxy,
+    close: () => proxy.close(),
+  }
 }
 
 function portsOf(list: InstanceList): readonly number[] {

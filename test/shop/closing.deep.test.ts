@@ -82,7 +82,7 @@ describe('closing the shop', { timeout: 180_000 }, () => {
     expect(stderr).toContain('--orders is "many"; allowed: a whole number from 1 to 1000000')
     expect(stderr).toMatch(/npm start -- --help\n$/)
     expect(stderr.trimEnd().split('\n')).toHaveLength(2)
-    for (const engines of ['nacos://a', 'amqp://a,amqp://b', 'fenbu://a,zookeeper://b', 'amqp://a,http://b'])
+    for (const engines of ['eureka://a', 'amqp://a,amqp://b', 'fenbu://a,zookeeper://b', 'amqp://a,http://b'])
       expect(() => readShopOptions(['--engines', engines], new Date())).toThrow('allowed: zookeeper://')
     expect(() => readShopOptions(['--mail', 'smtp://nobody'], new Date())).toThrow('allowed: smtp://')
   })

@@ -21,11 +21,11 @@ test.each([
 })
 
 test.each([
-  'nacos://u:hunter2@a',
-  'nacos://u:hunter/2@a',
+  'eureka://u:hunter2@a',
+  'eureka://u:hunter/2@a',
   'amqp://u:hunter#2@a',
-  'nacos://a?password=hunter2',
-  'nacos://a?password=x@hunter2',
+  'eureka://a?password=hunter2',
+  'eureka://a?password=x@hunter2',
 ])('the password of %s is in no message', (url) => {
   expect(withoutSecrets(`fenbu://a,${url}`)).not.toContain('hunter')
   expect(() => readEngines(url)).toThrow(/^--engines(?!.*hunter)/)

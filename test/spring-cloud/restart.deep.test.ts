@@ -6,6 +6,7 @@ import { startEurekaServer, startSpringPeer } from '../../examples/java-interop/
 import { createRpcServer } from '../../src/rpc/index.ts'
 import { openSpringRegistry } from '../../src/spring-cloud/index.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
+import { startRealNacos } from '../interop/real-nacos.ts'
 import { startRealZooKeeper } from '../interop/real-zookeeper.ts'
 
 const GUIDE = readFileSync('docs/guide/java.md', 'utf8')
@@ -19,16 +20,17 @@ it.each([
   ['ZooKeeper', async () => kept(await startRealZooKeeper({ tickMs: 2_000 }), 'stop')],
   ['Consul', async () => kept(await startRealConsul(), 'stop')],
   ['Eureka', async () => kept(await startEurekaServer(), 'kill')],
+  ['Nacos', async () => kept(await startRealNacos(), 'stop')],
 ])(
   'Feign on %s loses no call to a provider that waits as long as the guide says',
   { timeout: 600_000 },
   async (name, start) => {
     const [, seconds] = new RegExp(`^\\| [^|]*${name}[^|]*\\|[^|]*\\| (\\d+) s \\|$`, 'm').exec(GUIDE)
     const discovery = name.toLowerCase()
-    const address = `127.0.0.1:${(await start()).port}`
-    const registry = kept(
-      await openSpringRegistry(`${discovery}://${address}`, { registerTimeoutMs: 60_000 }),
-    )
+    const server = await start()
+    const address = discovery === 'nacos' ? server.url : `127.0.0.1:${server.port}`
+    const url = discovery === 'nacos' ? address : `${discovery}://${address}`
+    const registry = kept(await openSpringRegistry(url, { registerTimeoutMs: 60_000 }))
     const startProvider = async (key) => {
       const server = kept(await createRpcServer({ http: {} }))
       await server.provide('order', { buy: (item) => ({ [key]: item }) })

@@ -7,6 +7,7 @@ import { createRpcServer } from '../../src/rpc/index.ts'
 import { createSpringClient, openSpringRegistry } from '../../src/spring-cloud/index.ts'
 import { listening } from '../dubbo/recording.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
+import { startRealNacos } from '../interop/real-nacos.ts'
 import { startRealZooKeeper } from '../interop/real-zookeeper.ts'
 
 const SLOW = { timeout: 60_000, interval: 200 }
@@ -27,12 +28,15 @@ it.each([
   ['zookeeper', async () => kept(await startRealZooKeeper({ tickMs: 2_000 }), 'stop')],
   ['consul', async () => kept(await startRealConsul(), 'stop')],
   ['eureka', async () => kept(await startEurekaServer(EVICTING), 'kill')],
+  ['nacos', async () => kept(await startRealNacos(), 'stop')],
 ])(
   'calls, and is called by, a real Spring Cloud service on %s',
   { timeout: 600_000 },
   async (discovery, start) => {
-    const address = `127.0.0.1:${(await start()).port}`
-    const url = `${discovery}://${address}${discovery === 'consul' ? '/staging' : ''}`
+    const server = await start()
+    const address = discovery === 'nacos' ? server.url : `127.0.0.1:${server.port}`
+    const url =
+      discovery === 'nacos' ? address : `${discovery}://${address}${discovery === 'consul' ? '/staging' : ''}`
     const options = {
       sessionTimeoutMs: 30_000,
       verifyMs: 500,
@@ -54,6 +58,7 @@ it.each([
       'spring.cloud.zookeeper.discovery.metadata.weight': 2,
       'spring.cloud.consul.discovery.metadata.weight': 2,
       'spring.cloud.consul.discovery.query-passing': true,
+      'spring.cloud.nacos.discovery.weight': 2,
       'eureka.instance.metadata-map.weight': 2,
       'eureka.instance.appname': 'another-name',
     }

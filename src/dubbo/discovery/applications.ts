@@ -1,20 +1,18 @@
 import { describeError } from '../../platform/base/index.ts'
-import { formatAddress } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
-import type { TreeView } from '../../registry/internal.ts'
 import { DUBBO_TAG } from '../tags.ts'
 import { fetchMetadata } from './metadata-service.ts'
-import type { DubboPaths } from './paths.ts'
 import type { Export } from './provider-url.ts'
 
 export const REVISION = 'dubbo.metadata.revision'
 export const STORAGE = 'dubbo.metadata.storage-type'
+export const ENDPOINTS = 'dubbo.endpoints'
 
 /** Revisions whose exports are remembered. */
 const REVISIONS_MAX = 1_000
 
-/** An application instance, as its znode describes it. */
-interface Member {
+/** An application instance, as the registry describes it. */
+export interface Member extends Pick<Export, 'weightFactor'> {
   readonly host: string
   readonly port: number
   readonly revision: string
@@ -34,51 +32,48 @@ interface Exported extends Omit<Export, 'host'> {
   readonly name: string
 }
 
-/** Discovery by application: finds its instances, and the exports of each. */
+/** The exports that one application has stored in the registry's engine. */
+export interface StoredExports {
+  /** Undefined if the revision is not stored. */
+  read(revision: string): Promise<string | undefined>
+  unreadable(revision: string, detail: string): void
+}
+
+/** Discovery by application: finds the exports of its instances. */
 export class Applications {
   /** By application and revision. A revision never changes its content. */
   readonly #served = new Map<string, readonly Exported[]>()
-  readonly #paths: DubboPaths
 
-  constructor(paths: DubboPaths) {
-    this.#paths = paths
-  }
-
-  /** Skips the instances that have a `known` address, because they have registered by interface too. */
   async exportsOf(
     app: string,
     service: string,
-    known: ReadonlySet<string>,
-    tree: TreeView,
+    all: readonly Member[],
+    stored: StoredExports,
   ): Promise<Export[]> {
-    const folder = this.#paths.instances(app)
-    const paths = (await tree.children(folder)).map((id) => `${folder}/${id}`)
-    const texts = await Promise.all(paths.map((path) => tree.text(path)))
     const revisions = new Map<string, Member[]>()
-    for (const [at, text] of texts.entries()) {
-      const member = text === undefined ? undefined : parsed(text, memberOf)
-      if (text !== undefined && member === undefined) tree.ignored(paths[at]!, 'not an instance of Dubbo')
-      if (member === undefined) continue
-      const { host, port, endpoints, revision } = member
-      if ([{ port }, ...endpoints].some((at) => known.has(formatAddress({ host, port: at.port })))) continue
-      revisions.set(revision, [...(revisions.get(revision) ?? []), member])
-    }
+    for (const member of all)
+      revisions.set(member.revision, [...(revisions.get(member.revision) ?? []), member])
+
     const lists = [...revisions.values()].map(async (members) => {
-      const exported = (await this.#exported(app, members, tree)).filter(({ name }) => name === service)
+      const exported = (await this.#exported(app, members, stored)).filter(({ name }) => name === service)
       return members.flatMap((member) => exported.map((one) => exportAt(member, one)))
     })
     return (await Promise.all(lists)).flat()
   }
 
   /** The exports that the members share. If they cannot be read now, the next read of the list tries again. */
-  async #exported(app: string, members: readonly Member[], tree: TreeView): Promise<readonly Exported[]> {
+  async #exported(
+    app: string,
+    members: readonly Member[],
+    stored: StoredExports,
+  ): Promise<readonly Exported[]> {
     const { revision, metadata } = members[0]!
-    const path = this.#paths.exports(app, revision)
+    const key = `${app}/${revision}`
     const exported =
       metadata[STORAGE] === 'remote'
-        ? parsed((await tree.text(path)) ?? '', exportsIn)
-        : (this.#served.get(path) ?? (await this.#ask(app, path, members)))
-    if (exported === undefined) tree.ignored(path, 'the exports of the application cannot be read')
+        ? parsed((await stored.read(revision)) ?? '', exportsIn)
+        : (this.#served.get(key) ?? (await this.#ask(app, key, members)))
+    if (exported === undefined) stored.unreadable(revision, 'the exports of the application cannot be read')
     return exported ?? []
   }
 
@@ -112,18 +107,19 @@ export class Applications {
   }
 }
 
-function exportAt({ host, port, endpoints, metadata }: Member, exported: Exported): Export {
+function exportAt({ host, port, endpoints, metadata, weightFactor = 1 }: Member, exported: Exported): Export {
   const endpoint = endpoints.find(({ protocol }) => protocol === exported.protocol)
   return {
     ...exported,
     host,
+    weightFactor,
     port: exported.port > 0 ? exported.port : (endpoint?.port ?? port),
     params: { timestamp: metadata['timestamp'], [DUBBO_TAG]: metadata[DUBBO_TAG], ...exported.params },
   }
 }
 
-/** Any client can write to the tree, so a malformed record is skipped. */
-function parsed<Value>(text: string, read: (json: unknown) => Value): Value | undefined {
+/** Any client can write to a registry, so a malformed record is skipped. */
+export function parsed<Value>(text: string, read: (json: unknown) => Value): Value | undefined {
   try {
     return read(JSON.parse(text))
   } catch {
@@ -131,16 +127,20 @@ function parsed<Value>(text: string, read: (json: unknown) => Value): Value | un
   }
 }
 
-function memberOf(json: unknown): Member {
-  const { address, port, payload } = json as { address: string; port: number; payload: { metadata: object } }
-  const metadata = textsOf(payload.metadata)
+/** Undefined if these are not the address and the metadata of an instance of Dubbo. */
+export function memberOf(host: unknown, port: unknown, fields: object): Member | undefined {
+  const metadata = textsOf(fields)
   const revision = metadata[REVISION] ?? ''
-  if (typeof address !== 'string' || !/^\w+$/.test(revision)) throw new TypeError('not an instance of Dubbo')
-  const listed: Member['endpoints'] = JSON.parse(metadata['dubbo.endpoints'] ?? '[]')
-  const endpoints = listed.map((one) => ({ protocol: one.protocol, port: Number(one.port) }))
-  const params = JSON.parse(metadata['dubbo.metadata-service.url-params'] ?? '{}')
-  const metadataService = { protocol: String(params.protocol ?? 'dubbo'), port: Number(params.port ?? port) }
-  return { host: address, port: Number(port), revision, metadata, endpoints, metadataService }
+  const endpoints = parsed(metadata[ENDPOINTS] ?? '[]', (listed) =>
+    (listed as Member['endpoints']).map((one) => ({ protocol: one.protocol, port: Number(one.port) })),
+  )
+  const metadataService = parsed(metadata['dubbo.metadata-service.url-params'] ?? '{}', (json) => {
+    const params = json as Partial<Endpoint>
+    return { protocol: String(params.protocol ?? 'dubbo'), port: Number(params.port ?? port) }
+  })
+
+  if (typeof host !== 'string' || !/^\w+$/.test(revision) || !endpoints || !metadataService) return undefined
+  return { host, port: Number(port), revision, metadata, endpoints, metadataService }
 }
 
 /** Reads a `MetadataInfo`, from JSON or from Hessian. */

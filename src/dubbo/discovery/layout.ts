@@ -1,17 +1,16 @@
-import { createHash } from 'node:crypto'
 import type { CoordinationClient } from '../../coordination/shared.ts'
 import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
 import { formatAddress } from '../../platform/host/index.ts'
-import { warn } from '../../platform/telemetry/index.ts'
 import type { Instance } from '../../registry/index.ts'
 import type { TreeLayout, TreeView, Znode } from '../../registry/internal.ts'
 import { withoutTokenParameter } from '../token.ts'
-import { Applications, REVISION, STORAGE } from './applications.ts'
+import { Applications, type Member, memberOf, parsed, REVISION, STORAGE } from './applications.ts'
+import { MAPPING_ATTEMPTS_MAX, namesIn, warnOfMissingApp } from './mapping.ts'
+import { exportedServices, revisionOf } from './own-exports.ts'
 import { DubboPaths } from './paths.ts'
 import {
   type Export,
   instanceOf,
-  paramsOf,
   parseProviderName,
   providerName,
   shownProviderName,
@@ -19,21 +18,18 @@ import {
 } from './provider-url.ts'
 
 const NOT_INTERFACES = ['config', 'mapping', 'metadata']
-/** Attempts to add a name to a mapping while other applications change it. */
-const MAPPING_ATTEMPTS_MAX = 20
 
 export class DubboLayout implements TreeLayout {
   readonly redact: (text: string) => string = withoutTokenParameter
   readonly #app: string | undefined
   readonly #paths: DubboPaths
-  readonly #applications: Applications
+  readonly #applications = new Applications()
   /** Interfaces for which the missing `app` was reported. */
   readonly #reported = new Set<string>()
 
   constructor(app: string | undefined, group: string | undefined) {
     this.#app = app
     this.#paths = new DubboPaths(group)
-    this.#applications = new Applications(this.#paths)
   }
 
   async services(tree: TreeView): Promise<readonly string[]> {
@@ -64,7 +60,16 @@ export class DubboLayout implements TreeLayout {
     const apps = namesIn(await tree.text(this.#paths.mapping(service)))
     const known = new Set(byInterface.map(formatAddress))
     const exports = await Promise.all(
-      apps.map((app) => this.#applications.exportsOf(app, service, known, tree)),
+      apps.map(async (app) => {
+        // The other instances have registered by interface too.
+        const members = (await this.#membersOf(app, tree)).filter(({ host, port, endpoints }) =>
+          [{ port }, ...endpoints].every((at) => !known.has(formatAddress({ host, port: at.port }))),
+        )
+        return await this.#applications.exportsOf(app, service, members, {
+          read: (revision) => tree.text(this.#paths.exports(app, revision)),
+          unreadable: (revision, detail) => tree.ignored(this.#paths.exports(app, revision), detail),
+        })
+      }),
     )
     // The znode of a killed provider outlives it. Its successor on the same port has the same id, and another token.
     byInterface.sort((one, other) => (other.registeredMs || 0) - (one.registeredMs || 0))
@@ -106,6 +111,18 @@ export class DubboLayout implements TreeLayout {
     }
   }
 
+  async #membersOf(app: string, tree: TreeView): Promise<readonly Member[]> {
+    const folder = this.#paths.instances(app)
+    const members = (await tree.children(folder)).map(async (id) => {
+      const text = await tree.text(`${folder}/${id}`)
+      const member = text === undefined ? undefined : parsed(text, memberInZnode)
+      if (text !== undefined && member === undefined)
+        tree.ignored(`${folder}/${id}`, 'not an instance of Dubbo')
+      return member ?? []
+    })
+    return (await Promise.all(members)).flat()
+  }
+
   /** Runs at each verification of a registration, so it also notices Java providers that start later. */
   async #reportMissingApp(service: string, client: CoordinationClient, signal: AbortSignal): Promise<void> {
     if (this.#reported.has(service)) return
@@ -114,11 +131,17 @@ export class DubboLayout implements TreeLayout {
     const apps = namesIn(mapping && Buffer.from(mapping.data).toString())
     if (apps.length === 0) return
     this.#reported.add(service)
-    warn(
-      `Dubbo 3 consumers will not call this provider of ${service}, because they look it up by application (${apps.join(', ')}); give openDubboRegistry the option app`,
-      { type: 'FenbuDubbo' },
-    )
+    warnOfMissingApp(service, apps)
   }
+}
+
+function memberInZnode(json: unknown): Member | undefined {
+  const { address, port, payload } = json as {
+    address: unknown
+    port: unknown
+    payload: { metadata: object }
+  }
+  return memberOf(address, port, payload.metadata)
 }
 
 async function addToMapping(
@@ -145,19 +168,8 @@ async function addToMapping(
 function applicationZnodes(paths: DubboPaths, app: string, instances: readonly Instance[]): readonly Znode[] {
   const { host, port, registeredMs } = instances[0]!
   const id = formatAddress({ host, port })
-  const services = Object.fromEntries(
-    instances.map((instance) => {
-      const params = paramsOf(instance, app)
-      const { group, version } = params
-      const name = instance.service
-      const key = `${group ? `${group}/` : ''}${name}${version ? `:${version}` : ''}:tri`
-      return [key, { name, group, version, protocol: 'tri', path: name, port, params }]
-    }),
-  )
-  const revision = createHash('sha256')
-    .update(JSON.stringify([id, services]))
-    .digest('hex')
-    .slice(0, 32)
+  const services = exportedServices(app, instances)
+  const revision = revisionOf([id, services])
   const payload = {
     '@class': 'org.apache.dubbo.registry.zookeeper.ZookeeperInstance',
     id,
@@ -177,12 +189,4 @@ function applicationZnodes(paths: DubboPaths, app: string, instances: readonly I
     { path: paths.exports(app, revision), text: JSON.stringify({ app, revision, services }) },
     { path: `${paths.instances(app)}/${id}`, text: JSON.stringify(record) },
   ]
-}
-
-/** Names that cannot be a znode's are left out. */
-function namesIn(mapping: string | undefined): readonly string[] {
-  return (mapping ?? '')
-    .split(',')
-    .map((name) => name.trim())
-    .filter((name) => /^[^/\p{C}]+$/u.test(name) && !/^\.\.?$/.test(name))
 }

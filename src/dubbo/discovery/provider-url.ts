@@ -12,6 +12,8 @@ export interface Export {
   readonly port: number
   readonly path: string
   readonly params: Readonly<Record<string, string | undefined>>
+  /** The weight of the instance in Nacos, by which Dubbo's own is multiplied. Default 1. */
+  readonly weightFactor?: number
 }
 
 /** Dubbo may write an IPv6 address without brackets. */
@@ -78,7 +80,7 @@ export function instanceOf(service: string, found: Export): Instance[] {
       port,
       version: fromDubboVersion(version),
       group: group || 'default',
-      weight: weightOf(params['weight']),
+      weight: weightOf(params['weight'], found.weightFactor),
       zone: params['zone'] ?? '',
       state: 'up',
       registeredMs: Number(params['timestamp'] ?? 0),
@@ -88,9 +90,11 @@ export function instanceOf(service: string, found: Export): Instance[] {
 }
 
 /** As in Dubbo, a negative weight counts as 0. */
-function weightOf(text: string | undefined): number {
-  const weight = Math.round(Number(text || WEIGHT_DEFAULT))
-  return Number.isNaN(weight) ? WEIGHT_DEFAULT : Math.min(Math.max(weight, 0), WEIGHT_MAX)
+function weightOf(text: string | undefined, factor = 1): number {
+  const given = Math.round(Number(text || WEIGHT_DEFAULT))
+  const weight = Number.isNaN(given) ? WEIGHT_DEFAULT : given
+  if (weight <= 0 || factor === 0) return 0
+  return Math.min(Math.max(1, Math.round(weight * factor)), WEIGHT_MAX)
 }
 
 /** The parameters that an own instance announces. Without a serialization, Java consumers send Hessian 2. */

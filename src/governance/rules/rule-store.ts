@@ -101,11 +101,11 @@ export class BackendRuleStore implements RuleStore {
 }
 
 /** Reads the version even from a damaged or newer record, so that it can still be replaced. */
-function versionIn(data: Uint8Array): number {
+export function versionIn(data: Uint8Array): number {
   try {
     return decodeRecord('the rules in force', data).version
   } catch {
-    const version = /^\{"version":(\d{1,10}),/.exec(new TextDecoder().decode(data.subarray(0, 40)))?.[1]
+    const version = /^\{\s*"version": ?(\d{1,10}),/.exec(new TextDecoder().decode(data.subarray(0, 40)))?.[1]
     return Number(version ?? 0)
   }
 }

@@ -15,7 +15,7 @@ import { StoredRuleSource, verifyMsOption } from './tree-rules.ts'
 export interface RuleStoreOptions {
   /** Top-level znode, or first part of the keys. Default `fenbu`. */
   readonly root?: string
-  /** Enables TLS for `zookeeper:`, `fenbu:`, `etcd:` and `consul:`, and configures it for `rediss:`. */
+  /** Enables TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:` and `nacos:`, and configures it for `rediss:`. */
   readonly tls?: TlsOptions
   /** Timeout of each request, in ms. Default 5 000. */
   readonly timeoutMs?: number
@@ -30,7 +30,7 @@ const KNOWN = ['root', 'tls', 'timeoutMs']
 const TIMEOUT_MS_DEFAULT = 5_000
 
 /**
- * Creates a rule source that watches the engine at a URL: `redis:`, `etcd:`, `consul:`, `zookeeper:` or `fenbu:`. Until
+ * Creates a rule source that watches the engine at a URL: `redis:`, `etcd:`, `consul:`, `nacos:`, `zookeeper:` or `fenbu:`. Until
  * rules are set, it has an empty version 0. It does not wait for the engine, and closes its connection with itself.
  */
 export async function rulesFromUrl(url: string | URL, options: UrlRulesOptions = {}): Promise<RuleSource> {

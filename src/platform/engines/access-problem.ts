@@ -8,6 +8,7 @@ import {
   tlsFaultOf,
 } from '../host/index.ts'
 import { parseHosts } from './hosts.ts'
+import { grpcAddressOf, NACOS_PORT_DEFAULT } from './nacos/ports.ts'
 import { sqlLoginFaultOf, sqlLoginRefusalOf } from './sql-errors.ts'
 import { probeTls } from './tls-probe.ts'
 
@@ -46,6 +47,10 @@ const UNCHECKED_PASSWORD: AccessProblem = {
   what: 'the server rejects the user or the password, or needs TLS to check them',
   todo: 'correct them, or add ssl-mode=REQUIRED to the URL if they are right',
 }
+const PLAIN_LOGIN_PORT: AccessProblem = {
+  what: 'the HTTP port, which takes the login, has no TLS',
+  todo: 'set server.ssl.enabled on the servers',
+}
 const WRONG_TOKEN: AccessProblem = {
   what: 'the token is missing, unknown or not permitted',
   todo: 'put a valid one into the URL: consul://token@host',
@@ -67,6 +72,11 @@ const REFUSALS: readonly (readonly [RegExp, AccessProblem])[] = [
   // Redis and etcd.
   [/^ENGINE_REFUSED:.*: (?:NOAUTH |etcdserver: user name is empty)/, NO_PASSWORD],
   [/^ENGINE_REFUSED:.*: (?:WRONGPASS |etcdserver: authentication failed)/, WRONG_PASSWORD],
+  // Nacos.
+  [/^ENGINE_REFUSED: nacos:\S* requires a login: /i, NO_PASSWORD],
+  [/^ENGINE_REFUSED: nacos:\S* refuses the login: /i, WRONG_PASSWORD],
+  [/^ENGINE_REFUSED: nacos:\S* has no TLS at its HTTP port /i, PLAIN_LOGIN_PORT],
+  [/^ENGINE_UNREACHABLE: nacos:.* host and port requires TLS/is, tlsProblem('tls-required')],
   // Consul.
   [/^ENGINE_REFUSED: consul:.*\(HTTP status 403\)$/s, WRONG_TOKEN],
   [/^ENGINE_REFUSED:.*an HTTP request to an HTTPS server/, tlsProblem('tls-required')],
@@ -93,6 +103,7 @@ const PORTS: Readonly<Record<string, number>> = {
   etcd: 2379,
   consul: 8500,
   eureka: 8761,
+  nacos: NACOS_PORT_DEFAULT,
   http: 80,
   https: 443,
 }
@@ -174,7 +185,9 @@ export function serversOf({ url, tls }: AccessTarget): {
   const isAlwaysSecure = /^(?:amqp|redis|valkey|http)s$/.test(scheme)
   try {
     return {
-      hosts: parseHosts(hosts, PORTS[scheme]),
+      hosts: parseHosts(hosts, PORTS[scheme]).map((host) =>
+        scheme === 'nacos' ? grpcAddressOf(host) : host,
+      ),
       tls: isAlwaysPlain ? undefined : (tls ?? (isAlwaysSecure ? {} : undefined)),
     }
   } catch (error) {

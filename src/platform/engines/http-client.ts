@@ -10,7 +10,7 @@ export interface HttpRequest {
   /** With its query, percent-encoded. */
   readonly path: string
   readonly headers: Readonly<Record<string, string>>
-  /** Sent as JSON. */
+  /** Sent as a form if it is a `URLSearchParams`, and otherwise as JSON. */
   readonly body: object | undefined
   readonly signal: AbortSignal
 }
@@ -21,7 +21,7 @@ export interface HttpRequest {
  */
 const ignore = (): void => {}
 
-/** HTTP client of etcd's JSON gateway and the APIs of Consul and Eureka, with keep-alive connections and optional TLS. */
+/** HTTP client of etcd's JSON gateway and the APIs of Consul, Eureka and Nacos, with keep-alive connections and optional TLS. */
 export class HttpClient {
   readonly #scheme: 'http' | 'https'
   readonly #agent: PlainAgent
@@ -38,12 +38,14 @@ export class HttpClient {
   send({ method, host, path, headers, body, signal }: HttpRequest): Promise<IncomingMessage> {
     const url = new URL(`${this.#scheme}://${host}${path}`)
     const send = this.#scheme === 'http' ? requestPlainly : requestOverTls
-    const all = { ...(body && { 'content-type': 'application/json' }), ...headers }
+    const isForm = body instanceof URLSearchParams
+    const type = isForm ? 'application/x-www-form-urlencoded' : 'application/json'
+    const all = { ...(body && { 'content-type': type }), ...headers }
     return new Promise((resolve, reject) => {
       send(url, { method, agent: this.#agent, headers: all, signal }, resolve)
         .on('socket', (socket) => socket.off('error', ignore).on('error', ignore))
         .on('error', reject)
-        .end(body && JSON.stringify(body))
+        .end(isForm ? String(body) : body && JSON.stringify(body))
     })
   }
 

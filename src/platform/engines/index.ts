@@ -52,6 +52,7 @@ export { checkRedisClient, type RedisClient } from './redis/client.ts'
 export {
   canServeAs,
   isMysql,
+  isNacos,
   isPostgres,
   isSecureRedis,
   notRunning,

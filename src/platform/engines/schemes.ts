@@ -16,6 +16,7 @@ interface SchemesByRole {
     | 'static'
     | 'etcd'
     | 'consul'
+    | 'nacos'
     | PostgresScheme
     | MysqlScheme
     | RedisScheme
@@ -41,6 +42,7 @@ const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
   amqps: { roles: ['mq'], example: 'amqps://user:password@rabbit/shop' },
   etcd: { roles: ['registry', 'lock'], example: 'etcd://etcd1:2379,etcd2:2379' },
   consul: { roles: ['registry'], example: 'consul://localhost:8500' },
+  nacos: { roles: ['registry'], example: 'nacos://localhost:8848' },
   postgres: { roles: ['registry', 'lock'], example: 'postgres://user@host/database' },
   postgresql: { roles: ['registry', 'lock'], example: 'postgresql://user@host/database' },
   mysql: { roles: ['registry', 'lock'], example: 'mysql://user@host/database' },
@@ -53,7 +55,7 @@ const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
 
 /**
  * Well-known engines that get `ENGINE_NOT_AVAILABLE` in a role that they do not support, which is clearer than the error of a typo.
- * Released programs expect that code for MySQL too.
+ * Released programs expect that code for MySQL and Nacos too.
  */
 const NOT_YET: ReadonlySet<string> = new Set(['mariadb', 'mysql', 'nacos', 'rabbitmq', 'sqlite'])
 
@@ -118,6 +120,10 @@ export function isPostgres(url: string): boolean {
 /** True for the URLs of MySQL and MariaDB. */
 export function isMysql(url: string): boolean {
   return /^\s*(?:mysql|mariadb):/i.test(url)
+}
+
+export function isNacos(url: string): boolean {
+  return /^\s*nacos:/i.test(url)
 }
 
 /** True for the URLs of Redis and Valkey that use TLS. */

@@ -15,6 +15,7 @@ export {
   encodeInstance,
   type IgnoredReason,
   type IgnoredRecord,
+  parseInstance,
   pick,
   RECORD_FORMAT,
   readInstance,

@@ -36,6 +36,11 @@ export function decodeInstance(bytes: Uint8Array, location: { service: string; i
   return decoded
 }
 
+/** Decodes the text of a record. The caller checks that it is in the right place. */
+export function parseInstance(text: string): DecodedRecord {
+  return readInstance(parse(new TextEncoder().encode(text)))
+}
+
 /** The same checks on a value that was parsed already, such as one of the cache file. */
 export function readInstance(value: unknown): DecodedRecord {
   if (typeof value !== 'object' || value === null || Array.isArray(value))

@@ -2,6 +2,7 @@ import type { CoordinationClient } from '../../coordination/shared.ts'
 import type { Instance } from '../core/index.ts'
 import type { ConsulLayout } from '../leased/consul-layout.ts'
 import type { LeaseStore } from '../leased/lease-store.ts'
+import type { NacosLayout } from '../nacos/layout.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 
 /** The registry format of another framework, for each engine that it supports. */
@@ -10,6 +11,7 @@ export interface ForeignLayout {
   readonly name: string
   /** Returns the layout in ZooKeeper or a fenbu server. */
   tree(options: ResolvedRegistryOptions): TreeLayout
+  nacos(options: ResolvedRegistryOptions): Promise<NacosLayout>
   consul?(namespace: string): ConsulLayout
   eureka?(url: string, options: ResolvedRegistryOptions): Promise<LeaseStore>
 }

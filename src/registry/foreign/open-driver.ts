@@ -18,6 +18,10 @@ export async function openForeignDriver(
   if (layout.eureka && url.startsWith('eureka:'))
     return new LeaseDriver(await layout.eureka(url, options), options, decodeForeignInstance)
   const scheme = schemeOf(url, 'registry')
+  if (scheme === 'nacos') {
+    const { NacosDriver } = await import('../nacos/nacos-driver.ts')
+    return new NacosDriver(url, options, await layout.nacos(options))
+  }
   if (scheme === 'consul' && layout.consul) {
     const { openConsulStore } = await import('../leased/consul-store.ts')
     return new LeaseDriver(
@@ -27,7 +31,7 @@ export async function openForeignDriver(
     )
   }
   if (scheme !== 'zookeeper' && scheme !== 'fenbu') {
-    const text = `${withoutCredentials(url)} is not supported as a registry of ${layout.name}; use zookeeper://${layout.consul ? ', consul://' : ''}${layout.eureka ? ', eureka://' : ''} or fenbu://`
+    const text = `${withoutCredentials(url)} is not supported as a registry of ${layout.name}; use zookeeper://, nacos://${layout.consul ? ', consul://' : ''}${layout.eureka ? ', eureka://' : ''} or fenbu://`
     // Released programs expect these codes.
     throw isMysql(url)
       ? engineError('ENGINE_NOT_AVAILABLE', text)

@@ -1,9 +1,10 @@
 import { setMaxListeners } from 'node:events'
 import type { CoordinationClient } from '../../coordination/shared.ts'
 import { onAbort } from '../../platform/base/index.ts'
-import { byId, type Instance, readForeignInstance } from '../core/index.ts'
+import type { IgnoredRecord, Instance } from '../core/index.ts'
 import type { ListReader, ReaderEvents } from '../driver.ts'
 import { unlessMissing } from '../zookeeper/tree-errors.ts'
+import { FoundInstances } from './found-instances.ts'
 import type { TreeLayout } from './layout.ts'
 
 /** Reads a service in a foreign layout. The data of a znode is cached until its watch fires. */
@@ -13,14 +14,14 @@ export class TreeReader implements ListReader {
   readonly #service: string
   readonly #events: ReaderEvents
   readonly #texts = new Map<string, Promise<string | undefined>>()
-  /** The problem of each record that the last read ignored, by its name. */
-  #ignored = new Map<string, string>()
+  readonly #found: FoundInstances
 
   constructor(layout: TreeLayout, client: CoordinationClient, service: string, events: ReaderEvents) {
     this.#layout = layout
     this.#client = client
     this.#service = service
     this.#events = events
+    this.#found = new FoundInstances(events)
     onAbort(events.signal, () => client.removeWatchListener?.(this.#onEvent))
   }
 
@@ -30,7 +31,7 @@ export class TreeReader implements ListReader {
     // A lagging server must not confirm a loss.
     if (decisive) await this.#client.sync('/', { signal })
     const used = new Set<string>()
-    const ignored = new Map<string, string>()
+    const ignored = new Map<string, IgnoredRecord>()
     const found = await this.#layout.instances(this.#service, {
       children: async (path) =>
         (await this.#watched(path, signal, (options) => this.#client.children(path, options)))?.children ??
@@ -39,20 +40,10 @@ export class TreeReader implements ListReader {
         used.add(path)
         return this.#text(path, signal)
       },
-      ignored: (name, detail) => ignored.set(name, detail),
+      ignored: (name, detail) => ignored.set(name, { reason: 'invalid-field', detail }),
     })
     for (const path of this.#texts.keys()) if (!used.has(path)) this.#texts.delete(path)
-
-    const instances = new Map<string, Instance>()
-    for (const one of found) {
-      const record = readForeignInstance(one)
-      if (record.type === 'ignored') ignored.set(one.id, record.detail)
-      else if (!instances.has(record.instance.id)) instances.set(record.instance.id, record.instance)
-    }
-    for (const [name, detail] of ignored)
-      if (!this.#ignored.has(name)) this.#events.ignored(name, { reason: 'invalid-field', detail })
-    this.#ignored = ignored
-    return [...instances.values()].sort(byId)
+    return this.#found.validated(found, ignored)
   }
 
   disturbed(): void {

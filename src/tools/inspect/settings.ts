@@ -103,7 +103,7 @@ export function timeoutFor({ timeoutMs }: InspectSettings, url: string): number 
 }
 
 export function tlsFor({ tls }: InspectSettings, url: string): { readonly tls?: Certificates } {
-  return tls && /^(?:zookeeper|fenbu|etcd|consul|rediss|valkeys|amqps|https):/i.test(url) ? { tls } : {}
+  return tls && /^(?:zookeeper|fenbu|etcd|consul|nacos|rediss|valkeys|amqps|https):/i.test(url) ? { tls } : {}
 }
 
 /** Describes any thrown value, with the causes that its message does not repeat. */

@@ -17,11 +17,15 @@ export class Network {
 
   /** Returns a URL that reaches the engine through this network. */
   async to(url) {
-    const { hostname, port } = new URL(url)
-    const server = createServer({ noDelay: true }, (client) => this.#accept(client, hostname, port))
+    const { hostname, port, protocol } = new URL(url)
+    // Nacos serves gRPC at the port of its URL plus 1,000.
+    const offset = protocol === 'nacos:' ? 1_000 : 0
+    const server = createServer({ noDelay: true }, (client) =>
+      this.#accept(client, hostname, Number(port) + offset),
+    )
     this.#servers.push(server)
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    return Object.assign(new URL(url), { hostname: '127.0.0.1', port: server.address().port }).href
+    return Object.assign(new URL(url), { hostname: '127.0.0.1', port: server.address().port - offset }).href
   }
 
   /** Delivers `count` more chunks and holds all later ones. Resolves when it holds the first. */

@@ -16,12 +16,14 @@ export class Network {
 
   /** Returns a URL that reaches the engine through this network. */
   async to(url) {
-    const { hostname, port } = new URL(url)
+    const { hostname, port, protocol } = new URL(url)
+    // Nacos serves gRPC at the port of its URL plus 1,000.
+    const offset = protocol === 'nacos:' ? 1_000 : 0
     const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) =>
-      this.#accept(client, hostname, port),
+      this.#accept(client, hostname, Number(port) + offset),
     )
     await once(server.listen(0, '127.0.0.1').unref(), 'listening')
-    return Object.assign(new URL(url), { hostname: '127.0.0.1', port: server.address().port }).href
+    return Object.assign(new URL(url), { hostname: '127.0.0.1', port: server.address().port - offset }).href
   }
 
   /** From now on the clients get no data, no FIN and no reset. The engines get their connections back. */

@@ -9,7 +9,7 @@ export const untilAborted = ({ signal }) => once(signal, 'abort')
 export const NAME = uniqueName()
 
 export const LOCK_ENGINES = ['postgres', 'mysql', 'redis', 'etcd', 'fenbu']
-export const REGISTRIES = [...LOCK_ENGINES, 'consul']
+export const REGISTRIES = [...LOCK_ENGINES, 'consul', 'nacos']
 
 /** One row for each engine. `gate` has the conditions of the gate by engine. */
 export function onEach(engines, title, { needs = [], gate = {}, ...row }) {

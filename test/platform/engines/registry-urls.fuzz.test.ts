@@ -3,6 +3,7 @@ import { isFenbuError } from '../../../src/platform/base/index.ts'
 import { openConsul } from '../../../src/platform/engines/consul/index.ts'
 import { openEtcd } from '../../../src/platform/engines/etcd/index.ts'
 import { engineUrl } from '../../../src/platform/engines/index.ts'
+import { parseNacosUrl } from '../../../src/platform/engines/nacos/url.ts'
 import { parseRedisUrl } from '../../../src/platform/engines/redis/url.ts'
 import { effort, firstSeed } from '../../effort.ts'
 
@@ -10,7 +11,12 @@ const PIECES = 'a 1 :1 , @ : / ? & = % %2F %zz . .. [::1] [ # 键 sentinel=m clu
   ' ',
 )
 // None of these does any I/O.
-const PARSERS = { redis: (url) => parseRedisUrl(engineUrl(url)), etcd: openEtcd, consul: openConsul }
+const PARSERS = {
+  redis: (url) => parseRedisUrl(engineUrl(url)),
+  etcd: openEtcd,
+  consul: openConsul,
+  nacos: parseNacosUrl,
+}
 
 it.each(Object.keys(PARSERS))('any text after %s:// is parsed, or refused with a typed error', (scheme) => {
   let state = firstSeed

@@ -1,13 +1,19 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { FaultProxy } from '../../../src/testing/fault-proxy.ts'
+import { freeNacosPort, portOf, withPort } from '../../nacos/ports.ts'
 
 const SLICES_PER_SECOND = 10
 
 /** A TCP relay on the loopback in front of the engine of a URL. Its own `url` is that URL with the relay's port. */
 export async function startRelay(url: string) {
   const links = new Set()
-  let target = Number(new URL(url).port)
+  // Nacos serves gRPC at the port of its URL plus 1,000. At that port itself, it takes only logins.
+  const offset = url.startsWith('nacos:') ? 1_000 : 0
+  const logins =
+    offset > 0 && (await FaultProxy.open({ host: '127.0.0.1', port: portOf(url) }, await freeNacosPort()))
+  let target = portOf(url) + offset
   let silencesNew = false
   let refusesNew = false
   let bytesPerSecond = Number.POSITIVE_INFINITY
@@ -43,7 +49,7 @@ export async function startRelay(url: string) {
       from.on('error', () => link.isSilent || to.destroy())
     }
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await once(server.listen(logins ? logins.address.port + offset : 0, '127.0.0.1'), 'listening')
   const { port } = server.address()
   const silenceConnections = () => {
     for (const link of links) link.isSilent = true
@@ -53,10 +59,10 @@ export async function startRelay(url: string) {
   }
   return {
     port,
-    url: url.replace(`:${target}`, `:${port}`),
+    url: withPort(url, port - offset),
     /** Sends new connections to another engine, as the endpoint of a managed service does after a failover. */
     moveTo(other: string) {
-      target = Number(new URL(other).port)
+      target = portOf(other) + offset
     },
     /** Existing connections stay open and carry nothing, as after a NAT has forgotten them. New ones work. */
     silenceConnections,
@@ -89,6 +95,7 @@ export async function startRelay(url: string) {
     dropConnections,
     async close() {
       dropConnections()
+      if (logins) await logins.close()
       await new Promise((resolve) => server.close(resolve))
     },
   }

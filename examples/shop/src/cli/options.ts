@@ -60,8 +60,8 @@ Options
   --engines URL,URL  external coordinator (fenbu://… or zookeeper://…), message broker (amqp://… or amqps://…) and
                      databases. A built-in fenbu server and two SQLite files replace those not given. Name two databases,
                      orders first (postgres://…, mysql://…, mariadb://… or sqlite://FILE), or one database server to
-                     hold both in two schemas. The decision log is kept with the orders. With redis://…, etcd://… or
-                     consul://…, the services register there instead of in the coordinator
+                     hold both in two schemas. The decision log is kept with the orders. With redis://…, etcd://…,
+                     consul://… or nacos://…, the services register there instead of in the coordinator
   --mode MODE        transaction mode for an order and its stock: xa, tcc, saga or message (default: saga)
   --lock             lock the item of each order, and check the fencing token in the database
   --shards N         shard the orders with fenbu/dal over N databases (2 to 8) of two tables each: SQLite files, or

@@ -4,7 +4,7 @@ import type { ConnectTargets } from 'fenbu'
 export interface Engines {
   /** Backend of the locks and the snowflake worker ids, and by default of the registry. */
   readonly coordination: string | undefined
-  /** A registry on Redis, etcd or Consul. */
+  /** A registry on Redis, etcd, Consul or Nacos. */
   readonly registry?: string | undefined
   /** The message broker. If undefined, the coordinator serves as one when it is a fenbu server. */
   readonly mq: string | undefined
@@ -31,7 +31,7 @@ export function readEngines(text: string): Engines {
       `--engines: the password in ${withoutSecrets(unescaped)} has an unescaped character; percent-encode it (/ is %2F, ? is %3F, # is %23)`,
     )
   const coordination = urls.filter((url) => /^(fenbu|zookeeper):\/\/[^/]/.test(url))
-  const registry = urls.filter((url) => /^((redis|valkey)s?|etcd|consul):\/\/[^/]/.test(url))
+  const registry = urls.filter((url) => /^((redis|valkey)s?|etcd|consul|nacos):\/\/[^/]/.test(url))
   const mq = urls.filter((url) => /^amqps?:\/\/[^/]/.test(url))
   const stores = urls.filter((url) => /^((postgres(ql)?|mysql|mariadb):\/\/[^/]|sqlite:\/\/.)/.test(url))
   const databases = databasesOf(stores)
@@ -39,7 +39,7 @@ export function readEngines(text: string): Engines {
   if (coordination.length > 1 || registry.length > 1 || mq.length > 1 || known < urls.length)
     throw new Error(
       `--engines is ${JSON.stringify(withoutSecrets(text))}; allowed: zookeeper://host:port,host:port/path ` +
-        'or fenbu://host; a registry at redis://host, etcd://host or consul://host; ' +
+        'or fenbu://host; a registry at redis://host, etcd://host, consul://host or nacos://host; ' +
         'amqp://user:password@host:port/virtual-host, and postgres://user:password@host/database, ' +
         'mysql://user:password@host, mariadb://… or sqlite://FILE twice, for the orders and for the stock, or ' +
         'one database server for both; all with a comma between them',

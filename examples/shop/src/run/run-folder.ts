@@ -106,14 +106,16 @@ export class RunFolder {
 const HOME = join('.fenbu', 'shop')
 const RECORD = 'run.json'
 
-/** Each run has a chroot or namespace of its own, so that the runs on one engine do not see each other. */
+/** Each run has a chroot, namespace or group of its own, so that the runs on one engine do not see each other. */
 export function urlOfRun(engines: string, run: string): string {
-  // The path of a Redis URL is its database.
-  if (/^(redis|valkey)s?:/.test(engines)) {
+  // The path of a Redis URL is its database, and a namespace of Nacos is created by an operator.
+  const [, redis, nacos] = /^(?:((?:redis|valkey)s?)|(nacos)):/.exec(engines) ?? []
+  if (redis || nacos) {
+    const name = nacos ? 'group' : 'namespace'
     const [address, query] = engines.split('?')
     const parameters = new URLSearchParams(query)
-    const outer = parameters.get('namespace')
-    parameters.set('namespace', `${outer ? `${outer}.` : ''}fenbu-shop.${run}`)
+    const outer = parameters.get(name)
+    parameters.set(name, `${outer ? `${outer}.` : ''}fenbu-shop.${run}`)
     return `${address}?${parameters}`
   }
   return `${engines.replace(/\/$/, '')}/fenbu-shop/${run}`

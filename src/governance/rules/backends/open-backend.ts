@@ -27,7 +27,7 @@ export async function openBackend(
       throw engineError(
         // Released programs expect these codes.
         isMysql(url) ? 'ENGINE_NOT_AVAILABLE' : 'ENGINE_WRONG_ROLE',
-        `${scheme}: cannot store rules; keep them in a file with rulesFromFile, or on fenbu, ZooKeeper, Redis, etcd or Consul`,
+        `${scheme}: cannot store rules; keep them in a file with rulesFromFile, or on fenbu, ZooKeeper, Redis, etcd, Consul or Nacos`,
       )
     case 'etcd': {
       const { openEtcd } = await import('../../../platform/engines/etcd/index.ts')
@@ -38,6 +38,11 @@ export async function openBackend(
       const { openConsul } = await import('../../../platform/engines/consul/index.ts')
       const { consulBackend } = await import('./consul.ts')
       return consulBackend(openConsul(url, tls), paths, { timeoutMs })
+    }
+    case 'nacos': {
+      const { NacosEngine } = await import('../../../platform/engines/nacos/index.ts')
+      const { nacosBackend } = await import('./nacos.ts')
+      return nacosBackend(new NacosEngine(url, tls), paths, { timeoutMs })
     }
     case 'zookeeper':
     case 'fenbu':

@@ -1,5 +1,6 @@
 import { resolveTargets, targetsOfEnvironment } from '../../../app/internal.ts'
 import { FENBU_PORT_DEFAULT, withoutCredentials } from '../../../platform/base/index.ts'
+import { isNacos } from '../../../platform/engines/index.ts'
 import { cliError } from '../errors.ts'
 
 /** The flags that override `FENBU_URL` and the variable of each capability. */
@@ -33,7 +34,8 @@ export function engineUrls(
     registry: registries.filter((url) => url !== NO_REGISTRY),
     lock: listOf(lock),
     mq: listOf(mq),
-    rules: listOf(rules ?? coordination),
+    // An application reads its rules from Nacos only if it asks for them, but they can be nowhere else.
+    rules: listOf(rules ?? coordination ?? registries.find(isNacos)),
   }
   const embedded = Object.values(urls)
     .flat()

@@ -13,7 +13,7 @@ export interface RulesFlags extends CoordinationFlags {
 /** Adds the options that all `fenbu rules` commands share. */
 export function withRulesFlags(verb: Command): Command {
   const about =
-    'servers that store the rules: fenbu://, zookeeper://, redis://, etcd:// or consul://; of a list, the first'
+    'servers that store the rules: fenbu://, zookeeper://, redis://, etcd://, consul:// or nacos://; of a list, the first'
   return withCoordinationFlags(verb, about, ['coordination', 'registry']).option(
     '--root <name>',
     'name of the root znode, or first part of the keys (default: fenbu)',
@@ -28,7 +28,7 @@ export async function withRules(flags: RulesFlags, use: (store: RuleStore) => Pr
     throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')
   const url = registryUrls(flags.url)[0]!
   const root = flags.root === undefined ? {} : { root: flags.root }
-  if (!/^\s*(?:rediss?|valkeys?|etcd|consul):/i.test(url) && !isDatabaseServer(url))
+  if (!/^\s*(?:rediss?|valkeys?|etcd|consul|nacos):/i.test(url) && !isDatabaseServer(url))
     return await withCoordination({ ...flags, url }, (client) => use(ruleStore(client, root)))
   if (flags.credentialsFile !== undefined)
     throw cliError(

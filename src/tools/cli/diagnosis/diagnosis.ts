@@ -67,6 +67,7 @@ const EXAMINERS: Readonly<Record<string, Examiner>> = {
   amqps: withOptionalTls(examineBroker),
   etcd: examineEtcd,
   consul: examineConsul,
+  nacos: examineNacos,
   redis: examineRedis,
   rediss: withOptionalTls(examineRedis),
   valkey: examineRedis,
@@ -197,6 +198,17 @@ async function examineConsul(url: string, { tls, ...options }: DiagnosisOptions)
     const version = (await consulVersion(engine, options)) ?? 'Consul'
     const hidden = findings.find(({ what }) => what === CATALOG_HIDDEN.what)
     return { version, findings, ...(hidden && { accessProblem: `${hidden.what}; ${hidden.todo}` }) }
+  } finally {
+    await engine.close()
+  }
+}
+
+async function examineNacos(url: string, { tls, ...options }: DiagnosisOptions): Promise<Report> {
+  const { NacosEngine, nacosFindings } = await import('../../../platform/engines/nacos/index.ts')
+  const engine = new NacosEngine(url, tls)
+  try {
+    const findings = await nacosFindings(await engine.session(options), options)
+    return { version: await engine.version(options), findings }
   } finally {
     await engine.close()
   }

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import { normalizeUrl } from '../../../platform/base/index.ts'
-import type { Finding } from '../../../platform/engines/index.ts'
+import { type Finding, isNacos } from '../../../platform/engines/index.ts'
 import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
 import type { Diagnosis } from '../diagnosis/diagnosis.ts'
 import { cliError } from '../errors.ts'
@@ -40,7 +40,7 @@ export function doctorCommand(): Command {
     .description('Check the configuration of engines, and print each problem with its fix.')
     .argument(
       '[urls...]',
-      'engine URLs: PostgreSQL, MySQL, MariaDB, SQLite, Redis, etcd, Consul, ZooKeeper, RabbitMQ, fenbu',
+      'engine URLs: PostgreSQL, MySQL, MariaDB, SQLite, Redis, etcd, Consul, Nacos, ZooKeeper, RabbitMQ, fenbu',
     )
     .option(
       '--url <url>',
@@ -56,7 +56,7 @@ export function doctorCommand(): Command {
     .option('--timeout-ms <ms>', 'timeout for each request', duration(1, 600_000), 5_000)
   return withTlsFlags(
     verb,
-    'verifies databases, and zookeeper:, fenbu:, etcd:, consul:, amqps: and rediss: servers',
+    'verifies databases, and zookeeper:, fenbu:, etcd:, consul:, nacos:, amqps: and rediss: servers',
   )
     .addHelpText('after', EXAMPLES)
     .action(examineAll)
@@ -68,7 +68,8 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     flags.config === undefined
       ? []
       : textsIn(await readJsonFile('--config', flags.config)).filter(isExaminable)
-  const all = [...new Set([...urls, ...(flags.url ?? []), ...named])]
+  const given = [...urls, ...(flags.url ?? [])]
+  const all = [...new Set([...given, ...named])]
   if (all.length === 0)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
@@ -77,7 +78,11 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
   if (flags.management !== undefined && !all.some((url) => AMQP.test(url)))
     throw cliError('CLI_ARGUMENT_INVALID', '--management needs the URL of its broker, such as amqp://rabbit')
   const examined = await Promise.all(
-    all.map(async (url) => withPolicies(url, await examineOne(url, flags), flags)),
+    all.map(async (url) => {
+      const diagnosis = await withPolicies(url, await examineOne(url, flags), flags)
+      // Up to 0.5.0, `--config` skipped Nacos, and a file that passed then must still pass.
+      return isNacos(url) && !given.includes(url) ? asAdvice(diagnosis) : diagnosis
+    }),
   )
   if (flags.json) printJson(examined)
   else print(...examined.flatMap(described))
@@ -108,6 +113,10 @@ async function examineOne(url: string, flags: Flags): Promise<Diagnosis> {
     todo: 'if it should use TLS, correct the flags or the server; TLS parameters in its URL are never dropped',
   }
   return { ...plain, findings: [...plain.findings, unverified] }
+}
+
+function asAdvice(diagnosis: Diagnosis): Diagnosis {
+  return { ...diagnosis, findings: diagnosis.findings.map((finding) => ({ ...finding, severity: 'advice' })) }
 }
 
 /** AMQP does not reveal policies, and a fenbu broker has none. */

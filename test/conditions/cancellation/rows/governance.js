@@ -75,7 +75,7 @@ export const rows = {
     codes: ['GOVERNANCE_RULES_UNREACHABLE'],
     open: ({ url, own }) => ({ call: async (options) => own(await rulesFromUrl(url)).ready(options) }),
   }),
-  ...onEach(['redis', 'etcd', 'consul', 'fenbu'], 'set of a rule store', {
+  ...onEach(['redis', 'etcd', 'consul', 'nacos', 'fenbu'], 'set of a rule store', {
     covers: ['governance RuleStoreOptions.timeoutMs'],
     conditions: ['timeout'],
     codes: ['ENGINE_UNREACHABLE', 'COORDINATION_REQUEST_TIMEOUT', 'COORDINATION_CONNECTION_LOSS'],

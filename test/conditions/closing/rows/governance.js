@@ -1,7 +1,7 @@
 import { govern, openLimitStore, openRuleStore, rulesFromUrl } from 'fenbu/governance'
 import { ignore, NAME, onEach } from '../setups.js'
 
-const RULE_ENGINES = ['redis', 'etcd', 'consul', 'fenbu']
+const RULE_ENGINES = ['redis', 'etcd', 'consul', 'nacos', 'fenbu']
 
 export const rows = {
   ...onEach(['redis', 'fenbu'], 'a limit store', {

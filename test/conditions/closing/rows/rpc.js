@@ -53,7 +53,7 @@ export const rows = {
       return { handle: service, beneath: [server, registry] }
     },
   }),
-  ...onEach(['fenbu', 'consul'], 'a Spring Cloud registry', {
+  ...onEach(['fenbu', 'consul', 'nacos'], 'a Spring Cloud registry', {
     async open(url) {
       const registry = await openSpringRegistry(url, NO_CACHE)
       let port = 1

@@ -51,7 +51,7 @@ async function selectOne(dialect) {
 const WAIT = { timeoutMs: 2_000 }
 
 export const rows = {
-  ...forEach(['etcd', 'consul', 'redis', 'postgres', 'mysql'], (scheme) => ({
+  ...forEach(['etcd', 'consul', 'nacos', 'redis', 'postgres', 'mysql'], (scheme) => ({
     [`status of a registry on ${scheme}`]: unreachable(
       scheme,
       async (url) => {
@@ -64,7 +64,7 @@ export const rows = {
       { covers: ['registry RegistryStatus.problem'] },
     ),
   })),
-  ...forEach(['zookeeper', 'etcd', 'consul', 'redis', 'postgres', 'mysql'], (scheme) => ({
+  ...forEach(['zookeeper', 'etcd', 'consul', 'nacos', 'redis', 'postgres', 'mysql'], (scheme) => ({
     [`connect to ${scheme}`]: unreachable(scheme, async (registry) =>
       (await import('fenbu')).connect({ registry }, { ...WAIT, registry: { cacheFolder: false } }),
     ),

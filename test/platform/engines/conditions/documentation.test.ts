@@ -5,13 +5,26 @@ import { CONSUL } from './engines/consul.ts'
 import { ETCD } from './engines/etcd.ts'
 import { FENBU } from './engines/fenbu.ts'
 import { MARIADB } from './engines/mariadb.ts'
+import { NACOS } from './engines/nacos.ts'
 import { POSTGRES } from './engines/postgres.ts'
 import { RABBITMQ } from './engines/rabbitmq.ts'
 import { REDIS, REDIS_CLUSTER } from './engines/redis.ts'
 import { SQLITE } from './engines/sqlite.ts'
 import { ZOOKEEPER } from './engines/zookeeper.ts'
 
-const ENGINES = [REDIS, REDIS_CLUSTER, POSTGRES, ETCD, ZOOKEEPER, CONSUL, MARIADB, SQLITE, RABBITMQ, FENBU]
+const ENGINES = [
+  REDIS,
+  REDIS_CLUSTER,
+  POSTGRES,
+  ETCD,
+  ZOOKEEPER,
+  CONSUL,
+  NACOS,
+  MARIADB,
+  SQLITE,
+  RABBITMQ,
+  FENBU,
+]
 
 const testedIn = (condition) => ENGINES.filter(({ conditions }) => typeof conditions[condition] === 'object')
 const items = (cell) => cell.replaceAll('`', '').split(/, |、/)

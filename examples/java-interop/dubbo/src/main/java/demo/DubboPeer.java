@@ -15,8 +15,8 @@ import org.apache.dubbo.rpc.RpcException;
 /**
  * Provides Greeter, and calls other providers on command. Arguments: registry address, Triple port, dubbo:// port.
  * Reads one command per line from standard input, and answers with a line that starts with "= ". The system properties
- * `peer.group`, `peer.token`, `peer.tag` and `peer.threads` set the registry group, and the token, tag and thread pool of
- * the providers.
+ * `peer.group` and `peer.mode` set the registry group and the register mode. `peer.token`, `peer.tag` and `peer.threads`
+ * set the token, tag and thread pool of the providers.
  * It uses only API that Dubbo 2.7, 3.2 and 3.3 share.
  */
 public class DubboPeer {
@@ -26,7 +26,8 @@ public class DubboPeer {
   public static void main(String[] args) throws Exception {
     ApplicationConfig application = new ApplicationConfig("java-peer");
     application.setQosEnable(false);
-    registry = new RegistryConfig("zookeeper://" + args[0]);
+    registry = new RegistryConfig(args[0].contains("://") ? args[0] : "zookeeper://" + args[0]);
+    if (System.getProperty("peer.mode") != null) System.setProperty("dubbo.application.register-mode", System.getProperty("peer.mode"));
     registry.setTimeout(60_000);
     registry.setGroup(System.getProperty("peer.group"));
     ProtocolConfig classic = new ProtocolConfig("dubbo", Integer.parseInt(args[2]));
