@@ -9,6 +9,7 @@ import { encodeMessage, MessageReader } from '../../src/platform/engines/nacos/p
 import { freeNacosPort } from './ports.ts'
 
 const CACHE_DELAY_MS = 20
+const SILENCE_MS_MAX = 25_000
 const METADATA_LENGTH_MAX = 1_024
 const PASSWORD = 'p@ss 键'
 /** The requests that each account may not make. */
@@ -119,6 +120,7 @@ export async function startNacosStandIn({ hasLogin = true } = {}) {
 
   function handle(client, { type, body }, bytes) {
     if (client === undefined) return failure(301, 'Connection is unregistered.')
+    client.expiry.refresh()
     if (type === 'HealthCheckRequest') return {}
     const user = hasLogin ? [...tokens].find(([token]) => bytes.includes(token))?.[1] : 'admin'
     if (user === undefined) return failure(403, 'Code: 403, Message: token invalid!.')
@@ -136,9 +138,11 @@ export async function startNacosStandIn({ hasLogin = true } = {}) {
     received(session, { type }, stream) {
       count(type)
       if (type !== 'ConnectionSetupRequest') return
-      const client = { stream, instances: new Map(), keys: new Set() }
+      const expiry = setTimeout(() => session.destroy(), SILENCE_MS_MAX).unref()
+      const client = { stream, expiry, instances: new Map(), keys: new Set() }
       clients.set(session, client)
       stream.on('close', () => {
+        clearTimeout(expiry)
         clients.delete(session)
         for (const key of client.instances.keys()) serviceChanged(key)
       })

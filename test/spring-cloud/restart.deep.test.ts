@@ -30,8 +30,8 @@ it.each([
     const server = await start()
     const address = discovery === 'nacos' ? server.url : `127.0.0.1:${server.port}`
     const url = discovery === 'nacos' ? address : `${discovery}://${address}`
-    const registry = kept(await openSpringRegistry(url, { registerTimeoutMs: 60_000 }))
     const startProvider = async (key) => {
+      const registry = kept(await openSpringRegistry(url, { registerTimeoutMs: 60_000 }))
       const server = kept(await createRpcServer({ http: {} }))
       await server.provide('order', { buy: (item) => ({ [key]: item }) })
       return { server, registration: await registry.register({ service: 'order', ...server.httpAddress }) }

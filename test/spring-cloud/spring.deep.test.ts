@@ -47,7 +47,9 @@ it.each([
     const provide = async (name, weight) => {
       const provider = kept(await createRpcServer({ http: {} }))
       await provider.provide('order', { buy: (item) => ({ [name]: item }), nextId: (id) => BigInt(id) + 1n })
-      return await registry.register({ service: 'order', ...provider.httpAddress, weight })
+      // Each provider has a connection of its own, without which r-nacos would not remove it.
+      const own = kept(await openSpringRegistry(url, options))
+      return await own.register({ service: 'order', ...provider.httpAddress, weight })
     }
     await provide('light', 100)
     const heavy = await provide('heavy', 300)
