@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { expect, it, onTestFinished } from 'vitest'
 import { openRuleStore, RULE_HISTORY_MAX, rulesFromUrl } from '../../src/governance/index.ts'
 import { openBackend } from '../../src/governance/rules/backends/open-backend.ts'
@@ -6,11 +7,10 @@ import { encodeRecord } from '../../src/governance/rules/rule-record.ts'
 import { describeRuleSource, timeoutRules } from './rule-source-contract.ts'
 
 const timeoutMs = 60_000
-let serial = 0
 
 /** The tests of the rules in one engine. `shared` returns its `url`. */
 export function describeRuleEngine(name: string, shared, { hasCompareAndSet = true } = {}): void {
-  const newPlace = async () => ({ url: (await shared()).url, root: `rules-${process.pid}-${++serial}` })
+  const newPlace = async () => ({ url: (await shared()).url, root: `rules-${randomUUID()}` })
 
   describeRuleSource(name, async (initial) => {
     const { url, root } = await newPlace()

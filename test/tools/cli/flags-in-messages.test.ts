@@ -94,7 +94,9 @@ it("a message about a server's setting names today's flag for it", () => {
   const lacking = messages
     .filter(({ file }) => !NOT_OF_A_RUNNING_SERVER.test(file))
     .filter(({ text }) =>
-      Object.entries(SERVER_OPTIONS).some(([option, flag]) => text.includes(option) && !text.includes(flag)),
+      Object.entries(SERVER_OPTIONS).some(
+        ([option, flag]) => new RegExp(`${option}(?![A-Z])`).test(text) && !text.includes(flag),
+      ),
     )
   expect(lacking).toEqual([])
 })
