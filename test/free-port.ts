@@ -6,6 +6,8 @@ import { createServer } from 'node:net'
 /** Below the kernel's range of ephemeral ports. */
 export const PORT_MIN = 16_000
 const PORT_END = 32_000
+/** The program of `docs/guide/mq-availability.md` listens on these, and a test runs it. */
+const DOCUMENTED_PORTS = [17_671, 17_672, 17_673]
 
 /**
  * Returns a loopback port that no other test gets, even while its server is starting or down. The UDP port with the
@@ -35,6 +37,7 @@ export async function refusedAddress(): Promise<string> {
 }
 
 async function reserve(port: number): Promise<boolean> {
+  if (DOCUMENTED_PORTS.includes(port)) return false
   const reservation = createSocket('udp4').bind(port, '127.0.0.1')
   const isReserved = (await listens(reservation)) && (await isFree(port))
   if (isReserved) reservation.unref()

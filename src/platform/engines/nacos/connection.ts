@@ -31,6 +31,7 @@ export class NacosConnection {
   readonly #waiters = new Set<(error: Error) => void>()
   #closedBy: Error | undefined
 
+  /** The published declarations must not need the types of Node. @internal */
   constructor(
     address: Address,
     tls: TlsOptions | undefined,
