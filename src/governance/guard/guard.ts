@@ -55,6 +55,7 @@ export interface Guard<Answer = never> {
 }
 
 const RUN_DEFAULTS: RunOptions = {}
+const RUN_OPTIONS = ['key', 'signal', 'priority', 'permits']
 /** In a guard without `timeoutMs`, the timeout with which a caller's deadline is compared, in ms. */
 const REFERENCE_TIMEOUT_MS = 1_000
 
@@ -131,16 +132,34 @@ class HookedGuard<Answer> implements Guard<Answer> {
     this.#measuresPauses = judgesLatency && world.clock === nodeGuardWorld.clock
   }
 
-  async run<Result>(
+  /** This function and `#attempts` are not async, because each further promise adds a fifth to the cost of a call. */
+  run<Result>(
     fn: (context: RunContext) => Result | PromiseLike<Result>,
     options: RunOptions = RUN_DEFAULTS,
   ): Promise<Awaited<Result> | Answer> {
-    checkFunction('run', 'fn', fn)
-    if (options !== RUN_DEFAULTS) checkKnownOptions('run', options, ['key', 'signal', 'priority', 'permits'])
-    const { key = '' } = options
-    this.#counters.calls++
-    if (this.#options.mock) return await this.#mock(key)
-    const run = new GuardedRun(options)
+    try {
+      checkFunction('run', 'fn', fn)
+      if (options !== RUN_DEFAULTS) checkKnownOptions('run', options, RUN_OPTIONS)
+      const { key = '', signal } = options
+      this.#counters.calls++
+      if (this.#options.mock) return this.#mock(key)
+
+      // The error of a single attempt already has the outcome of the whole call, unless it is the reason of a signal.
+      const run = new GuardedRun(options)
+      const isPlain = this.#budget === undefined && this.#fallback === undefined && signal === undefined
+      return isPlain ? this.#attempts(fn, run) : this.#concluded(fn, run, key)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  /** Gives an error the outcome of all attempts, and lets the fallback replace it. */
+  async #concluded<Result>(
+    fn: (context: RunContext) => Result | PromiseLike<Result>,
+    run: GuardedRun,
+    key: string,
+  ): Promise<Awaited<Result> | Answer> {
+    const { options } = run
     try {
       const result = await this.#attempts(fn, run)
       if (this.#fallback) this.#fallback.keep(this.#now(), key, result as Answer)
@@ -181,19 +200,28 @@ class HookedGuard<Answer> implements Guard<Answer> {
     return new GuardedCall(run, key, permits, priority, attempt, this.#now())
   }
 
-  async #attempts<Result>(
+  #attempts<Result>(
     fn: (context: RunContext) => Result | PromiseLike<Result>,
     run: GuardedRun,
   ): Promise<Awaited<Result>> {
-    const { signal } = run.options
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#options.policy
-    let call = this.#call(run, 1)
-    const endMs = call.startMs + timeoutMs
-    run.deadlineMs = endMs
+    const call = this.#call(run, 1)
+    run.deadlineMs = call.startMs + timeoutMs
     this.#budget?.onCall(call.startMs)
+    return this.#retrier ? this.#retried(fn, call) : this.#hedged(fn, call, run.deadlineMs)
+  }
+
+  async #retried<Result>(
+    fn: (context: RunContext) => Result | PromiseLike<Result>,
+    first: GuardedCall,
+  ): Promise<Awaited<Result>> {
+    const { run } = first
+    const { signal } = run.options
+    const endMs = run.deadlineMs
+    let call = first
     for (let attempt = 1; ; attempt++) {
       try {
-        return await (this.#hedge ? this.#hedged(fn, call, endMs) : this.#governed(fn, call, signal, endMs))
+        return await this.#hedged(fn, call, endMs)
       } catch (error) {
         const afterMs = signal?.aborted ? undefined : this.#retryAfterMs(call, attempt, error, endMs)
         if (afterMs === undefined) throw error
@@ -206,14 +234,18 @@ class HookedGuard<Answer> implements Guard<Answer> {
     }
   }
 
+  /** Runs one attempt, and its hedge if the guard has that option. */
   #hedged<Result>(
     fn: (context: RunContext) => Result | PromiseLike<Result>,
     call: GuardedCall,
     endMs: number,
   ): Promise<Awaited<Result>> {
+    const { signal } = call.run.options
+    if (this.#hedge === undefined) return this.#governed(fn, call, signal, endMs)
+
     return hedgedRace(
       call,
-      (one) => this.#governed(fn, one, call.run.options.signal, endMs),
+      (one) => this.#governed(fn, one, signal, endMs),
       () => this.#newHedge(call, endMs),
     )
   }
@@ -254,11 +286,11 @@ class HookedGuard<Answer> implements Guard<Answer> {
         ? undefined
         : this.#world.timers.after(endMs - this.#now(), () => call.abort(this.#timeout(call, timeoutMs)))
     try {
-      for (const hook of this.#hooks) {
-        const waiting = hook.onStart(call)
-        if (waiting) await waiting
-        call.admissions++
-        if (waiting) call.throwIfAborted()
+      const admission = this.#admit(call)
+      if (admission) {
+        await admission
+        call.throwIfAborted()
+        call.startMs = this.#now()
       }
       const running = this.#begin(fn, call)
       const result = await (timer || signal || this.#hedge ? call.result(running) : running)
@@ -277,13 +309,26 @@ class HookedGuard<Answer> implements Guard<Answer> {
     }
   }
 
+  /** Asks the hooks that have not yet admitted the call. Returns a promise only if one of them makes it wait. */
+  #admit(call: GuardedCall): Promise<void> | undefined {
+    for (let hook = this.#hooks[call.admissions]; hook; hook = this.#hooks[++call.admissions]) {
+      const waiting = hook.onStart(call)
+      if (waiting)
+        return waiting.then(() => {
+          call.admissions++
+          call.throwIfAborted()
+          return this.#admit(call)
+        })
+    }
+    return undefined
+  }
+
   #begin<Result>(
     fn: (context: RunContext) => Result | PromiseLike<Result>,
     call: GuardedCall,
   ): Promise<Awaited<Result>> {
     call.began = true
     call.run.began()
-    call.startMs = this.#now()
     const running = started(fn, new AttemptContext(call))
 
     // A function that blocks the process before it returns is slow itself, so the measurement begins only now.

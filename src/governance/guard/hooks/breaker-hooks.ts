@@ -21,6 +21,7 @@ export class BreakerHooks {
   readonly #name: string
   readonly #world: GuardWorld
   readonly #onState: (from: BreakerState, to: BreakerState) => void
+  /** A closed breaker admits a call at any time, so the hooks then save the cost of reading the clock. */
   #state: BreakerState = 'closed'
 
   constructor(
@@ -41,13 +42,15 @@ export class BreakerHooks {
   }
 
   #check(): undefined {
+    if (this.#state === 'closed') return undefined
+
     const nowMs = this.#world.clock.monotonicMs()
     if (!this.breaker.wouldPermit(nowMs)) throw this.#refusal(nowMs)
     return undefined
   }
 
   #acquire(call: GuardedCall): undefined {
-    const nowMs = this.#world.clock.monotonicMs()
+    const nowMs = this.#state === 'closed' ? call.startMs : this.#world.clock.monotonicMs()
     call.ticket = this.breaker.acquire(nowMs)
     if (call.ticket === 0) throw this.#refusal(nowMs)
     this.#notice(nowMs)
