@@ -1,5 +1,5 @@
 import { Redis } from 'ioredis'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
 import { connect, fenced, type Lease } from '../../src/lock/index.ts'
 import { realRedisInstalled, startRealRedis } from '../interop/real-redis.ts'
@@ -63,6 +63,29 @@ describe('locks on Redis', () => {
     expect(await failure(others.lock('sku/42', { timeoutMs: 0 }))).toMatchObject({
       code: 'LOCK_TIMEOUT',
     })
+  })
+
+  it("send the next waiter's read together with a release in the same client", async () => {
+    const redis = await startRealRedis()
+    onTestFinished(() => redis.stop())
+    const client = new Redis(redis.url)
+    onTestFinished(() => client.disconnect())
+    const locks = connect({ redis: client }, { ttlMs: 60_000 })
+    onTestFinished(() => locks.close())
+    const first = await locks.lock('sku/42')
+    const waiting = locks.lock('sku/42')
+    await vi.waitUntil(async () => (await client.pubsub('CHANNELS')).length > 0, { timeout: 10_000 })
+    const members = await client.zrange('fenbu:{lock:sku/42}:places', '0', '-1')
+    expect(members).toHaveLength(2)
+
+    const sent = vi.spyOn(client, 'evalsha')
+    const releasing = first.close()
+    // No reply can arrive while only microtasks run.
+    for (let turn = 0; turn < 100; turn++) await Promise.resolve()
+    expect(sent.mock.calls.map((args) => args.flat().at(-1))).toEqual(members)
+
+    await releasing
+    expect((await waiting).isHeld()).toBe(true)
   })
 
   it('work over a client that is handed in, which stays open', async () => {

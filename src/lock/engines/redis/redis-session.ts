@@ -31,6 +31,8 @@ export class RedisLockSession implements NotifyingSession {
   readonly #engine: RedisEngine
   /** The entries that may be in the engine. */
   readonly #own = new EntryMap<StoredEntry>()
+  /** By member: the functions that wake this session's waiters for that entry. */
+  readonly #watches = new Map<string, Set<() => void>>()
 
   constructor(engine: RedisEngine, ttlMs: number) {
     this.#engine = engine
@@ -72,7 +74,7 @@ export class RedisLockSession implements NotifyingSession {
   ): Promise<void> {
     await firstOf(entries, signal, async (entry, wake) => {
       const member = memberOf(entry)
-      const unsubscribe = await this.#engine.subscribe(`${keysOf(queue)[0]}:${member}`, wake)
+      const unsubscribe = await this.#watch(queue, member, wake)
       const state = await this.#run(STATE, queue, [member]).catch((error: unknown) => {
         unsubscribe()
         throw error
@@ -117,9 +119,33 @@ export class RedisLockSession implements NotifyingSession {
     await Promise.allSettled(this.#own.values().map((stored) => this.#remove(stored)))
   }
 
+  /** Calls `wake` for each message about the entry, and when this session sends its removal. Returns the function that ends the watch. */
+  async #watch(queue: string, member: string, wake: () => void): Promise<() => void> {
+    const watches = this.#watches.get(member) ?? new Set()
+    this.#watches.set(member, watches.add(wake))
+    const forget = (): void => {
+      if (watches.delete(wake) && watches.size === 0) this.#watches.delete(member)
+    }
+
+    try {
+      const unsubscribe = await this.#engine.subscribe(`${keysOf(queue)[0]}:${member}`, wake)
+      return () => {
+        forget()
+        unsubscribe()
+      }
+    } catch (error) {
+      forget()
+      throw error
+    }
+  }
+
   async #remove({ entry, keys, member }: StoredEntry): Promise<void> {
     try {
-      await this.#engine.run(DEQUEUE, keys, [member])
+      const removal = this.#engine.run(DEQUEUE, keys, [member])
+      // The next waiter's read then follows the removal on the same connection, so a handover takes one round trip instead of
+      // two. Only that read grants the lock. If it runs first, the waiter watches the entry again.
+      for (const wake of this.#watches.get(member) ?? []) wake()
+      await removal
     } finally {
       this.#own.delete(entry)
     }
