@@ -43,7 +43,7 @@ function virtualWorld() {
 
 describe('the task of a relay', () => {
   /** Batches of two. `leases` has the start time of each batch. */
-  function openRelay() {
+  function openRelay(options = {}) {
     const world = virtualWorld()
     const [due, published, leases] = [[], [], []]
     const source = {
@@ -63,7 +63,14 @@ describe('the task of a relay', () => {
       destinationOf: () => 'the broker',
       timedOut() {},
     }
-    return { world, source, due, published, leases, relay: new RelayTask(source, { pollMs: 1_000 }, world) }
+    return {
+      world,
+      source,
+      due,
+      published,
+      leases,
+      relay: new RelayTask(source, { pollMs: 1_000, ...options }, world),
+    }
   }
 
   it.each(['leaseDue', 'remove'])('reports a %s that never ends, and resumes', async (method) => {
@@ -137,6 +144,24 @@ describe('the task of a relay', () => {
     await world.advance(5_000)
     expect([leases, world.holds]).toEqual([[0], 0])
   })
+
+  it.each([
+    { isPollCheap: false, eventsPerStep: 1, intervalMs: 100 },
+    { isPollCheap: true, eventsPerStep: 1, intervalMs: 30 },
+    { isPollCheap: true, eventsPerStep: 4, intervalMs: 100 },
+  ])(
+    'polls every $intervalMs ms with $eventsPerStep events in each 2 ms, if isPollCheap is $isPollCheap',
+    async ({ isPollCheap, eventsPerStep, intervalMs }) => {
+      const { world, leases, relay } = openRelay({ isPollCheap })
+      relay.startPolling(0)
+      for (let step = 0; step < 300; step++) {
+        for (let event = 0; event < eventsPerStep; event++) relay.expectEvent()
+        await world.advance(2)
+      }
+      const intervals = leases.slice(-3).map((atMs, at) => atMs - leases.at(at - 4))
+      expect(intervals).toEqual([intervalMs, intervalMs, intervalMs])
+    },
+  )
 
   it('polls early after an event was stored, and not in the async context of its transaction', async () => {
     const { world, source, leases, relay } = openRelay()

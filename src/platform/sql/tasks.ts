@@ -22,6 +22,11 @@ const SHARED_POLL_MS = 20
 /** Poll interval while events keep coming, in ms. Each poll costs two transactions, however few events it finds. */
 const BUSY_POLL_MS = 100
 const BUSY_EVENTS = 5
+/**
+ * The same if each transaction takes one round trip, up to one event for each ms. At a higher rate the writers may be limited by
+ * the CPU, and the further polls would cost them about a tenth of their throughput.
+ */
+const CHEAP_POLL_MS = 30
 
 /**
  * The delay between the polls of a relay. Most ORMs do not report a commit, so the delay is short after an event was
@@ -31,14 +36,17 @@ export class PollDelay {
   /** The delay before the next poll. */
   ms: number
   readonly #pollMs: number
+  readonly #isCheap: boolean
   /** Events stored since the last poll. */
   #recentEvents = 0
   /** Several events came before the last poll, so the next one waits for a batch. */
   #isBusy = false
 
-  constructor(pollMs: number) {
+  /** `isCheap`: each transaction of a poll takes one round trip. */
+  constructor(pollMs: number, isCheap = false) {
     this.ms = pollMs
     this.#pollMs = pollMs
+    this.#isCheap = isCheap
   }
 
   /** No event was stored lately. */
@@ -65,7 +73,11 @@ export class PollDelay {
   }
 
   #nextMs(): number {
-    if (this.#recentEvents >= BUSY_EVENTS) return BUSY_POLL_MS
+    if (this.#recentEvents >= BUSY_EVENTS) {
+      // The few ms before an early poll are too short to show a rate.
+      const isModerate = this.#recentEvents <= Math.max(this.ms, CHEAP_POLL_MS)
+      return this.#isCheap && isModerate ? CHEAP_POLL_MS : BUSY_POLL_MS
+    }
     if (this.#recentEvents > 1) return SHARED_POLL_MS
     return this.#recentEvents === 1 ? FIRST_POLL_MS : 2 * this.ms
   }

@@ -230,7 +230,8 @@ export class LocalOutbox implements OpenedOutbox<unknown> {
     this.#logging = stuckWorkTask(() => this.#problems(), world, Math.min(pollMs, LOG_MS))
     // A work lease lasts three coordinator leases.
     const options = { pollMs, leaseMs: Math.ceil(leaseMs / 3), batchSize, batchBytes, relay }
-    this.#relay = new TableRelay(database, topics, options, world)
+    const isPollCheap = database.needsOneRoundTrip
+    this.#relay = new TableRelay(database, topics, { ...options, isPollCheap }, world)
   }
 
   async open(where: string): Promise<this> {

@@ -9,6 +9,8 @@ import { chunksOf } from './event-store.ts'
 
 /** Pause between batches under load, in ms. It delays events by at most that, and an idle relay does not pause. */
 const PAUSE_MS = 25
+/** Least time between two polls that take one round trip for each statement, in ms. */
+const CHEAP_PAUSE_MS = 5
 /** Backoff after a failure of the database, in ms. */
 const BACKOFF_MS = 200
 const BACKOFF_MS_MAX = 5_000
@@ -20,6 +22,8 @@ const STALLED_MS = 10_000
 export interface PollOptions {
   /** Poll interval of an idle relay, in ms. */
   readonly pollMs: number
+  /** True if each statement of the relay takes one round trip. It then polls more often under load. */
+  readonly isPollCheap?: boolean
 }
 
 interface Batch {
@@ -39,6 +43,8 @@ export class RelayTask<Event> {
   readonly #relay: Relay<Event>
   readonly #task: BackgroundTask
   readonly #delay: PollDelay
+  /** Least time between the end of a batch and the next poll, in ms. */
+  readonly #pauseMs: number
   /** The core's request for a batch that has not started. */
   #request: Urgency | undefined
   /** The batch in flight. */
@@ -50,7 +56,8 @@ export class RelayTask<Event> {
   constructor(source: EventSource<Event>, options: PollOptions, world: TransactionWorld) {
     this.#source = source
     this.#world = world
-    this.#delay = new PollDelay(options.pollMs)
+    this.#delay = new PollDelay(options.pollMs, options.isPollCheap)
+    this.#pauseMs = options.isPollCheap ? CHEAP_PAUSE_MS : PAUSE_MS
     this.#relay = new Relay<Event>({
       batchSize: source.batchSize,
       batchBytes: source.batchBytes,
@@ -180,7 +187,7 @@ export class RelayTask<Event> {
 
     // The interval counts from the start of the batch.
     const { ms } = this.#delay
-    return Math.max(startedMs + ms - this.#world.clock.monotonicMs(), Math.min(ms, PAUSE_MS))
+    return Math.max(startedMs + ms - this.#world.clock.monotonicMs(), Math.min(ms, this.#pauseMs))
   }
 
   get #running(): Batch {

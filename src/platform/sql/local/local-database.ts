@@ -162,6 +162,11 @@ export class LocalDatabase implements TableDatabase {
     return this.#counting.has(this.#own)
   }
 
+  /** True if a transaction with one of fenbu's statements takes a single round trip to PostgreSQL, as with `pg`. */
+  get needsOneRoundTrip(): boolean {
+    return this.#own.dialect === 'postgres' && this.#own.queryInOneMessage !== undefined
+  }
+
   /** Each statement of the session takes a connection of the ORM, and returns it. */
   async open(signal?: AbortSignal): Promise<Session> {
     const { orm } = this
