@@ -33,7 +33,7 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'unread messages of a client hold the connection window',
-    file: 'src/rpc/client/call/invocation.ts',
+    file: 'src/rpc/client/call/call-streams.ts',
     find: 'readsAhead: true',
     replace: 'readsAhead: false',
     why: 'Slow readers would delay every other stream of the connection.',

@@ -74,7 +74,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'fallback runs in the context of the shared timer',
-    file: 'src/rpc/client/call/invocation.ts',
+    file: 'src/rpc/client/call/call-result.ts',
     find: '.run(() => fallback.answer(',
     replace: '.constructor.current().run(() => fallback.answer(',
     why: 'A fallback that reads the user would return the data of another, or none.',
@@ -311,8 +311,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ended call stays queued for the first list',
-    file: 'src/rpc/client/call/invocation.ts',
-    find: 'if (this.#awaitsList) target.forget(this)',
+    file: 'src/rpc/client/call/call-start.ts',
+    find: 'if (this.#awaitsList) this.#request.target.forget(this)',
     replace: '',
     why: 'Every call that times out while the registry is down would stay in memory with its arguments.',
     tests: ['test/rpc/first-list.test.ts'],
@@ -439,7 +439,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'stream opened again after its first message',
-    file: 'src/rpc/client/call/invocation.ts',
+    file: 'src/rpc/client/call/call-streams.ts',
     find: 'this.#upload?.started === true || (this.messages?.received ?? 0) > 0',
     replace: 'false',
     why: 'A reader would get the first messages twice.',

@@ -1,9 +1,11 @@
 import type { FenbuError } from '../../../platform/base/index.ts'
 import { rpcError } from '../../core/index.ts'
 import type { Attempt } from './attempt.ts'
-import { UNREAD_MS_MAX } from './open-stream.ts'
 import { type CalledMethod, nameOf, type Request } from './request.ts'
 import { describeSlotWait, type SlotWait } from './slot-wait.ts'
+
+/** Time after which an opened stream is cancelled if the caller has not started reading, in ms. */
+export const UNREAD_MS_MAX = 60_000
 
 /** The deadline passed without a response. `last` is the newest attempt that was in flight. */
 export function callTimedOut(

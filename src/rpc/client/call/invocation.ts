@@ -1,50 +1,28 @@
 import type { AttemptOutcome } from '../../../governance/index.ts'
 import { causedByCaller, type NextStep } from '../../../governance/internal.ts'
-import {
-  copyOf,
-  type FenbuError,
-  isFenbuError,
-  type Outcome,
-  unwatchSignal,
-  watchSignal,
-  withOverallOutcome,
-} from '../../../platform/base/index.ts'
+import { copyOf, type FenbuError, unwatchSignal, watchSignal } from '../../../platform/base/index.ts'
 import type { DependentCall } from '../../call-context.ts'
-import { type Deadline, OK_CODE, rpcError } from '../../core/index.ts'
+import type { Deadline } from '../../core/index.ts'
 import type { DeadlineTimer } from '../../deadline-timer.ts'
-import { Admission, type AdmissionWaiter } from '../../policy/admission.ts'
-import { remoteCallerCause } from '../../policy/caller-cause.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
-import { StreamReader } from '../../transport/stream-reader.ts'
+import type { StreamReader } from '../../transport/stream-reader.ts'
 import type { RpcWorld } from '../../world.ts'
-import type { ChannelWorld } from '../connection/channel-world.ts'
-import type { ListWaiter } from '../discovery/service-target.ts'
 import type { CallTrace } from '../monitoring/call-trace.ts'
 import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
 import type { MethodPolicy } from '../policies.ts'
-import { pushBackOf, refusalOf } from '../retry/refusal.ts'
 import { RetryState } from '../retry/retry-state.ts'
 import type { Attempt, AttemptedCall } from './attempt.ts'
+import { endRefused, endWithError, redirectVersion } from './attempt-errors.ts'
 import { Attempts } from './attempts.ts'
 import { type StreamSource, suppressUnhandledRejection } from './call.ts'
-import {
-  callTimedOut,
-  isAStream,
-  notAStreamOnRetry,
-  readerStopped,
-  streamTimedOut,
-  streamUnread,
-} from './call-errors.ts'
-import { evidenceOf } from './error-evidence.ts'
-import { OpenStream } from './open-stream.ts'
-import { hasLiveArguments, nameOf, type Request, shortenedToMs } from './request.ts'
-import { Upload, type UploadingCall, withSentUpload } from './upload.ts'
-
-/** Time by which the timers of two processes may differ on one deadline, in ms. */
-const DEADLINE_SLACK_MS = 3
+import { callTimedOut, isAStream, notAStreamOnRetry, readerStopped, streamTimedOut } from './call-errors.ts'
+import { CallResult, type ResultWorld } from './call-result.ts'
+import { CallStart } from './call-start.ts'
+import { CallStreams } from './call-streams.ts'
+import { hasLiveArguments, isExpiring, type Request, shortenedToMs } from './request.ts'
 
 /** State shared by all invocations of a client. */
-export interface InvocationWorld extends Pick<RpcWorld, 'clock' | 'random'>, Pick<ChannelWorld, 'foreign'> {
+export interface InvocationWorld extends ResultWorld, Pick<RpcWorld, 'random'> {
   readonly deadlines: DeadlineTimer<Invocation>
   /** Retries a call in the background, for the `failback` mode. */
   retryInBackground(request: Request): void
@@ -55,18 +33,16 @@ export interface InvocationWorld extends Pick<RpcWorld, 'clock' | 'random'>, Pic
 /**
  * The client-side state machine of one call, from its start until the caller has a result or an error.
  *
- * 1. `start` asks the client's rate limits and bulkhead for admission, which may take a wait.
- * 2. `#lookUp` waits for the instance list, unless it is known.
- * 3. `#next` sends an attempt to the instance that governance picks.
- * 4. The attempt reports its end through `answered`, `answeredError`, `refused`, `failed` or `opened`.
- * 5. After a failure, the call mode chooses the next step, and `#follow` takes it: a retry, a substitute or the error.
+ * 1. `CallStart` waits for admission and for the instance list, if the call needs that.
+ * 2. `#next` sends an attempt to the instance that governance picks.
+ * 3. The attempt reports its end through `answered`, `answeredError`, `refused` or `failed`, or opens one of the `CallStreams`.
+ * 4. After a failure, the call mode chooses the next step, and `#follow` takes it: a retry, a substitute or the error.
+ * 5. `CallResult` records the end, and settles the caller's promise.
  *
  * The public methods are the events of these collaborators. The call has a single timer, which `#arm` sets to the earliest
  * of its deadline, a retry, a hedged attempt and a check of the instance. The timer calls `due`.
  */
-export class Invocation
-  implements AttemptedCall, Deadline, DependentCall, ListWaiter, StreamSource, AdmissionWaiter, UploadingCall
-{
+export class Invocation implements AttemptedCall, Deadline, DependentCall, StreamSource {
   dueMs = 0
   slot = -1
   previous: Deadline | undefined
@@ -75,21 +51,17 @@ export class Invocation
   promise: Promise<unknown> | undefined
   readonly request: Request
   readonly #world: InvocationWorld
-  readonly #resolve: (value: unknown) => void
-  readonly #reject: (error: unknown) => void
   readonly #recorder: CallTraceRecorder | undefined
-  #admission: Admission | undefined
   readonly #attempts: Attempts
+  readonly #result: CallResult
+  #start: CallStart | undefined
   /** Created on the first failure. */
   #retryState: RetryState | undefined
-  #stream: OpenStream | undefined
+  #streams: CallStreams | undefined
   #settled = false
-  #awaitsList = false
   /** Start times of the next retry after a push-back, and of the hedged attempt, in monotonic ms. */
   #retryAtMs: number = Number.POSITIVE_INFINITY
   #hedgeAtMs: number = Number.POSITIVE_INFINITY
-  #upload: Upload | undefined
-  #startMs = 0
   #reading = false
 
   constructor(
@@ -101,20 +73,19 @@ export class Invocation
   ) {
     this.#world = world
     this.request = request
-    this.#resolve = resolve
-    this.#reject = reject
     this.#recorder = recorder
     this.#attempts = new Attempts(this, recorder)
-    if (request.upload !== undefined) this.#upload = new Upload(request.upload, this)
+    this.#result = new CallResult(world, request, this.#attempts, recorder, resolve, reject)
+    if (request.upload !== undefined) this.#streams = this.#newStreams()
   }
 
   get messages(): StreamReader | undefined {
-    return this.#stream?.messages
+    return this.#streams?.messages
   }
 
   /** The current deadline: that of the request, or of its stream once that is open. */
   get #deadlineMs(): number {
-    return this.#stream === undefined ? this.request.deadlineMs : this.#stream.deadlineMs
+    return this.#streams?.deadlineMs ?? this.request.deadlineMs
   }
 
   unpausedMs(nowMs: number): number {
@@ -131,31 +102,15 @@ export class Invocation
 
   /** Starts the call. The first attempt is sent synchronously if the call is admitted and the instances are known. */
   start(nowMs: number): void {
-    this.#startMs = nowMs
+    this.#result.startMs = nowMs
     this.#followCancellation()
     if (this.#settled) return
 
-    const { choices, limits, permits } = this.request.policy
+    const { mock } = this.request.policy.choices
     if (nowMs >= this.#deadlineMs) this.#timeOut()
-    else if (choices.mock !== undefined) this.#resolveDegraded(copyOf(choices.mock.value), 'mock', undefined)
-    else if (limits === undefined && permits === undefined) this.#lookUp(nowMs)
-    else this.#requestAdmission(nowMs)
-  }
-
-  /** The call has waited for admission, and may now go on. */
-  admitted(): void {
-    if (this.#settled) return
-    this.#recorder?.admitted()
-    this.#lookUp(this.#now())
-  }
-
-  /** The instance list for which the call has waited has arrived. */
-  listed(): void {
-    this.#begin(this.#now())
-  }
-
-  unlisted(reason: unknown): void {
-    this.#giveUp(reason)
+    else if (mock !== undefined) this.#substitute(copyOf(mock.value), 'mock', undefined)
+    else if (CallStart.isNeededFor(this.request)) this.#waitToBegin(nowMs)
+    else this.#begin(nowMs)
   }
 
   /** The provider has responded with a stream. */
@@ -164,19 +119,16 @@ export class Invocation
     this.#recorder?.opened()
     attempt.record?.opened(handlerMicros)
 
-    const earlierReader = this.messages
-    const stream = this.#streamOpened(attempt)
-    const owner = { readsAhead: true, stopped: (): void => this.#unread() }
-    stream.messages = new StreamReader(multiplexer, callId, owner, earlierReader)
-    this.#armStream(stream)
+    const isRetry = this.messages !== undefined
+    this.#openedStreams().responded(attempt, multiplexer, callId, this.#now())
 
     // After a retry, the caller knows already that the response is a stream.
-    if (earlierReader !== undefined) return
+    if (isRetry) return
 
     // A stream is read by iterating over the call. The rejection is for a caller that awaits it instead.
     this.#world.streams++
     if (this.promise !== undefined) suppressUnhandledRejection(this.promise)
-    this.#reject(isAStream(this.request))
+    this.#result.reject(isAStream(this.request))
   }
 
   streamEnded(attempt: Attempt): void {
@@ -185,29 +137,16 @@ export class Invocation
     const nowMs = this.#now()
     this.#attempts.ended(attempt, 'ok', 'ok', undefined, nowMs)
     this.#settle()
-    this.#succeeded(nowMs, 'executed')
+    this.#result.recordSuccess(nowMs, 'executed')
   }
 
   /** The provider has granted credit for the upload. */
   granted(attempt: Attempt, multiplexer: Multiplexer, callId: number, bytes: number): void {
-    if (this.#upload === undefined)
-      throw rpcError('RPC_PROTOCOL_VIOLATION', `CREDIT for call ${callId}, which sends no stream`)
-    if (!this.#upload.started) this.#armStream(this.#streamOpened(attempt))
-    this.#upload.granted(multiplexer, callId, bytes)
+    this.#openedStreams().granted(attempt, multiplexer, callId, bytes, this.#now())
   }
 
   uploadUnread(): void {
-    this.#upload?.stop()
-  }
-
-  uploadEnded(): void {
-    this.#attempts.newest?.uploadEnded()
-  }
-
-  uploadFailed(error: unknown): void {
-    if (this.#settled) return
-    this.#attempts.withdrawAll('producerFailed', 'aborted', 'withdrawn', this.#now())
-    this.#cutOff(error)
+    this.#streams?.stopUpload()
   }
 
   /** The provider has responded with a value. */
@@ -222,36 +161,22 @@ export class Invocation
     this.#attempts.ended(attempt, 'ok', 'ok', handlerMicros, nowMs)
     this.#attempts.withdrawOthers(undefined, nowMs)
     this.#settle()
-    this.#succeeded(nowMs, 'executed')
-    this.request.policy.fallback?.keep(nowMs, this.request, value)
-    this.#resolve(value)
+    this.#result.answer(value, nowMs)
   }
 
   /** An attempt has ended with an error that is not retried. */
   answeredError(attempt: Attempt, error: FenbuError, handlerMicros: number | undefined): void {
-    const outcome = evidenceOf(error, handlerMicros, attempt.streaming)
     const isInternal = error.code === 'RPC_INTERNAL'
     const nowMs = this.#now()
+    const isLate = this.#isExpiring(nowMs)
 
     // The provider got the same deadline, and its error for it can arrive before the timer here fires.
-    if (isInternal && this.#isExpiring(nowMs)) {
+    if (isInternal && isLate) {
       this.#timeOut()
       return
     }
 
-    // An error that this caller has caused, for example by allowing too little time, must not count against the instance
-    // like others. All callers share its breaker and its health.
-    const isCutShort = this.request.shortened && outcome !== 'withdrawn' && this.#isExpiring(nowMs)
-    const cause = isCutShort ? 'deadline' : remoteCallerCause(error, this.request.shortened)
-    let counted = outcome
-    if (cause !== undefined) {
-      causedByCaller(error, cause)
-      counted = isCutShort ? attempt.timedOut(nowMs) : 'withdrawn'
-    }
-    this.#attempts.ended(attempt, error.code, counted, handlerMicros, nowMs)
-
-    // An error from a healthy instance is the response of the call. After any other, a parallel attempt may still succeed.
-    if (outcome === 'ok') this.#attempts.withdrawOthers(undefined, nowMs)
+    endWithError(this.request, this.#attempts, { attempt, error, nowMs }, handlerMicros, isLate)
     if (this.#attempts.newest !== undefined) return
 
     // A fallback may replace an internal error. Any other one is the method's own response, and reaches the caller.
@@ -261,55 +186,22 @@ export class Invocation
 
   /** The provider has refused the call without running it. */
   refused(attempt: Attempt, error: FenbuError): void {
-    const { search } = attempt
-    const { assumed } = attempt.instance
-    if (error.code !== 'RPC_NO_SUCH_SERVICE' || search === undefined || assumed === undefined) {
-      this.#refused(attempt, error)
+    const nowMs = this.#now()
+    const refused = { attempt, error, nowMs }
+    const next = redirectVersion(
+      this.request,
+      this.#attempts,
+      refused,
+      !this.#irrevocable,
+      this.#world.random,
+    )
+    if ('attempt' in next) {
+      this.#send(next.attempt, nowMs)
       return
     }
 
-    const nowMs = this.#now()
-    if (!search.isExhausted && !this.#irrevocable) {
-      assumed.refused(nowMs)
-      this.#send(this.#attempts.redirect(attempt, search, nowMs, this.#world.random), nowMs)
-      return
-    }
-
-    // The server has no matching version at all. It may be starting, and about to provide 1.0.0.
-    assumed.forgetRefusal()
-
-    // Only this instance was asked for the consumer's range, and another one may have a version within it.
-    const isListed = assumed.fallback !== undefined
-    if (isListed && !this.#irrevocable) {
-      assumed.fallbackRefused(nowMs)
-      if (this.#send(this.#attempts.redirectInRange(attempt, search, nowMs, this.#world.random), nowMs))
-        return
-    }
-
-    // As with any registry, a consumer that no entry of the list matches gets `RPC_NO_INSTANCE`.
-    const what = `${nameOf(this.request)}: no instance matches; ${attempt.instance.channel.name} answered: ${error.message}`
-    this.#refused(attempt, isListed ? error : rpcError('RPC_NO_INSTANCE', what, { cause: error }))
-  }
-
-  #refused(attempt: Attempt, error: FenbuError): void {
-    const nowMs = this.#now()
-    const cause = remoteCallerCause(error, this.request.shortened)
-    this.#attempts.ended(attempt, error.code, cause === undefined ? 'refused' : 'withdrawn', undefined, nowMs)
-
-    const retryState = this.#retry()
-    const pushBackMs = retryState.pushedBack(attempt.instance, pushBackOf(error), nowMs)
-    const refusal = refusalOf(error)
-    if (cause !== undefined) causedByCaller(refusal, cause)
-
-    // Behind an address of a static list, a new connection may reach another server.
-    const isStopping = error.code === 'RPC_DRAINING' || error.code === 'RPC_UNREACHABLE'
-    const isReplaceable = isStopping && this.request.target.isStatic
-    const delayMs = pushBackMs ?? (isReplaceable ? retryState.replacementDelayMs(nowMs) : undefined)
-
-    // A retry needs an untried instance, or a time at which this one accepts calls again. A refusal that the caller has caused
-    // is never retried: that would spend the retry budget and hold a bulkhead permit, which other callers need.
-    const worthwhile = cause === undefined && (delayMs !== undefined || retryState.untried)
-    this.#continue(attempt, refusal, worthwhile, delayMs)
+    const verdict = endRefused(this.request, this.#attempts, this.#retry(), { ...refused, ...next })
+    this.#continue(attempt, verdict.error, verdict.worthwhile, verdict.delayMs)
   }
 
   /** An attempt has ended without a response, so the call mode may retry it. */
@@ -344,10 +236,10 @@ export class Invocation
     if (this.#settled) return
     const nowMs = this.#now()
     if (nowMs >= this.#deadlineMs) this.#timeOut()
-    else if (this.#stream?.open) this.#checkStream(nowMs, this.#stream)
+    else if (this.#streams?.isOpen) this.#streams.check(nowMs)
     else {
       this.#proceed(nowMs)
-      if (!this.#settled && !this.#stream?.open) this.#arm()
+      if (!this.#settled && !this.#streams?.isOpen) this.#arm()
     }
   }
 
@@ -355,15 +247,13 @@ export class Invocation
     return this.#world.clock.monotonicMs()
   }
 
-  /** True if the deadline for the response has passed or is about to. */
   #isExpiring(nowMs: number): boolean {
-    return this.#stream?.open !== true && nowMs >= this.request.deadlineMs - DEADLINE_SLACK_MS
+    return this.#streams?.isOpen !== true && isExpiring(this.request, nowMs)
   }
 
   /** Does whatever is due before the deadline. The single timer does not say for which event it has fired. */
   #proceed(nowMs: number): void {
-    if (this.#admission !== undefined && this.#isAdmitted((admission) => admission.due(nowMs)))
-      this.admitted()
+    this.#start?.proceed(nowMs)
 
     if (nowMs >= this.#retryAtMs) {
       this.#retryAtMs = Number.POSITIVE_INFINITY
@@ -375,42 +265,15 @@ export class Invocation
     for (const attempt of this.#attempts.parallel) this.#checkAttempt(attempt, nowMs)
   }
 
-  /** Asks the rate limits and the bulkhead. They admit the call, refuse it, or make it wait for `admitted` or the timer. */
-  #requestAdmission(nowMs: number): void {
-    const { policy, key } = this.request
-    this.#admission = new Admission(policy.limits, policy.permits, this, nameOf(this.request))
-    policy.counters.checked++
-
-    if (this.#isAdmitted((admission) => admission.take(nowMs, key, this.#deadlineMs))) this.#lookUp(nowMs)
-    else if (!this.#settled) this.#arm()
-  }
-
-  /** True if the rate limits and the bulkhead admit the call now. A refusal ends the call. */
-  #isAdmitted(ask: (admission: Admission) => boolean): boolean {
-    try {
-      return ask(this.#admission!)
-    } catch (refusal) {
-      this.request.policy.counters.refused(refusal)
-      this.#giveUp(refusal)
-      return false
+  #waitToBegin(nowMs: number): void {
+    const call = {
+      begin: (atMs: number) => this.#begin(atMs),
+      giveUp: (error: unknown) => this.#giveUp(error),
+      arm: () => this.#arm(),
+      due: () => this.due(),
     }
-  }
-
-  /** Begins the attempts if the instance list is known. Otherwise waits for `listed` or `unlisted`, until the deadline. */
-  #lookUp(nowMs: number): void {
-    const { target } = this.request
-    if (target.list !== undefined) {
-      this.#begin(nowMs)
-      return
-    }
-
-    this.#awaitsList = true
-    this.#arm()
-    try {
-      target.awaitList(this)
-    } catch (error) {
-      this.#giveUp(error)
-    }
+    this.#start = new CallStart(call, this.request, this.#world.clock, this.#recorder)
+    this.#start.start(nowMs)
   }
 
   /** Sends the first attempt, and starts or schedules the parallel ones. */
@@ -467,7 +330,7 @@ export class Invocation
   /** Returns false if there is no attempt to send. */
   #send(attempt: Attempt | undefined, nowMs: number): boolean {
     if (attempt === undefined) return false
-    this.#stream?.reset()
+    this.#streams?.reset()
     this.#arm()
     attempt.send(nowMs)
     return true
@@ -482,9 +345,8 @@ export class Invocation
     return this.#retryState
   }
 
-  /** True once stream messages were sent or received. The call cannot be retried then. */
   get #irrevocable(): boolean {
-    return this.#upload?.started === true || (this.messages?.received ?? 0) > 0
+    return this.#streams?.isIrrevocable === true
   }
 
   /** An attempt has failed. Once no parallel attempt is in flight, the call mode decides the next step. */
@@ -515,9 +377,9 @@ export class Invocation
     if (step.type === 'retry') this.#retryAfter(step.afterMs, nowMs)
     else if (!mayBeReplaced) this.#fail(error)
     else if (step.type === 'later' && !hasLiveArguments(this.request)) this.#failBack(step.afterMs, error)
-    else if (policy.fallback !== undefined) this.#degrade(policy.fallback, error)
+    else if (policy.fallback !== undefined) this.#fallBack(policy.fallback, error)
     else if (step.type === 'fail') this.#fail(error)
-    else this.#resolveDegraded(undefined, policy.choices.mode === 'failback' ? 'failback' : 'failsafe', error)
+    else this.#substitute(undefined, policy.choices.mode === 'failback' ? 'failback' : 'failsafe', error)
   }
 
   #retryAfter(delayMs: number, nowMs: number): void {
@@ -534,7 +396,7 @@ export class Invocation
   #failBack(delayMs: number, error: unknown): void {
     const request = { ...this.request, earlier: this.#attempts.count, signal: undefined, parent: undefined }
     request.target.failback.schedule(delayMs, () => this.#world.retryInBackground(request))
-    this.#resolveDegraded(undefined, 'failback', error)
+    this.#substitute(undefined, 'failback', error)
   }
 
   /** Abandons an attempt whose instance has stopped responding, if the call can then fail over to another instance. */
@@ -552,7 +414,7 @@ export class Invocation
   #timeOut(): void {
     const nowMs = this.#now()
     const { running, mayHaveRun } = this.#attempts
-    const isStreamOpen = this.#stream?.open === true
+    const isStreamOpen = this.#streams?.isOpen === true
 
     // An instance that has opened a stream has responded in time, so the expiry of that stream does not count against it.
     for (const attempt of running) {
@@ -571,97 +433,55 @@ export class Invocation
 
   /** Fails the call at once, without delivering the messages that its stream has buffered. */
   #cutOff(reason: unknown): void {
-    const error = this.#withOverallOutcome(reason)
+    const error = this.#result.withOverallOutcome(reason)
     this.messages?.abort(error)
     this.#fail(error)
   }
 
   #fail(reason: unknown): void {
     if (this.#settled) return
-    const error = this.#withOverallOutcome(reason)
+    const error = this.#result.withOverallOutcome(reason)
     this.#settle()
-    this.#recordFailure(error)
-    if (this.#stream?.messages !== undefined) this.#stream.fail(error)
-    else this.#reject(error)
+    this.#result.recordFailure(error)
+    if (this.#streams?.messages !== undefined) this.#streams.fail(error)
+    else this.#result.reject(error)
   }
 
-  /** Resolves the call with a substitute instead of an error. */
-  #resolveDegraded(value: unknown, how: CallTrace['degraded'], error: unknown): void {
+  #substitute(value: unknown, how: NonNullable<CallTrace['degraded']>, error: unknown): void {
     this.#settle()
-    this.#recorder?.degraded(how)
-    if (how !== undefined) this.request.policy.counters.countDegraded(how)
-    if (error === undefined) this.#succeeded(this.#now(), 'not-executed')
-    else this.#recordFailure(this.#withOverallOutcome(error))
-    this.#resolve(value)
+    this.#result.substitute(value, how, error)
   }
 
-  /** Settles the call with the result or the error of its fallback. */
-  #degrade(fallback: NonNullable<MethodPolicy['fallback']>, reason: unknown): void {
-    const error = this.#withOverallOutcome(reason)
+  #fallBack(fallback: NonNullable<MethodPolicy['fallback']>, reason: unknown): void {
+    const error = this.#result.withOverallOutcome(reason)
 
-    // The fallback receives the arguments, and may read an upload that was never sent. So the upload is released after the
-    // fallback, and not by `#settle`.
-    const upload = this.#upload
-    upload?.stop()
-    const request = upload?.started ? withSentUpload(this.request) : this.request
-    this.#upload = undefined
-
+    // The fallback receives the arguments, so `#settle` must not release the upload.
+    const upload = this.#streams?.takeUpload()
     this.#settle()
-    this.#recorder?.degraded('fallback')
-    this.request.policy.counters.countDegraded('fallback')
-    this.#recordFailure(error)
-
-    // The fallback is the application's code, so it runs in the caller's async context.
-    this.request.context
-      .run(() => fallback.answer(this.#now(), request, error))
-      .finally(() => upload?.release())
-      .then(this.#resolve, (failure: unknown) => this.#reject(this.#withOverallOutcome(failure)))
+    this.#result.fallBack(fallback, error, upload)
   }
 
-  #succeeded(nowMs: number, outcome: Outcome): void {
-    this.request.policy.counters.calls.ended(OK_CODE, (nowMs - this.#startMs) * 1000)
-    this.request.policy.overloadWarning.endedInTime()
-    this.#recorder?.ended('ok', outcome)
+  #openedStreams(): CallStreams {
+    this.#result.hasStreamed = true
+    this.#streams ??= this.#newStreams()
+    return this.#streams
   }
 
-  #recordFailure(error: unknown): void {
-    const code = isFenbuError(error) ? error.code : 'aborted'
-    this.request.policy.counters.calls.ended(code, (this.#now() - this.#startMs) * 1000)
-    if (isFenbuError(error)) this.#recorder?.ended(error.code, error.outcome, error)
-    else this.#recorder?.ended('aborted', 'unknown', error)
-    this.#countForOverloadWarning(error)
+  #newStreams(): CallStreams {
+    const call = {
+      isReading: () => this.#reading,
+      wakeAt: (atMs: number) => this.#wakeAt(atMs),
+      abort: (reason: unknown) => this.abort(reason),
+      readerStopped: () => this.#unread(),
+      uploadFailed: (error: unknown) => this.#uploadFailed(error),
+    }
+    return new CallStreams(call, this.request, this.#attempts)
   }
 
-  #countForOverloadWarning(error: unknown): void {
-    // A fenbu provider sees its timeouts and knows its own options, so it gives the better advice.
-    const { policy, deadlineMs } = this.request
-    if (policy.permits === undefined && this.#world.foreign === undefined) return
-
-    // A call that had expired at its start has not waited here, and a stream has opened in time.
-    if (this.#startMs >= deadlineMs || this.#stream !== undefined) return
-
-    const nowMs = this.#now()
-    const hasRun = isFenbuError(error) && error.outcome !== 'not-executed' && error.code !== 'RPC_CANCELLED'
-    if (this.#isExpiring(nowMs)) policy.overloadWarning.timedOut(nowMs, this.request)
-    else if (hasRun) policy.overloadWarning.endedInTime()
-  }
-
-  #streamOpened(attempt: Attempt): OpenStream {
-    this.#stream ??= new OpenStream(this.request)
-    this.#stream.opened(attempt, this.#now())
-    return this.#stream
-  }
-
-  #armStream(stream: OpenStream): void {
-    const establishAtMs = this.#attempts.newest?.establishAtMs ?? Number.POSITIVE_INFINITY
-    this.#wakeAt(Math.min(stream.checkAtMs(this.#reading), establishAtMs))
-  }
-
-  #checkStream(nowMs: number, stream: OpenStream): void {
-    const attempt = this.#attempts.newest
-    if (attempt !== undefined && nowMs >= attempt.establishAtMs) attempt.establish(nowMs)
-    if (nowMs < stream.checkAtMs(this.#reading)) this.#armStream(stream)
-    else this.abort(streamUnread(this.request))
+  #uploadFailed(error: unknown): void {
+    if (this.#settled) return
+    this.#attempts.withdrawAll('producerFailed', 'aborted', 'withdrawn', this.#now())
+    this.#cutOff(error)
   }
 
   /** The caller stopped reading. The handler sees a cancellation, but the call counts as successful. */
@@ -670,32 +490,25 @@ export class Invocation
     const nowMs = this.#now()
     this.#attempts.withdrawAll('aborted', 'ok', 'ok', nowMs)
     this.#settle()
-    this.#succeeded(nowMs, 'executed')
-  }
-
-  /** Every error passes this before it reaches the caller, a fallback or the call trace. */
-  #withOverallOutcome(error: unknown): unknown {
-    return withOverallOutcome(error, this.#attempts.mayHaveRun)
+    this.#result.recordSuccess(nowMs, 'executed')
   }
 
   /** Releases everything that the call holds, and removes it from everything that refers to it. */
   #settle(): void {
     this.#settled = true
     this.#world.deadlines.remove(this)
-    if (this.#admission !== undefined) {
+    if (this.#start !== undefined) {
       const nowMs = this.#now()
-      this.#admission.end(nowMs, this.#isExpiring(nowMs))
+      this.#start.end(nowMs, this.#isExpiring(nowMs))
     }
 
     if (this.messages !== undefined) {
       this.#world.streams--
       this.#recorder?.streamed(this.messages.received)
     }
-    this.#upload?.stop()
-    this.#upload?.release()
+    this.#streams?.takeUpload()?.release()
 
-    const { target, signal, parent } = this.request
-    if (this.#awaitsList) target.forget(this)
+    const { signal, parent } = this.request
     if (signal !== undefined) unwatchSignal(signal, this)
     parent?.detach(this)
   }
@@ -713,7 +526,7 @@ export class Invocation
   /** Sets the timer to the earliest pending event. */
   #arm(): void {
     let atMs = Math.min(this.#retryAtMs, this.#hedgeAtMs, this.#attempts.checkAtMs)
-    if (this.#admission !== undefined) atMs = Math.min(atMs, this.#admission.dueMs)
+    if (this.#start !== undefined) atMs = Math.min(atMs, this.#start.dueMs)
     this.#wakeAt(atMs)
   }
 

@@ -96,3 +96,11 @@ export function isIdempotentAt({ idempotent, method }: Request, instance: Instan
 export function shortenedToMs({ shortened, deadlineMs }: Request, nowMs: number): number | undefined {
   return shortened ? deadlineMs - nowMs : undefined
 }
+
+/** Time by which the timers of two processes may differ on one deadline, in ms. */
+const DEADLINE_SLACK_MS = 3
+
+/** True if the deadline for the response has passed or is about to. */
+export function isExpiring(request: Request, nowMs: number): boolean {
+  return nowMs >= request.deadlineMs - DEADLINE_SLACK_MS
+}
