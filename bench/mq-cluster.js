@@ -9,7 +9,7 @@ import { runFlow } from './mq.js'
 export const title = 'Message queue on a cluster'
 export const help = '--only PARTS   some of throughput, failover and delayed; with fenbu, without RabbitMQ'
 
-const FULL = { rounds: 5, roundMs: 1_200, warmUpMs: 1_000, kills: 5, delayed: 1_000_000 }
+const FULL = { rounds: 5, roundMs: 1_200, warmUpMs: 1_000, kills: 7, delayed: 1_000_000 }
 const QUICK = { rounds: 1, roundMs: 200, warmUpMs: 100, kills: 1, delayed: 10_000 }
 const PARTS = ['throughput', 'failover', 'delayed']
 const FLOW = { bytes: 1024, acknowledges: 50, isDurable: true }
@@ -85,32 +85,35 @@ async function measureFlows(clusters, { rounds, roundMs, warmUpMs }, log) {
   return results
 }
 
-/** The time from kill -9 of the leader until a message that was sent after it is confirmed. */
 async function measureFailovers(clusters, { kills }, log) {
-  const results = {}
-  for (const cluster of clusters) {
-    const allMs = []
-    // A RabbitMQ node takes many seconds to start again, so it is killed once.
-    for (let left = cluster.start ? kills : 1; left > 0; left--) {
-      const leader = await cluster.leader()
-      const [declaring, sending] = [[leader], [leader + 1, leader + 2]].map((members) =>
-        clientOf(cluster, members),
-      )
-      await declaring.queue('failover', { replicated: true }).send('declares the queue')
-      await declaring.close()
-      const queue = sending.queue('failover', { replicated: true })
-      await queue.send('before')
-      const killedMs = performance.now()
-      await cluster.kill(leader)
-      await queue.send('after', { timeoutMs: 60_000 })
-      allMs.push(Math.round(performance.now() - killedMs))
-      log(`fail-over, ${cluster.name}: ${allMs.at(-1)} ms`)
-      await sending.close()
-      await cluster.start?.(leader)
+  const times = new Map(clusters.map(({ name }) => [name, []]))
+  for (let round = 0; round < kills; round++)
+    for (const cluster of clusters) {
+      const ms = await failOver(cluster, `failover-${round}`)
+      times.get(cluster.name).push(ms)
+      log(`failover, ${cluster.name}: ${ms} ms`)
     }
-    results[cluster.name] = { medianMs: median(allMs), allMs }
-  }
-  return results
+  return Object.fromEntries([...times].map(([name, allMs]) => [name, { medianMs: median(allMs), allMs }]))
+}
+
+/** Returns the time from kill -9 of a new queue's leader until a message that was sent after it is confirmed, in ms. */
+async function failOver(cluster, name) {
+  const leader = await cluster.leader()
+  const declaring = clientOf(cluster, [leader])
+  await declaring.queue(name, { replicated: true }).send('declares the queue')
+  await declaring.close()
+  const sending = clientOf(cluster, [leader + 1, leader + 2])
+  const queue = sending.queue(name, { replicated: true })
+  await queue.send('before')
+
+  const killedMs = performance.now()
+  await cluster.kill(leader)
+  await queue.send('after', { timeoutMs: 60_000 })
+  const ms = Math.round(performance.now() - killedMs)
+
+  await sending.close()
+  await cluster.start(leader)
+  return ms
 }
 
 /** Growth of the resident memory of the member that grows most, for each message that waits for its delay. */
@@ -157,10 +160,11 @@ export function report({ flows, failover, delayed }) {
     rate(rabbitmq),
     ratioCell(comparison),
   ])
-  const kills = (one) => (one === undefined ? '' : `${one.medianMs} (${one.allMs.length})`)
+  const kills = (one) =>
+    one === undefined ? '' : `${one.medianMs} (${Math.min(...one.allMs)}–${Math.max(...one.allMs)})`
   const more = [
     [
-      'failover after kill -9 of the leader, median ms (number of kills)',
+      `failover after kill -9 of the leader, ms: median (range) of ${failover.fenbu?.allMs.length ?? 0} kills each`,
       kills(failover.fenbu),
       kills(failover.rabbitmq),
       failover.fenbu && failover.rabbitmq

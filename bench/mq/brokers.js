@@ -124,17 +124,20 @@ export async function startRabbitMqCluster(count) {
   }
   const mapper = launch({}, join(prefix, 'bin/epmd'), '-port', String(mapperPort), '-address', '127.0.0.1')
   const startedMs = performance.now()
-  const servers = nodes.map(({ name, port, distributionPort }) =>
-    launch(
+  const servers = []
+  async function start(member) {
+    const { name, port, distributionPort } = nodes[member]
+    servers[member] = launch(
       { RABBITMQ_NODENAME: name, RABBITMQ_NODE_PORT: `${port}`, RABBITMQ_DIST_PORT: `${distributionPort}` },
       join(prefix, 'lib/rabbitmq/sbin/rabbitmq-server'),
-    ),
-  )
+    )
+    await saying(servers[member], 'completed with')
+  }
   async function stop() {
     for (const child of [...servers, mapper]) await kill(child)
     await rm(folder, { recursive: true, force: true })
   }
-  await Promise.all(servers.map((server) => saying(server, 'completed with'))).catch(async (error) => {
+  await Promise.all(nodes.map((_, member) => start(member))).catch(async (error) => {
     await stop()
     throw error
   })
@@ -143,7 +146,9 @@ export async function startRabbitMqCluster(count) {
     ports: nodes.map(({ port }) => port),
     pids: () => servers.map(({ pid }) => listenerOf(pid)),
     readyMs: performance.now() - startedMs,
+    // A new quorum queue has its leader on the node that declares it.
     leader: async () => 0,
+    start,
     kill: (member) => kill(servers[member]),
     stop,
   }

@@ -28,7 +28,8 @@ export async function openPostgresBackend(
 where delete_at + 0 <= ${NOW_MS.postgres} and ctid = any(array(select ctid from expired)) and (id in (select id from expired)) is true`,
     async run(text, values) {
       // A text with several statements has a result for each.
-      const { rows, rowCount } = [await pool.query(text, [...values])].flat().at(-1)!
+      const result = await pool.query(text, [...values])
+      const { rows, rowCount } = Array.isArray(result) ? (result.at(-1) as typeof result) : result
       return { rows, count: rowCount ?? 0 }
     },
     createTable: async () =>
