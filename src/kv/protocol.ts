@@ -13,5 +13,5 @@ export const dataProtocol: PrefacedProtocol = prefacedProtocol(
   'data set',
   'FNBDATA',
   1,
-  'fenbu servers newer than release 0733f47',
+  'fenbu servers of release 0.1.1 or later',
 )

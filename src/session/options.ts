@@ -158,7 +158,7 @@ export function affectsUser(patch: Patch, { userOf }: ResolvedSessionsOptions): 
 
 /**
  * True if the data of a record may name a user who is not its owner. It may have been written with another `userOf`, or by
- * release cb9c403, which did not know @fastify/passport.
+ * release 0.1.1, which did not know @fastify/passport.
  */
 export function mayLackOwner({ owner, body }: SessionRecord, { userOf }: ResolvedSessionsOptions): boolean {
   return userOf !== SESSIONS_DEFAULTS.userOf || (owner === undefined && DEFAULT_USER_FIELD.test(body))

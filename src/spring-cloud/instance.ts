@@ -13,7 +13,7 @@ const JAVA_INT_MAX = 2 ** 31 - 1
 /** The fields that Spring Cloud's registries have in common. */
 export interface SpringInstance
   extends Pick<Instance, 'id' | 'host' | 'port' | 'state' | 'registeredMs' | 'metadata'> {
-  /** True if fenbu registered it. Release cb9c403 wrote `weight` on fenbu's scale, and no `fenbu-weight`. */
+  /** True if fenbu registered it. Release 0.1.1 wrote `weight` on fenbu's scale, and no `fenbu-weight`. */
   readonly isFenbu?: boolean
 }
 
@@ -42,7 +42,7 @@ export function metadataOf({ metadata, weight, zone }: Instance): Metadata {
   if (weight === WEIGHT_UNIT)
     return given === undefined ? fields : { ...fields, weight: given, [WEIGHT_KEY]: `${fromSpring(given)}` }
   const rounded = Math.round(weight / WEIGHT_UNIT)
-  // Without `weight`, consumers of cb9c403 use their default of 100, which is closer than 1.
+  // Without `weight`, consumers of release 0.1.1 use their default of 100, which is closer than 1.
   const forSpring = rounded === 1 ? {} : { weight: `${Math.max(1, rounded)}` }
   return { ...fields, ...forSpring, [WEIGHT_KEY]: `${weight}` }
 }

@@ -461,7 +461,7 @@ async function isApplied(session: Session, seq: number, change: Change, shard: S
   const state = await stateOfStep(session, stepOf(seq, shard))
   if (state === undefined || state === 'done') return state === 'done'
   const definition = await definitionOf(session, change, shard)
-  // Release cb9c403 kept the step of a failed CREATE, and the table that was in its way may have been dropped since.
+  // Release 0.1.1 kept the step of a failed CREATE, and the table that was in its way may have been dropped since.
   return definition !== state && !(definition === 'absent' && change.sql.startsWith('create'))
 }
 

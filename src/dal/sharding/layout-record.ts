@@ -8,7 +8,7 @@ const { raw, value } = ast
 
 /** The version of a layout of `sharded()`. */
 export const VERSION = 1
-/** The version of a plain layout. Release cb9c403 would look for tables with suffixes, and refuses this version. */
+/** The version of a plain layout. Release 0.1.1 would look for tables with suffixes, and refuses this version. */
 export const PLAIN_VERSION = 2
 /**
  * The stored version while a rebalance corrects a placement, which release 0.3.0 could neither resume nor abort. The version
@@ -29,7 +29,7 @@ export interface LayoutRecord {
   readonly sources: readonly string[]
   readonly tables: Readonly<Record<string, TableSpec>>
   /**
-   * The layout that a rebalance leads to. `run` is `backward` once an abort has begun. Release cb9c403 does not write that
+   * The layout that a rebalance leads to. `run` is `backward` once an abort has begun. Release 0.1.1 does not write that
    * field, and refuses to continue a rebalance that has it, whose fence it would leave in place.
    */
   readonly target?: (Target & { readonly run?: 'forward' | 'backward' }) | undefined

@@ -101,7 +101,7 @@ export interface ApReport {
     readonly id: string
     readonly address: string
     readonly lagMs: number
-    /** False until the first complete exchange since this server started. Release cb9c403 omits it. */
+    /** False until the first complete exchange since this server started. Release 0.1.1 omits it. */
     readonly hasConverged?: boolean
   }[]
 }
