@@ -1,4 +1,4 @@
-// Runs beside the compiled `orm.mts` of docs/guide/adopting.md, and prints what each case has committed, as JSON.
+// Runs beside the compiled `orm.mts` of docs/guide/adopting-mikro-orm.md, and prints what each case has committed, as JSON.
 import { TransactionPropagation } from '@mikro-orm/core'
 import { connect } from 'fenbu'
 import { openInbox, openOutbox } from 'fenbu/transaction'

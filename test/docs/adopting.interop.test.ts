@@ -1,4 +1,4 @@
-// Follows docs/guide/adopting.md with the page's own files, on the built package, PostgreSQL and RabbitMQ.
+// Follows docs/guide/adopting.md and the pages of its steps with their own files, on the built package, PostgreSQL and RabbitMQ.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -14,8 +14,9 @@ const MODULES = resolve('test/interop/node_modules')
 const NODE_24 = `${MODULES}/node-24/bin/node`
 const VIRTUAL_HOST = 'adopting-guide'
 
-const BLOCKS = codeBlocks('docs/guide/adopting.md')
-/** The programs whose output the page shows, in the order of its `text` blocks. */
+const PAGES = ['adopting', 'adopting-saga', 'adopting-mikro-orm']
+const BLOCKS = PAGES.flatMap((name) => codeBlocks(`docs/guide/${name}.md`))
+/** The programs whose output the pages show, in the order of their `text` blocks. */
 const PROGRAMS = 'outbox inbox order stock payment own-barrier tickets'.split(' ')
 const OUTPUTS = BLOCKS.flatMap(({ language, code }) => (language === 'text' ? [`${code}\n`] : []))
 

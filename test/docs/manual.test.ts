@@ -27,6 +27,11 @@ it('the guides, the concepts and the main operating pages exist in Chinese', () 
   expect([...guides, ...concepts, ...main].filter((page) => !existsSync(chineseOf(page)))).toEqual([])
 })
 
+it('no guide has more than 520 lines', () => {
+  const lengths = guides.map((page) => ({ page, lines: read(page).trimEnd().split('\n').length }))
+  expect(lengths.filter(({ lines }) => lines > 520)).toEqual([])
+})
+
 it('every program that opens an inbox on a pool declares its reserve', () => {
   const programs = guides
     .flatMap((page) => codeBlocks(page))
