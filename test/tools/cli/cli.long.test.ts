@@ -40,7 +40,7 @@ describe('fenbu', () => {
     [['sever'], 'Did you mean server?'],
     [['server', '--prot', '1'], 'Did you mean --port?'],
     [['server', '--port', 'abc'], 'integer from 0 to 65535'],
-    [['services'], 'See: fenbu services --help'],
+    [['cluster', 'status'], 'See: fenbu cluster status --help'],
     [['rules', 'gte'], 'See: fenbu rules --help'],
     [['rules', 'get'], '--url is missing'],
     [['services', '--registry', 'static:', '--tls-ca', '/nowhere'], '--tls-ca /nowhere cannot be read'],

@@ -98,6 +98,30 @@ describe('--url', () => {
       expect((await fenbu(...args)).exitCode).toBe(EXIT.USAGE)
   })
 
+  it.each([['services'], ['describe', 'order'], ['call', 'order', 'buy']])(
+    'of %s defaults to the local server, unless the environment names a registry',
+    async (name, ...args) => {
+      // The action is replaced, so that the test contacts no server on the default port.
+      const urlOf = async (...flags) => {
+        const verb = await VERBS.find((each) => each.name === name).load()
+        verb.exitOverride().configureOutput({ writeErr() {} })
+        await verb.action(() => {}).parseAsync([...args, ...flags], { from: 'user' })
+        return verb.opts().url
+      }
+      const variables = ['FENBU_URL', 'FENBU_REGISTRY_URL', 'FENBU_COORDINATION_URL']
+      onTestFinished(() => void vi.unstubAllEnvs())
+      for (const variable of variables) vi.stubEnv(variable, '')
+
+      expect(await urlOf()).toBe('fenbu://127.0.0.1:7430')
+      expect(await urlOf('--registry', 'static:')).toBe('static:')
+      for (const variable of variables) {
+        vi.stubEnv(variable, 'embedded:')
+        await expect(urlOf(), variable).rejects.toThrow("required option '--url <url>'")
+        vi.stubEnv(variable, '')
+      }
+    },
+  )
+
   it('reaches a server that requires client certificates, from each kind of command', async () => {
     const tls = {
       ca: pem('ca.crt'),

@@ -8,12 +8,15 @@ export interface UrlFlag {
   readonly aliases: readonly string[]
   /** True if the command can run without an address. */
   readonly isOptional?: boolean
+  /** Returns the URL to use if none is given, or undefined if the flag is required now. */
+  readonly fallback?: () => string | undefined
   /** Collects the values of a flag that may be repeated. */
   readonly repeated?: boolean
 }
 
 /** Adds `--url`, by which every command names its server. The action finds the value of an alias in `url` too. */
-export function withUrlFlag(verb: Command, { about, aliases, isOptional, repeated }: UrlFlag): Command {
+export function withUrlFlag(verb: Command, flag: UrlFlag): Command {
+  const { about, aliases, isOptional, fallback, repeated } = flag
   const option = (name: string, description?: string): Option => {
     const made = new Option(`--${name} <url>`, description)
     return repeated ? made.argParser((value, before: readonly string[] = []) => [...before, value]) : made
@@ -23,9 +26,10 @@ export function withUrlFlag(verb: Command, { about, aliases, isOptional, repeate
   for (const alias of aliases) verb.addOption(option(alias).hideHelp())
   return verb.hook('preAction', () => {
     const given: unknown = verb.getOptionValue('url')
-    const url = aliases
+    const named = aliases
       .map((alias) => oneUrl(given, `--${alias}`, verb.getOptionValue(alias)))
       .find((value) => value !== undefined)
+    const url = named ?? fallback?.()
     if (url === undefined && !isOptional)
       verb.error(`error: required option '--url <url>' (or ${also}) not specified`)
     verb.setOptionValue('url', url)

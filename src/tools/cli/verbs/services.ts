@@ -33,7 +33,7 @@ const COLUMNS = [
 
 const EXAMPLES = `
 Examples:
-  fenbu services --url fenbu://localhost          list all instances of all services
+  fenbu services                                  list all instances that the local server has
   fenbu services order --url fenbu://localhost    list one service; exit code 1 if it has no instance
   fenbu services --url fenbu://localhost --limit 50 --after order    list the next 50 services
   fenbu services --url zookeeper://zk1:2181/shop --json
