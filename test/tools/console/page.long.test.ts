@@ -105,3 +105,38 @@ it('in Chromium, the overview leads to failing calls and to the payload of an ev
   await row(page, '最近 22 次调用中有 22 次出错').getByRole('link').click()
   await page.getByText('已统计 1 / 1 个实例').waitFor()
 })
+
+it('in Chromium, a shortcut shows only on the link under the pointer, and a URL wraps outside of its port', async () => {
+  const world = await openWorld('fenbu')
+  const served = await startConsole(world.flags)
+  const browser = await launchChromium()
+  onTestFinished(() => browser.close())
+  const page = await visit(browser, served.link)
+
+  const url = page.locator('dd code').filter({ hasText: 'fenbu://' }).first()
+  await url.waitFor()
+  const shortcuts = page.locator('nav .key:visible')
+  expect(await shortcuts.allTextContents()).toEqual([])
+  await link(page.getByRole('complementary'), 'Queues').hover()
+  expect(await shortcuts.allTextContents()).toEqual(['Key 3'])
+
+  /** The number of lines that the whole URL occupies, and that of its last five characters. */
+  const linesOfUrl = () =>
+    url.evaluate((code) => {
+      const linesOf = (range) => new Set([...range.getClientRects()].map(({ bottom }) => bottom)).size
+      const [whole, port] = [new Range(), new Range()]
+      whole.setStart(code.firstChild, 0)
+      whole.setEnd(code.lastChild, code.lastChild.length)
+      port.setStart(code.lastChild, code.lastChild.length - 5)
+      port.setEnd(code.lastChild, code.lastChild.length)
+      return { whole: linesOf(whole), port: linesOf(port) }
+    })
+  expect(await url.textContent()).toMatch(/:\d{4,5}$/)
+  const lines = []
+  for (let width = 280; width <= 420; width += 10) {
+    await page.setViewportSize({ width, height: 800 })
+    lines.push(await linesOfUrl())
+  }
+  expect(lines.some(({ whole }) => whole > 1)).toBe(true)
+  expect(lines.filter(({ port }) => port > 1)).toEqual([])
+})

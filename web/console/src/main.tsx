@@ -101,7 +101,7 @@ function Sidebar({ page }: { readonly page: PageName }): VNode {
             </svg>
             {t.pages[name]}
             <span class="key" aria-hidden="true">
-              {at + 1}
+              {t.shortcut(String(at + 1))}
             </span>
           </a>
         ))}

@@ -2,7 +2,7 @@ import type { ComponentChildren, VNode } from 'preact'
 import type { Problem, Source } from '../../../../src/tools/console/api.ts'
 import { useView } from '../client.ts'
 import { Card, Facts, List, Table, View } from '../parts/layout.tsx'
-import { badge, link, Notice, names, prose } from '../parts/text.tsx'
+import { badge, engineUrl, link, Notice, names, prose } from '../parts/text.tsx'
 import { listQuery, urlOf, urlOfRun } from '../route.ts'
 import { state } from '../state.ts'
 import { bytes, clock, duration, number } from '../words/format.ts'
@@ -61,7 +61,8 @@ export function OverviewView(): VNode {
               of={(Object.keys(t.sources) as Source[]).map((source) => {
                 const flag = unchecked.find((each) => each.source === source)?.flag
                 const absent = flag && <span class="quiet">{prose(t.overview.unchecked(flag))}</span>
-                return [t.sources[source], sources[source] ? <code>{sources[source]}</code> : absent]
+                const url = sources[source]
+                return [t.sources[source], url ? engineUrl(url) : absent]
               })}
             />
           </Card>

@@ -31,6 +31,12 @@ function breakable(name: string): ComponentChildren {
   return name.split(/(?<=\.)/).map((part, at) => [at > 0 && <wbr key={at} />, part])
 }
 
+/** The URL of an engine. It wraps between its parts, so that a line does not end inside a port. */
+export function engineUrl(url: string): VNode {
+  const parts = url.split(/(?<=\/\/|[,@])|(?=:\d|\?)|(?<=\d)(?=\/)/)
+  return <code>{parts.map((part, at) => [at > 0 && <wbr key={at} />, part])}</code>
+}
+
 /** A count that recedes when it is zero. Null is unknown. */
 export function count(value: number | null, tone?: Tone): VNode {
   if (value === null) return NONE

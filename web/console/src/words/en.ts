@@ -10,6 +10,7 @@ export type Words = typeof ENGLISH
 export const ENGLISH = {
   console: 'console',
   skip: 'Skip to content',
+  shortcut: (key: string) => `Key ${key}`,
   canWrite: 'Write access',
   readOnly: 'Read-only',
   loading: 'Loading…',

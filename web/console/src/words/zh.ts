@@ -3,6 +3,7 @@ import type { Words } from './en.ts'
 export const CHINESE: Words = {
   console: '控制台',
   skip: '跳到正文',
+  shortcut: (key) => `按 ${key}`,
   canWrite: '可写',
   readOnly: '只读',
   loading: '加载中…',
