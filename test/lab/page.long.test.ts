@@ -20,3 +20,25 @@ test('in Chromium, a link opens the gallery in Chinese, and a scenario plays to 
     expect(await page.locator('.diagram').last().textContent()).toContain('LOCK_FENCED_OFF')
   })
 })
+
+test('on a phone, the player stays above the diagram, and a link leads to the concept page', async () => {
+  const lab = await openLab()
+  onTestFinished(async () => void (await lab.close()))
+  const browser = await launchChromium()
+  onTestFinished(() => browser.close())
+  const view = async (page) => {
+    const diagram = page.locator('.diagram')
+    const expectPlayerAbove = async () => {
+      const player = await page.locator('.transport').boundingBox()
+      expect(player.y).toBeGreaterThanOrEqual(0)
+      expect(player.y + player.height).toBeLessThanOrEqual((await diagram.boundingBox()).y)
+    }
+    await expectPlayerAbove()
+    await diagram.evaluate((element) => element.scrollIntoView({ block: 'center' }))
+    await expectPlayerAbove()
+
+    const target = await page.locator('#concept a').evaluate(({ href }) => href)
+    expect(await (await fetch(target)).text()).toContain('## Raft')
+  }
+  await visitLab(browser, `${lab.url}/#raft/1/300000`, view, { viewport: { width: 390, height: 667 } })
+})

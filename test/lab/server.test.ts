@@ -20,6 +20,7 @@ test.each([
   ['/', 'text/html; charset=utf-8'],
   ['/?lang=zh-CN', 'text/html; charset=utf-8'],
   ['/web/lab/page/main.js', 'text/javascript; charset=utf-8'],
+  ['/docs/zh-CN/concepts/locks.md', 'text/plain; charset=utf-8'],
   ['/web/lab/page/base.css', 'text/css; charset=utf-8'],
   ['/build/sim/models/lab/index.js', 'text/javascript; charset=utf-8'],
   ['/build/src/governance/core/index.js', 'text/javascript; charset=utf-8'],
@@ -30,6 +31,8 @@ test.each([
 
 test.each([
   '/package.json',
+  '/docs/README.md',
+  '/docs/concepts/../../README.md',
   '/web/lab/page/',
   '/web/lab/page/missing.js',
   '/web/lab/package.json',

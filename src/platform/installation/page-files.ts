@@ -5,6 +5,8 @@ import { packageFile } from './package-file.ts'
 const PAGE = /^\/web\/lab\/page\/[\w-]+\.(?:html|js|css|svg)$/
 /** The compiled simulator, with the protocol cores that it runs. Only a clone of the repository has these files. */
 const SIMULATOR = /^\/build(?:\/[\w-]+)+\.js$/
+/** The pages of the manual to which the scenarios link. */
+const CONCEPT = /^\/docs\/(?:zh-CN\/)?concepts\/[\w-]+\.md$/
 /** The only module that the page imports. */
 const ENTRY = '/build/sim/models/lab/index.js'
 
@@ -17,6 +19,11 @@ export function labFile(path: string): URL | undefined {
   if (path === '/') return packageFile('/web/lab/page/index.html')
   if (path === ENTRY && !existsSync(packageFile(ENTRY))) return packageFile('/dist/bundles/lab.js')
   return PAGE.test(path) || SIMULATOR.test(path) ? packageFile(path) : undefined
+}
+
+/** Locates a concept page by its URL path; undefined for any other path. A static copy of the lab lacks these pages. */
+export function conceptFile(path: string): URL | undefined {
+  return CONCEPT.test(path) ? packageFile(path) : undefined
 }
 
 /** Lists the URL paths for which `labFile` locates a file. */

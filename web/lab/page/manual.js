@@ -4,10 +4,12 @@ import { words } from './words.js'
 
 /** The address of the manual. Only the site's copy of the lab has one. */
 const MANUAL = document.documentElement.dataset.manual
+/** True under `fenbu lab`, which serves the Markdown files of the concept pages. */
+const HAS_FILES = 'conceptFiles' in document.documentElement.dataset
 
 /**
- * Links to the learning path, and to the explanation of the current scenario. A lab without the site names the
- * file of that explanation, which comes with the package.
+ * Links to the learning path, and to the explanation of the current scenario. A static copy without the site
+ * only names the file of that explanation, which comes with the package.
  *
  * @param {{ name: string } | undefined} scenario
  */
@@ -20,7 +22,13 @@ export function showManualLinks(scenario) {
   }
   if (!scenario) return
 
-  const { path, heading, anchor } = conceptOf(scenario.name, language)
-  const target = MANUAL ? make('a', { href: `${MANUAL}${path}.html#${anchor}` }, heading) : `docs/${path}.md`
-  find('#concept').replaceChildren(words().explainedIn, target)
+  find('#concept').replaceChildren(words().explainedIn, referenceTo(conceptOf(scenario.name, language)))
+}
+
+/** @param {ReturnType<typeof conceptOf>} concept */
+function referenceTo({ path, heading, anchor }) {
+  if (MANUAL) return make('a', { href: `${MANUAL}${path}.html#${anchor}` }, heading)
+
+  const file = `docs/${path}.md`
+  return HAS_FILES ? make('a', { href: `./${file}` }, file) : file
 }

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { extname } from 'node:path'
 import { Command, Option } from 'commander'
-import { labFile } from '../../../platform/installation/index.ts'
+import { conceptFile, labFile } from '../../../platform/installation/index.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { writeLabFiles } from '../lab-files.ts'
 import { print } from '../output/output.ts'
@@ -13,6 +13,8 @@ const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript',
   '.css': 'text/css',
   '.svg': 'image/svg+xml',
+  // Some browsers download text/markdown instead of showing it.
+  '.md': 'text/plain',
 }
 const HEADERS = {
   'cache-control': 'no-cache',
@@ -66,10 +68,16 @@ async function respond({ method, url = '' }: IncomingMessage, response: ServerRe
     response.writeHead(405, { ...HEADERS, allow: 'GET, HEAD' }).end()
     return
   }
-  const file = labFile(url.split('?')[0]!)
-  const content = file && (await readFile(file).catch(() => undefined))
-  if (file && content) {
-    const type = `${TYPES[extname(file.pathname)]}; charset=utf-8`
-    response.writeHead(200, { ...HEADERS, 'content-type': type }).end(content)
-  } else response.writeHead(404, HEADERS).end()
+  const path = url.split('?')[0]!
+  const file = labFile(path) ?? conceptFile(path)
+  const content = file && (await readFile(file, 'utf8').catch(() => undefined))
+  if (!file || !content) {
+    response.writeHead(404, HEADERS).end()
+    return
+  }
+
+  // The attribute tells the page that it can link to the concept pages.
+  const body = path === '/' ? content.replace('<html ', '<html data-concept-files ') : content
+  const type = `${TYPES[extname(file.pathname)]}; charset=utf-8`
+  response.writeHead(200, { ...HEADERS, 'content-type': type }).end(body)
 }
