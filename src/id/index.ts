@@ -25,7 +25,10 @@ const random = randomWords()
 const uuids = new UuidV7(random)
 const objectIds = new ObjectIds(random)
 
-/** Returns a version 7 UUID. These sort by time, and increase within one process. Needs no engine. */
+/**
+ * Returns a version 7 UUID. These sort by time, and increase within one process unless its clock is set back by more
+ * than 10 s. Needs no engine.
+ */
 export function uuidV7(): string {
   return uuids.next(Date.now())
 }

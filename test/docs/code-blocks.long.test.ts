@@ -48,7 +48,7 @@ describe('every program in the documentation', () => {
     expect(compiled.stdout, 'the blocks compile').toBe('')
   })
 
-  // The programs of README.md run in test/packaging, against the installed package.
+  // The programs of README.md run in test/packaging, against the installed package, and in readme-outbox.interop.test.ts.
   const run = programs
     .map((block, i) => ({ title: name(block), i }))
     .filter(({ i }) => !isRepeated(i) && programs[i]!.page !== 'README.md')

@@ -14,12 +14,16 @@ const operating = pages().filter(
 )
 
 it.each(['README.md', 'README.zh-CN.md'])(
-  '%s has its commands and a whole program on the first screen',
+  '%s has its commands and the whole program of the outbox on the first screen',
   (page) => {
-    const screen = read(page).split('\n').slice(0, 35).join('\n')
-    expect(screen).toMatch(/npm start.*npm test.*```ts\n.*\n```/s)
+    const screen = read(page).split('\n').slice(0, 45).join('\n')
+    expect(screen).toMatch(/npm start.*npm test.*```typescript\n.*openOutbox.*\n```/s)
   },
 )
+
+it('README.md has at most 1,200 words, as wc -w counts them', () => {
+  expect(read('README.md').trim().split(/\s+/).length).toBeLessThanOrEqual(1_200)
+})
 
 it('the guides, the concepts and the main operating pages exist in Chinese', () => {
   const concepts = pages().filter((page) => page.startsWith('docs/concepts/'))
@@ -30,6 +34,19 @@ it('the guides, the concepts and the main operating pages exist in Chinese', () 
 it('no guide has more than 520 lines', () => {
   const lengths = guides.map((page) => ({ page, lines: read(page).trimEnd().split('\n').length }))
   expect(lengths.filter(({ lines }) => lines > 520)).toEqual([])
+})
+
+it('the guides separate thousands with a comma', () => {
+  const both = guides.flatMap((page) => [page, chineseOf(page)])
+  expect(both.filter((page) => /\b\d{1,3} \d{3}\b/.test(proseOf(page)))).toEqual([])
+})
+
+it('the programs of the guides leave the signals of an application to closeOnSignal', () => {
+  const programs = guides
+    .flatMap((page) => codeBlocks(page))
+    .filter(({ code }) => code.includes("from 'fenbu'"))
+  const byHand = programs.filter(({ code }) => /process\.(on|once)\(/.test(code))
+  expect(byHand.map(({ page, line }) => `${page}:${line}`)).toEqual([])
 })
 
 it('every program that opens an inbox on a pool declares its reserve', () => {

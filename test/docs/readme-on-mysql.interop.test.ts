@@ -6,7 +6,7 @@ import { sharedMariaDb } from '../interop/shared-engines.ts'
 import { codeBlocks } from './markdown.ts'
 import { runPrograms } from './run-programs.ts'
 
-it("the README's first program runs with only its URL changed to MySQL", async () => {
+it("the README's program of RPC runs with only its URL changed to MySQL", async () => {
   const { url } = await sharedMariaDb()
   const { code } = codeBlocks('README.md').find(({ language }) => language === 'ts')
   const changed = code.replace("'embedded:'", `'${url.replace(/^mariadb:/, 'mysql:')}?ssl-mode=PREFERRED'`)

@@ -13,7 +13,9 @@ interface Sample {
   readonly output: string | undefined
 }
 
-const PAGES = ['nestjs', 'nestjs-pipeline', 'nestjs-transactions', 'testing'].map((name) => `docs/guide/${name}.md`)
+const PAGES = ['nestjs', 'nestjs-pipeline', 'nestjs-transactions', 'testing'].map(
+  (name) => `docs/guide/${name}.md`,
+)
 const CHECKS = '--strict --skipLibCheck --types node'
 const TARGET = '--target es2023 --module nodenext --experimentalDecorators --emitDecoratorMetadata'
 

@@ -1,5 +1,6 @@
-// Follows the README, the getting-started guide and the install page as a new user does. The Chinese pages have the same
-// commands (translation.test.ts). The tests run in order: later ones use the tarball and the projects of earlier ones.
+// Follows the README, the getting-started guide and the pages of the install and the examples as a new user does. The Chinese
+// pages have the same commands (translation.test.ts). The tests run in order: later ones use the tarball and the projects of
+// earlier ones.
 import { createHash } from 'node:crypto'
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -14,12 +15,13 @@ import { PageCommands } from './page-commands.ts'
 const GUIDE = 'docs/guide/getting-started.md'
 const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
 const INSTALL = 'docs/guide/install.md'
+const EXAMPLES = 'docs/guide/examples.md'
 const PACK = 'npm ci && npm pack --quiet'
 
 const home = mkdtempSync(join(tmpdir(), 'fenbu-readme-'))
 const clone = join(home, 'fenbu')
 const projects = { tarball: join(home, 'shop'), 'git URL': join(home, 'project') }
-const commands = new PageCommands(['README.md', GUIDE, INSTALL], clone, {
+const commands = new PageCommands(['README.md', GUIDE, INSTALL, EXAMPLES], clone, {
   XDG_CACHE_HOME: join(home, 'cache'),
   npm_config_prefer_offline: 'true',
 })
@@ -165,7 +167,7 @@ describe('in an empty project', () => {
   })
 })
 
-it('every command of the three pages has run, except those that the gate runs itself', () => {
+it('every command of the four pages has run, except those that the gate runs itself', () => {
   expect(commands.notRun).toEqual(['npm ci && npm test', ...(gateTarball ? [PACK] : [])])
   const gate = readFileSync('.ci/run', 'utf8')
   expect(gate).toContain(PACK)

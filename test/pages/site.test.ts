@@ -50,9 +50,13 @@ describe('the manual', () => {
   })
 
   it.each(['index.md', 'zh-CN/index.md'])(
-    'links to Getting started above the first command of %s',
+    'begins %s with the three starting points, and has the commands for a clone below',
     (page) => {
-      expect(content.pages.get(page).split('```')[0]).toContain('/guide/getting-started.md')
+      const [introduction, install] = content.pages.get(page).split(/^## /m)
+      const listed = [...introduction.split('```')[0].matchAll(/^- .*\/([\w-]+)\.md\)$/gm)]
+      expect(listed.map(([, name]) => name)).toEqual(['getting-started', 'adopting', 'learning-path'])
+      expect(introduction).not.toContain('npm ci')
+      expect(install).toContain('npm ci && npm start')
     },
   )
 

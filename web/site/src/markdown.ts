@@ -55,3 +55,17 @@ function replaceInProse(markdown: string, pattern: RegExp, replace: (match: stri
     code === undefined ? replace(match) : match,
   )
 }
+
+/**
+ * Makes a home page of a README. A reader of the site has no clone yet, so the first commands and the paragraph that
+ * introduces them move to the section that explains the install.
+ */
+export function asHomePage(readme: string): string {
+  const [introduction = '', ...sections] = readme.split(/^(?=## )/m)
+  const commands = /^.+\n\n```sh\n[^`]*```\n\n/m.exec(introduction)?.[0]
+  const install = sections.findIndex((section) => section.includes('npm pack'))
+  if (commands === undefined || install === -1) return readme
+
+  const extended = sections.map((section, at) => (at === install ? section + commands : section))
+  return introduction.replace(commands, '') + extended.join('')
+}

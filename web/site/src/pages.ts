@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { posix } from 'node:path'
 import {
+  asHomePage,
   errorsAsSections,
   escapeBrackets,
   linkImages,
@@ -111,6 +112,10 @@ function markdownOf(root: string, file: string): string {
   const extension = extname(file).slice(1)
   if (extension !== 'md') return listing(file, text, HIGHLIGHTED.includes(extension) ? extension : 'text')
 
-  const markdown = file === 'docs/reference/errors.md' ? errorsAsSections(text) : text
-  return escapeBrackets(linkImages(withoutLanguageLink(markdown)))
+  return escapeBrackets(linkImages(withoutLanguageLink(rearranged(file, text))))
+}
+
+function rearranged(file: string, text: string): string {
+  if (file === 'docs/reference/errors.md') return errorsAsSections(text)
+  return originalOf(file) === 'README.md' ? asHomePage(text) : text
 }
