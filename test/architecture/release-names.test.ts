@@ -4,7 +4,7 @@ import { globSync } from '../../scripts/glob.js'
 import { RELEASES } from '../release/released-build.js'
 
 it('the source names releases by version, because a user cannot look up a commit', () => {
-  const files = globSync('src/**/*.{ts,md}')
+  const files = globSync('src', (path) => /\.(ts|md)$/.test(path))
   expect(files.length).toBeGreaterThan(1_000)
 
   const commit = new RegExp(RELEASES.join('|'))

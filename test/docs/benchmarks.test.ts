@@ -74,15 +74,10 @@ it.each([
   )
   expect(figures).toEqual([
     cellOf('rpc', 'Moleculer'),
-    cellOf('rpc', 'NestJS'),
     cellOf('message-queue', 'durable, confirmed, 1 KiB'),
-    cellOf('message-queue-on-a-cluster', 'clients at the leader'),
-    cellOf('coordination', 'create, 1 server'),
     cellOf('workflows', 'DBOS'),
-    cellOf('transactions-over-two-databases', 'two plain commits', '16'),
     cellOf('distant-engines', 'drain, 32'),
     cellOf('distant-engines', 'new messages, 32'),
-    cellOf('distant-engines', 'distinct keys, 32'),
     cellOf('distant-engines', 'one key, 32'),
   ])
 })

@@ -45,7 +45,11 @@ export function standardTables(fragments: SqlFragments): TableSql {
       const key = `${table} ${columns} ${rows.length}`
       if (!inserts.has(key)) inserts.set(key, insertIfAbsentSql(table, columns, rows.length))
       const text = inserts.get(key)!
-      return session.query(text, rows.flatMap(Object.values))
+
+      // Every saga step and every handled message comes here, and `flatMap` takes several times as long.
+      const values: unknown[] = []
+      for (const row of rows) values.push(...Object.values(row))
+      return session.query(text, values)
     },
     async removeExpired(session, table, expiry) {
       const { column, isUpdated } = expiry
