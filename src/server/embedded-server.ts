@@ -37,24 +37,32 @@ export interface SerializedError {
 export interface EmbeddedServer extends ServerEndpoint {
   /** Registers a listener that is called once if the server stops unexpectedly. */
   onDeath(listener: (error: FenbuError) => void): void
-  /** Advances the due times of messages, and returns the broker's remaining work. Undefined without a broker. */
-  activityAfter(skipMs: number): Promise<BrokerActivity | undefined>
   /** Drains the server and ends its thread. */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
+}
+
+/** An embedded server as `fenbu/testing` sees it. */
+export interface ObservedServer extends EmbeddedServer {
+  /** Advances the due times of messages, and returns the broker's remaining work. Undefined without a broker. */
+  activityAfter(skipMs: number): Promise<BrokerActivity | undefined>
 }
 
 /**
  * Starts a server in a worker thread of this process. It keeps serving while the application blocks its event loop, so
  * other clients do not lose their sessions. Fails like `startServer`.
  */
-export async function startEmbedded(options: ServerOptions): Promise<EmbeddedServer> {
+export function startEmbedded(options: ServerOptions): Promise<EmbeddedServer> {
+  return startObserved(options)
+}
+
+export async function startObserved(options: ServerOptions): Promise<ObservedServer> {
   const thread = new EmbeddedThread(options)
   await thread.started
   return thread
 }
 
-class EmbeddedThread implements EmbeddedServer {
+class EmbeddedThread implements ObservedServer {
   url = ''
   host = ''
   port = 0

@@ -16,10 +16,12 @@ export type ServerErrorCode =
   | 'SERVER_FEATURE_UNAVAILABLE'
   | 'SERVER_START_FAILED'
   | 'SERVER_DIED'
-  | 'SERVER_NOT_SETTLED'
+
+/** The code of `fenbu/testing` is not in the released union, which programs may enumerate. */
+type AnyCode = ServerErrorCode | 'SERVER_NOT_SETTLED'
 
 /** Errors of starting and running a fenbu server. */
-export const SERVER_ERRORS: ErrorTable<ServerErrorCode> = {
+export const SERVER_ERRORS: ErrorTable<AnyCode> = {
   SERVER_DATA_IN_USE: {
     outcome: 'not-executed',
     meaning: 'Another server, in this or another process, has locked the data folder.',
@@ -109,8 +111,5 @@ export const SERVER_ERRORS: ErrorTable<ServerErrorCode> = {
   },
 }
 
-export const serverError: (
-  code: ServerErrorCode,
-  message: string,
-  details?: ErrorDetails,
-) => FenbuError<ServerErrorCode> = errorFactory(SERVER_ERRORS)
+export const serverError: (code: AnyCode, message: string, details?: ErrorDetails) => FenbuError<AnyCode> =
+  errorFactory(SERVER_ERRORS)

@@ -1,7 +1,7 @@
 import type { RetryWait, TestServerEntry } from '../mq/testing/index.ts'
 import { sleep, withTimeout } from '../platform/base/index.ts'
 import { nodeClock, nodeTimers } from '../platform/host/index.ts'
-import { type BrokerActivity, type EmbeddedServer, serverError } from '../server/internal.ts'
+import { type BrokerActivity, type ObservedServer, serverError } from '../server/internal.ts'
 
 const POLL_MS = 1
 const WITHOUT_BROKER: BrokerActivity = { isWriting: false, consumed: [], dueInMs: Number.POSITIVE_INFINITY }
@@ -11,7 +11,7 @@ const WITHOUT_BROKER: BrokerActivity = { isWriting: false, consumed: [], dueInMs
  * jump would end only the first of successive retries, because each delay begins when the attempt before it has failed.
  */
 export async function settle(
-  server: EmbeddedServer,
+  server: ObservedServer,
   entry: TestServerEntry,
   { skipMs, timeoutMs }: { readonly skipMs: number; readonly timeoutMs: number },
 ): Promise<void> {
@@ -50,7 +50,7 @@ interface Examination {
 }
 
 async function examine(
-  server: EmbeddedServer,
+  server: ObservedServer,
   { clients }: TestServerEntry,
   skipMs: number,
 ): Promise<Examination> {

@@ -7,7 +7,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import { type EmbeddedServer, type ServerFeature, startEmbedded } from '../server/internal.ts'
+import { type ObservedServer, type ServerFeature, startObserved } from '../server/internal.ts'
 import { type BrokerSetup, definitionsOf, importDefinitions } from './broker-setup.ts'
 import { FaultProxy, type ProxyAddress } from './fault-proxy.ts'
 
@@ -154,8 +154,8 @@ export async function startServer(options: TestServerOptions = {}): Promise<Open
     mq: { strict: booleanOption(where, 'strict', options.strict, false) },
     ...(data === undefined ? { temporary: true } : { data: stringOption(where, 'data', data, data) }),
   }
-  const start = async (): Promise<EmbeddedServer> => {
-    const server = await startEmbedded(serverOptions)
+  const start = async (): Promise<ObservedServer> => {
+    const server = await startObserved(serverOptions)
     if (definitions)
       await closedOnFailure([server], () => importDefinitions(server.managementPort!, definitions))
     return server
@@ -191,14 +191,14 @@ async function closedOnFailure<Result>(
   }
 }
 
-function managementOf({ host, managementPort }: EmbeddedServer): ProxyAddress {
+function managementOf({ host, managementPort }: ObservedServer): ProxyAddress {
   return { host, port: managementPort! }
 }
 
 interface Parts {
-  server: EmbeddedServer
+  server: ObservedServer
   /** Starts another server with the same options. */
-  readonly start: () => Promise<EmbeddedServer>
+  readonly start: () => Promise<ObservedServer>
   readonly data: string | undefined
   readonly proxy: FaultProxy
   /** Keeps the management port the same across resets. */

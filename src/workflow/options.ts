@@ -50,7 +50,7 @@ export interface HandleOptions {
 }
 
 /** Options of `define`. */
-export interface DefineOptions<Input = never> {
+export interface DefineOptions<Input = unknown> {
   /** A run keeps the version that started it. Define a new one beside the old to insert, remove or rename operations. Default 1. */
   readonly version?: number
   /** The defaults of the option `retry` for all of its steps and transactions. `{ exhausted: 'stuck' }` is recommended. */
@@ -181,11 +181,14 @@ export function resolveRetry(
   }
 }
 
-export function concurrencyOf(where: string, { concurrency }: DefineOptions): number {
+export function concurrencyOf(where: string, { concurrency }: DefineOptions<never>): number {
   return wholeNumberOption(where, 'concurrency', concurrency, Number.POSITIVE_INFINITY, 1)
 }
 
-export function perKeyOf(where: string, { perKey }: DefineOptions): PerKeyOptions<unknown> | undefined {
+export function perKeyOf(
+  where: string,
+  { perKey }: DefineOptions<never>,
+): PerKeyOptions<unknown> | undefined {
   if (perKey === undefined) return undefined
   checkKnownOptions(`${where}: perKey`, perKey, ['key', 'limit'])
   checkFunction(where, 'perKey.key', perKey.key)
@@ -196,7 +199,7 @@ export function perKeyOf(where: string, { perKey }: DefineOptions): PerKeyOption
   return { key: perKey.key as PerKeyOptions<unknown>['key'], limit }
 }
 
-export function perSecondOf(where: string, { perSecond }: DefineOptions): number | undefined {
+export function perSecondOf(where: string, { perSecond }: DefineOptions<never>): number | undefined {
   if (perSecond === undefined) return undefined
   if (typeof perSecond === 'number' && perSecond >= PER_SECOND_MIN && perSecond <= PER_SECOND_MAX)
     return perSecond
@@ -207,7 +210,7 @@ export function drainTimeOf(where: string, options: WorkflowsOptions | undefined
   return wholeNumberOption(where, 'drainTimeoutMs', options?.drainTimeoutMs, defaultMs, 0, TIMER_MS_MAX)
 }
 
-export function versionOf(where: string, { version }: DefineOptions): number {
+export function versionOf(where: string, { version }: DefineOptions<never>): number {
   return wholeNumberOption(where, 'version', version, 1, 1, VERSION_MAX)
 }
 

@@ -32,10 +32,10 @@ import { stuckWorkTask } from '../stuck-work-logger.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
 import { EventWriter } from './event-writer.ts'
 
-/** Options of `openOutbox`. Times are in milliseconds. */
-export interface OutboxOptions extends LocalOptions {
+/** Options of `openOutbox`. Times are in milliseconds. With queues in `topics`, name the type as `OutboxOptions<OutboxDestination>`. */
+export interface OutboxOptions<Destination extends OutboxDestination = EventTopic> extends LocalOptions {
   /** Topics and queues that `publish` accepts. This process also publishes their events for other processes. */
-  readonly topics: readonly OutboxDestination[]
+  readonly topics: readonly Destination[]
   /** Poll interval for events that other processes have left. Default 1 000. */
   readonly pollMs?: number
   /**
@@ -155,7 +155,7 @@ const openOutboxes = new WeakMap<object, Set<Registration>>()
  */
 export async function openOutbox<Client extends object>(
   client: Client,
-  options: OutboxOptions,
+  options: OutboxOptions<OutboxDestination>,
 ): Promise<OpenedOutbox<Client>> {
   const where = 'openOutbox'
   checkKnownOptions(where, options, [

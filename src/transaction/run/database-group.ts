@@ -30,7 +30,9 @@ export function firstMemberOf(handle: DatabaseHandle): DatabaseHandle {
 }
 
 /** Replaces each group among the databases by its members, named `<group>-<member>`. */
-export async function withMembers(options: TransactionsOptions): Promise<TransactionsOptions> {
+export async function withMembers<Options extends Pick<TransactionsOptions, 'databases' | 'keys'>>(
+  options: Options,
+): Promise<Options> {
   if (!Object.values(options?.databases ?? {}).some(groupOf)) return options
   const databases = new Map<string, DatabaseHandle>()
   for (const [name, handle] of Object.entries(options.databases)) {
