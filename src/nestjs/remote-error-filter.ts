@@ -17,7 +17,7 @@ import { unusedReplies } from './unused-replies.ts'
  * Answers an HTTP request with the status and body of the `HttpException` or `RpcException` that another service has thrown.
  * An error of `defineError` gets its `httpStatus`. Any other remote error gives 500. Add it to `providers` as `{ provide: APP_FILTER, useClass: RemoteErrorFilter }`.
  * The caller of a microservice gets that body as its error, with `statusCode`. An event still fails.
- * A subclass returns the result of `super.catch`. If it drops that result, the caller gets an internal error.
+ * A subclass returns the result of `super.catch`. If it returns nothing instead, the caller gets an internal error.
  */
 export class RemoteErrorFilter extends BaseExceptionFilter {
   constructor(applicationRef?: HttpServer) {
@@ -52,7 +52,8 @@ export class RemoteErrorFilter extends BaseExceptionFilter {
 
 /** Keeps a microservice's message failed, unless the subclass has answered it in another way. */
 function checkedResult(result: unknown, error: RemoteError | DefinedError, host: ArgumentsHost): unknown {
-  if (host.getType() !== 'rpc') return result
+  // The host of a unit test may have only the methods that the subclass calls.
+  if (host.getType?.() !== 'rpc') return result
 
   const orFailure = (value: unknown): unknown => {
     if (!unusedReplies.has(host)) return value
@@ -61,6 +62,11 @@ function checkedResult(result: unknown, error: RemoteError | DefinedError, host:
         noteReplyUsed(host)
         return value
       })
+    }
+
+    if (value !== undefined) {
+      noteReplyUsed(host)
+      return value
     }
 
     // `catch` has logged an error that has no answer.

@@ -114,6 +114,15 @@ it('an async subclass of RemoteErrorFilter answers over HTTP, and rejects for Gr
   for (const type of ['graphql', 'ws']) await expect(filter.catch(gone, host(type))).rejects.toBe(gone)
 })
 
+it('a subclass of RemoteErrorFilter takes a host that has only the methods which it calls', () => {
+  class Own extends RemoteErrorFilter {
+    catch(_, host) {
+      return host.switchToHttp()
+    }
+  }
+  expect(new Own().catch(new Error('failed'), { switchToHttp: () => 502 })).toBe(502)
+})
+
 it('RemoteErrorFilter answers with a declared status, and leaves other declared errors to other filters', () => {
   const gone = defineError('GONE', { httpStatus: 410 })('no item', { id: 7 })
   const caught = Reflect.getMetadata(FILTER_CATCH_EXCEPTIONS, RemoteErrorFilter)

@@ -81,7 +81,7 @@ export class Dispatcher {
     const context = new RmqContext([message, this.#channel.methods, pattern])
     if (!replies) retriedEvents.add(context)
     const run = new HandlerRun(this.#options, delivery, settlement, replies)
-    const sender: Sender = { failure: undefined }
+    const sender: Sender = { acksByHand: this.#options.waitsForAck, failure: undefined }
     const execute = (): unknown => run.execute(handler, data, context, limit)
     const work = (): unknown =>
       this.#withHooks(context, replies ? execute : () => runAsSender(sender, execute))

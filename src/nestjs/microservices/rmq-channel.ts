@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { HEADER, type RawQueue } from '../../mq/internal.ts'
-import { describeError, invalidOption } from '../../platform/base/index.ts'
+import { describeError, invalidOption, isFenbuError } from '../../platform/base/index.ts'
 import { UserHook } from '../../platform/telemetry/index.ts'
 import { type PublishOptions, propertiesOf } from './amqplib-format.ts'
 import { RmqMessage } from './rmq-message.ts'
@@ -17,8 +17,13 @@ type Publication = [
   onConfirm?: (error: unknown) => void,
 ]
 
+/** The failures of a publish for which a broker closes the channel. */
+const CLOSING_CODES = ['MQ_NOT_FOUND', 'MQ_ACCESS_REFUSED']
+
 /** The handlers of one event, as the sender of messages. */
 export interface Sender {
+  /** True with `noAck: false`. */
+  readonly acksByHand: boolean
   /** The first failure of one of its messages. */
   failure: { readonly error: unknown } | undefined
 }
@@ -102,7 +107,9 @@ export class RmqChannel {
       await nextTurn()
       failure = error
       this.#lastFailure = { error }
-      if (sender) sender.failure ??= this.#lastFailure
+      // A callback lets the handler deal with a failure. Only a closed channel would void its acknowledgement.
+      const isVoiding = sender?.acksByHand && CLOSING_CODES.some((code) => isFenbuError(error, code))
+      if (sender && (!onConfirm || isVoiding)) sender.failure ??= this.#lastFailure
       warnOfTransport(`${this.#where}: sendToQueue or publish failed: ${describeError(error)}`)
     }
 

@@ -128,6 +128,24 @@ export function migration({ common, core, microservices, rxjs, RemoteError, Remo
       assert.equal(channels.size, 1)
     },
 
+    async 'does not repeat an event whose handler has dealt with a failed publish in its callback'(scene) {
+      const failures = []
+      const handle = async (_, context) => {
+        const [channel, { content }] = [context.getChannelRef(), context.getMessage()]
+        failures.push(
+          await new Promise((done) => channel.publish(`${scene.queue}.missing`, '', content, {}, done)),
+        )
+      }
+      const transport = scene.fenbu()
+      await scene.serve(transport, [[EventPattern('mail'), handle]])
+      await (await scene.client()).emit('mail')
+      await until(() => countersOf(transport).handled === 1 || failures.length > 1)
+      assert.deepEqual(
+        failures.map(({ code }) => code),
+        ['MQ_NOT_FOUND'],
+      )
+    },
+
     async 'answers a request through RemoteErrorFilter'(scene) {
       const answers = await onBoth(scene, async (transport) => {
         await scene.serve(transport(), [
@@ -142,14 +160,9 @@ export function migration({ common, core, microservices, rxjs, RemoteError, Remo
     },
 
     async 'fails a request if a subclass of RemoteErrorFilter drops the reply'(scene) {
-      const filters = [
-        overriding(drop),
-        afterReport(drop),
-        overriding(async (inherited) => drop(inherited)),
-        afterReport((inherited) => drop(inherited) ?? 'the result of a flush'),
-      ]
+      const filters = [overriding(drop), afterReport(drop), overriding(async (inherited) => drop(inherited))]
       const answers = await onBoth(scene, (transport) => answersBehind(scene, transport(), filters))
-      assert.deepEqual(answers.flat(), Array(8).fill(INTERNAL))
+      assert.deepEqual(answers.flat(), Array(6).fill(INTERNAL))
     },
 
     async 'sends the reply that a subclass of RemoteErrorFilter returns or replaces'(scene) {
@@ -161,11 +174,12 @@ export function migration({ common, core, microservices, rxjs, RemoteError, Remo
         afterReport((inherited) => rxjs.lastValueFrom(recover(inherited))),
         afterReport((inherited) => drop(inherited) ?? rxjs.of(404)),
         afterReport(() => 404),
+        afterReport((inherited) => drop(inherited) ?? 404),
         afterReport((inherited) => inherited()),
       ]
       const answers = await onBoth(scene, (transport) => answersBehind(scene, transport(), filters))
       const [value, stream] = answers.pop()
-      assert.deepEqual(answers.flat(), [notFound, notFound, ...Array(10).fill(404)])
+      assert.deepEqual(answers.flat(), [notFound, notFound, ...Array(12).fill(404)])
       assert.deepEqual(value, notFound)
       // Some versions of Nest hide the error with which an async filter ends a stream.
       assert.deepEqual(stream, stream.error?.statusCode ? notFound : INTERNAL)
