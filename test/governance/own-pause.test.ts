@@ -42,10 +42,11 @@ it('a call that a pause of this process has lengthened is not slow', async () =>
   await (await serve(registry)).provide('s', { run })
   const breaker = { windowCalls: 1, slowCallMs: 790 }
   const client = callFrom(registry)
-  const guard = govern({ breaker })
+  // For a guard, the pause counts once, because it could be the work of a function.
+  const guard = govern({ breaker: { windowCalls: 3, minCalls: 3, slowRatio: 0.5, slowCallMs: 790 } })
   const calls = [client.service('s', { timeoutMs: 50_000, breaker }).run()]
   await arrived.opened
-  calls.push(guard.run(() => released.opened))
+  calls.push(...[1, 2, 3].map(() => guard.run(() => released.opened)))
 
   pause(800)
   released.open()
@@ -54,8 +55,11 @@ it('a call that a pause of this process has lengthened is not slow', async () =>
   expect(guard.status().breaker).toBe('closed')
 })
 
-it('a guarded function that blocks this process itself is slow', async () => {
+it.each([
+  ['at once', () => pause(350)],
+  ['after an await', () => Promise.resolve(400).then(pause)],
+])('a guarded function that blocks this process %s is slow', async (_, work) => {
   const guard = govern({ breaker: { windowCalls: 1, slowCallMs: 200 } })
-  await guard.run(() => pause(350))
+  await guard.run(work)
   expect(guard.status().breaker).toBe('open')
 })

@@ -65,6 +65,16 @@ describe.each(['guard', 'provider', 'consumer'])('the bulkhead of a %s', (place)
     },
   )
 
+  it.each([false, true])(
+    'with a limit of 1 completes most of its capacity at twice that load (work aborts: %s)',
+    async (aborts) => {
+      const { call, staggered } = setUp(place, aborts, { ...BULKHEAD, maxConcurrent: 1 })
+      const results = await staggered(400, 50, () => call(100))
+      // The capacity is 120 of these 240 calls.
+      expect(results.slice(120, 360).filter(Boolean).length).toBeGreaterThan(0.75 * 120)
+    },
+  )
+
   it.each([
     [1, true],
     [2, false],

@@ -100,6 +100,8 @@ class HookedGuard<Answer> implements Guard<Answer> {
   /** True if a hook judges the callee by its latency. */
   readonly #measuresPauses: boolean
   readonly #counters: GuardCounters = newCounters()
+  /** The sum of the process's pauses when the last call ended, in ms. */
+  #countedPausesMs = 0
 
   constructor(options: ResolvedGuardOptions<Answer>, world: GuardWorld) {
     this.#options = options
@@ -344,8 +346,12 @@ class HookedGuard<Answer> implements Guard<Answer> {
   }
 
   #ended(call: GuardedCall, outcome: CallOutcome, timedOut: boolean): void {
-    if (call.pausesBegun !== undefined) call.pausedMs = processPauses.end(call.pausesBegun)
-    call.pausesBegun = undefined
+    if (call.pausesBegun !== undefined) {
+      // A pause may be the work of a guarded function, so it counts for the first call that ends after it.
+      call.pausedMs = Math.max(0, this.#countedPausesMs - call.pausesBegun)
+      this.#countedPausesMs = processPauses.end()
+      call.pausesBegun = undefined
+    }
 
     const nowMs = this.#now()
     for (const hook of this.#hooks) hook.onEnd?.(call, nowMs, outcome, timedOut)

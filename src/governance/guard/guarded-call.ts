@@ -16,7 +16,7 @@ export class GuardedCall {
   startMs: number
   /** The result of `processPauses.begin`, while that measurement runs. */
   pausesBegun: number | undefined
-  /** Time for which this process paused while it waited for the function, in ms. It is known when the attempt ends. */
+  /** The pauses of this process during the attempt that have counted for other calls, in ms. It is known when the attempt ends. */
   pausedMs = 0
   /** True once the function was called. From then on, a timeout has an unknown outcome. */
   began = false

@@ -15,17 +15,17 @@ class ProcessPauses {
   #measurements = 0
   #isTicking = false
 
-  /** Starts a measurement, whose result must be passed to `end` exactly once. */
+  /** Starts a measurement, for which `end` must be called exactly once. */
   begin(): number {
     this.#measurements++
     if (!this.#isTicking) runDetached(this.#tick)
     return this.#meter.pausedMs(performance.now())
   }
 
-  /** Returns the time for which the process has paused since `begin`, in ms. */
-  end(begun: number): number {
+  /** Ends a measurement. Like `begin`, it returns the sum of all pauses, in ms. */
+  end(): number {
     this.#measurements--
-    return this.#meter.pausedMs(performance.now()) - begun
+    return this.#meter.pausedMs(performance.now())
   }
 
   readonly #tick = (): void => {

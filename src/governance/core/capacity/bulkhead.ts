@@ -3,6 +3,8 @@ import type { ResolvedBulkheadOptions } from './bulkhead-options.ts'
 
 /** A single timeout among successful calls is a call that hangs, and another order would not have saved it. */
 const OVERLOAD_TIMEOUTS = 2
+/** The same with a single permit. Its late waiters never run, so a few calls that hang must not be taken for overload. */
+const SERIAL_OVERLOAD_TIMEOUTS = 8
 
 /**
  * A concurrency limit with a bounded queue. The caller supplies an object for each waiter, runs its timer, and
@@ -10,11 +12,13 @@ const OVERLOAD_TIMEOUTS = 2
  *
  * The queue is first in, first out until consecutive calls time out while they hold a permit. It then prefers
  * waiters with time left. A timeout in the queue wastes no permit, and so does not change the order. With
- * a single permit, the order never changes.
+ * a single permit, the order never changes: it skips late waiters, which then wait for their timeout.
  */
 export class Bulkhead<Waiter extends object> {
   readonly #options: ResolvedBulkheadOptions
   readonly #waiting = new WaitQueue<Waiter>(() => this.#options.maxConcurrent)
+  /** Waiters that will get no permit. Each has a time limit, at which it gives up. */
+  readonly #skipped = new Set<Waiter>()
   #consecutiveTimeouts = 0
   #running = 0
 
@@ -34,7 +38,8 @@ export class Bulkhead<Waiter extends object> {
 
   /** Empties the queue, and returns its waiters. */
   takeWaiters(): Waiter[] {
-    const waiters = [...this.#waiting]
+    const waiters = [...this.#skipped, ...this.#waiting]
+    this.#skipped.clear()
     for (const waiter of waiters) this.#waiting.delete(waiter)
     return waiters
   }
@@ -65,7 +70,8 @@ export class Bulkhead<Waiter extends object> {
   /** Reports how a call that got a permit has ended for its caller. */
   noteEnd(nowMs: number, hasTimedOut: boolean): void {
     this.#consecutiveTimeouts = hasTimedOut ? this.#consecutiveTimeouts + 1 : 0
-    if (this.#consecutiveTimeouts >= OVERLOAD_TIMEOUTS) this.#waiting.noteTimeout(nowMs)
+    const overloadTimeouts = this.#options.maxConcurrent === 1 ? SERIAL_OVERLOAD_TIMEOUTS : OVERLOAD_TIMEOUTS
+    if (this.#consecutiveTimeouts >= overloadTimeouts) this.#waiting.noteTimeout(nowMs)
   }
 
   /**
@@ -73,6 +79,9 @@ export class Bulkhead<Waiter extends object> {
    * if waiters have time limits.
    */
   leave(nowMs = 0): Waiter | undefined {
+    if (this.#options.maxConcurrent === 1)
+      for (const late of this.#waiting.takeLate(nowMs)) this.#skipped.add(late)
+
     const next = this.#running <= this.#options.maxConcurrent ? this.#waiting.next(nowMs) : undefined
     if (next !== undefined) {
       this.#waiting.delete(next)
@@ -86,6 +95,6 @@ export class Bulkhead<Waiter extends object> {
 
   /** Removes a waiter. False if it already holds a permit, which it must then release. */
   giveUp(waiter: Waiter): boolean {
-    return this.#waiting.delete(waiter)
+    return this.#waiting.delete(waiter) || this.#skipped.delete(waiter)
   }
 }

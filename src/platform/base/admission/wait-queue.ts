@@ -63,9 +63,9 @@ export class WaitQueue<Waiter> {
     return this.#entries.size
   }
 
-  /** Whether queued work has timed out since the queue was last empty. */
+  /** Whether queued work has timed out since the queue was last empty. Always false with a capacity of one. */
   get hasTimedOut(): boolean {
-    return this.#timedOutAtMs !== undefined
+    return this.#timedOutAtMs !== undefined && !this.#isSerial
   }
 
   /** The waiters in the order of their arrival. */
@@ -94,8 +94,6 @@ export class WaitQueue<Waiter> {
 
   /** Reports that work has timed out, after it had waited here, or as a `waiter` that is not yet deleted. */
   noteTimeout(nowMs: number, waiter?: Waiter): void {
-    if (this.#isSerial) return
-
     // The preference itself may have caused that timeout.
     if (waiter !== undefined && this.#entries.get(waiter)?.isPassedOver) return
     if (this.size > 0) this.#timedOutAtMs = nowMs
@@ -113,6 +111,17 @@ export class WaitQueue<Waiter> {
       this.#passedOver.set(entry, entry.rank, entry.arrival)
     }
     return this.#passedOver.first?.waiter
+  }
+
+  /** With a capacity of one: removes the first waiters if they are late, in place of passing them over. The last one stays. */
+  takeLate(nowMs: number): readonly Waiter[] {
+    const late: Waiter[] = []
+    for (const entry of this.#entries.values()) {
+      if (this.size === 1 || !this.#passesOver(entry, nowMs)) break
+      this.delete(entry.waiter)
+      late.push(entry.waiter)
+    }
+    return late
   }
 
   get #isSerial(): boolean {
