@@ -6,7 +6,6 @@ import {
   FenbuError,
   isFenbuError,
   STORED_ERROR_LENGTH_MAX,
-  shortened,
   shownError,
 } from '../platform/base/index.ts'
 import { ByteWriter } from '../platform/bytes/index.ts'
@@ -17,6 +16,7 @@ import { bytesOf, type Defect, type Encoded, type StoredError, workflowError } f
 import { restoredOf, storableOf } from './driver-results.ts'
 import { describeUnstorable } from './unstorable.ts'
 
+const ERROR_END_LENGTH = 400
 const ERROR_DATA_BYTES_MAX = 16 * 1024
 
 /** Throws `WORKFLOW_VALUE_INVALID`. `what` names the value. */
@@ -124,6 +124,10 @@ export function dataOf(thrown: unknown): unknown {
   return data === undefined && isFenbuError(thrown) ? details : data
 }
 
+/** A workflow may branch on the first 1,000 characters. The end follows them, because some libraries print the reason last. */
 function withinLimit(text: string): string {
-  return shortened(text, STORED_ERROR_LENGTH_MAX)
+  if (text.length <= STORED_ERROR_LENGTH_MAX) return text
+
+  const end = text.slice(STORED_ERROR_LENGTH_MAX).slice(-ERROR_END_LENGTH)
+  return `${text.slice(0, STORED_ERROR_LENGTH_MAX)}…${end}`
 }

@@ -22,6 +22,19 @@ async function runParent(work) {
   return { child, operations }
 }
 
+it('a function sees the first 1,000 characters of a long message, and its end', async () => {
+  const workflows = await open()
+  const message = `${'a'.repeat(990)}DUPLICATE!${'b'.repeat(2_000)}reason`
+  const job = workflows.define('job', (flow) =>
+    flow
+      .step('insert', () => Promise.reject(new Error(message)), { retry: { attempts: 1 } })
+      .catch((error) => error.message),
+  )
+  await job.start(1)
+  await workflows.advance(0)
+  expect((await job.status(1)).result).toBe(`${message.slice(0, 1_000)}…${message.slice(-400)}`)
+})
+
 it('errors that fit stay whole, and those of later operations are shortened', async () => {
   const { operations } = await runParent(async (flow, child) => {
     await flow.all('first', child, Array(16).fill(LARGE))

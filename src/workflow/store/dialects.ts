@@ -23,6 +23,8 @@ export interface RunSql {
   readonly lockedColumns: string
   /** The expression that joins numbers with spaces. */
   joined(numbers: readonly string[]): string
+  /** Most queues that one statement of a poll reads. Default: all. */
+  readonly polledQueuesMax?: number
   /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
   hasKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string
   /** Whether the function of that name sends one statement, and so needs no transaction. */
@@ -67,6 +69,8 @@ const MYSQL: RunSql = {
   readToReplace: 'for update',
   lockedColumns: RUN_COLUMNS,
   joined: (numbers) => `concat_ws(' ', ${numbers})`,
+  // The time of a statement grows faster than the number of its subqueries, above all on MariaDB.
+  polledQueuesMax: 200,
   hasKey: hasPlainKey,
   removeExpired,
   // After an update that has committed by itself, a read of the stamp would race with other writers.

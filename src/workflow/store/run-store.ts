@@ -226,12 +226,20 @@ export class RunStore {
     }
   }
 
-  /** Those of the queues that have claimable runs, the earliest first. It takes one statement, which reads one run of each. */
+  /** Those of the queues that have claimable runs, the earliest first. It reads one run of each. */
   async findDue(
     queues: readonly string[],
     claimable: Claimable,
     signal: AbortSignal,
   ): Promise<readonly Due[]> {
+    const size = this.#sql.polledQueuesMax ?? queues.length
+    const found: Due[] = []
+    for (let at = 0; at < queues.length; at += size)
+      found.push(...(await this.#readDue(queues.slice(at, at + size), claimable, signal)))
+    return found.sort((a, b) => a.dueMs - b.dueMs)
+  }
+
+  async #readDue(queues: readonly string[], claimable: Claimable, signal: AbortSignal): Promise<Due[]> {
     const parameters = new Parameters()
     const isClaimable = isClaimableSql(parameters, claimable)
     const earliest = queues.map(
@@ -250,7 +258,6 @@ export class RunStore {
     return queues
       .map((queue, index) => ({ queue, dueMs: Number(times[index]) }))
       .filter(({ dueMs }) => dueMs <= claimable.dueByMs)
-      .sort((a, b) => a.dueMs - b.dueMs)
   }
 
   /** Takes a lease on up to `limit` runs. A run that still has an owner has an expired lease, and counts a takeover. */
