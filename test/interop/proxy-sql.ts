@@ -13,6 +13,7 @@ const [OK, AUTH_SWITCH, ERROR] = [0x00, 0xfe, 0xff]
  *
  * - It answers SET TRANSACTION itself, and sends it before the next statement. If it fails there, that statement gets
  *   the error, and the transaction is lost.
+ * - It answers the query for `version_comment` with its own name.
  * - After any other SET with a variable, the connection is locked to the primary, and a read for the replica fails with 9006.
  * - Outside of a transaction, a SELECT goes to the replica unless it ends in FOR UPDATE. That replica has stopped: it is a
  *   read-only snapshot from the login of the connection. Create the tables before that.
@@ -74,6 +75,11 @@ export async function startProxySql(url: string, { splitsReads = true } = {}) {
       if (!isLocked && /^set transaction /i.test(sql)) {
         deferred = sql
         client.write(packetOf(1, Buffer.from([OK, 0, 0, isInTransaction ? 3 : 2, 0, 0, 0])))
+        continue
+      }
+
+      if (sql === 'select @@version_comment limit 1') {
+        primary.write(packetOf(0, prefix, Buffer.from("select '(ProxySQL)' as `@@version_comment`")))
         continue
       }
 

@@ -1,6 +1,8 @@
-import { type Clock, shownError, type TaskReporter } from '../base/index.ts'
+import { type Clock, propertyOf, shownError, type TaskReporter } from '../base/index.ts'
 import { classifySqlError } from '../engines/index.ts'
 import { driverErrorOf, isReadOnlyError } from '../orm/internal.ts'
+import { warn } from '../telemetry/index.ts'
+import { READ_ONLY_SETTING } from './dialects/mysql.ts'
 import { txError } from './errors.ts'
 import { type TableDatabase, withSession } from './table-database.ts'
 
@@ -19,12 +21,14 @@ const REPLACING_MS = 1_000
  * opens a new one. The owner calls `run` before its polls, which costs no further connection.
  */
 export class WritableCheck {
-  /** Set while the server is read-only. */
+  /** Set while the server is read-only for this account. */
   problem: Error | undefined
   readonly #database: TableDatabase
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #reporter: TaskReporter
   #checkedMs: number
+  /** True also if the account may write there, which is no problem. */
+  #isReadOnly = false
   #failures = 0
 
   constructor(database: TableDatabase, clock: Pick<Clock, 'monotonicMs'>, reporter: TaskReporter) {
@@ -42,14 +46,14 @@ export class WritableCheck {
 
   /** Fails only if `signal` aborts, because a privileged account can go on working on a read-only server. */
   async run(table: string, signal: AbortSignal): Promise<void> {
-    const wasWritable = this.problem === undefined
+    const wasWritable = !this.#isReadOnly
     this.#checkedMs = this.#clock.monotonicMs()
     await this.#check(table, signal)
 
     // The other connections of the pool probably lead to the same server.
     const untilMs = this.#clock.monotonicMs() + REPLACING_MS
     for (let replaced = 1; wasWritable && replaced < REPLACED_MAX; replaced++) {
-      if (this.problem === undefined || this.#clock.monotonicMs() >= untilMs) break
+      if (!this.#isReadOnly || this.#clock.monotonicMs() >= untilMs) break
       await this.#check(table, signal)
     }
   }
@@ -60,7 +64,7 @@ export class WritableCheck {
       await withSession(this.#database, async (session) => tables?.checkWritable?.(session, table), signal)
     } catch (error) {
       signal.throwIfAborted()
-      if (isReadOnlyError('mysql', error)) return this.#report(error)
+      if (isReadOnlyError('mysql', error)) return this.#report(driverErrorOf(error))
 
       // A table lock, as of a backup, hides the answer. An account without a write privilege is denied the
       // check, and the poll that follows reports any other failure.
@@ -69,11 +73,20 @@ export class WritableCheck {
 
     if (this.problem) this.#reporter.recovered()
     this.problem = undefined
+    this.#isReadOnly = false
     this.#failures = 0
   }
 
   #report(refusal: unknown): void {
-    const text = `the server of ${this.#database.name} is read-only (${shownError(driverErrorOf(refusal))}): point the address of the pool at the primary; with Prisma or Kysely, also close the pool's connections`
+    const text = `the server of ${this.#database.name} is read-only (${shownError(refusal)}): point the address of the pool at the primary; with Prisma or Kysely, also close the pool's connections`
+    const isNew = !this.#isReadOnly
+    this.#isReadOnly = true
+
+    // A privileged account goes on working, so the application's health check must not fail.
+    if (propertyOf(refusal, 'message') === READ_ONLY_SETTING) {
+      if (isNew) warn(`${text}. This account can still write there`, { type: 'FenbuReadOnly' })
+      return
+    }
     this.problem = txError('TX_UNAVAILABLE', text)
     this.#reporter.failed(this.problem, ++this.#failures)
   }

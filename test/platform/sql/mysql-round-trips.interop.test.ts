@@ -1,11 +1,12 @@
 // These tests use sharedMariaDb, so the deep run repeats this file on MySQL.
+import { Kysely, MysqlDialect } from 'kysely'
 import mysql from 'mysql2/promise'
 import { expect, it, onTestFinished } from 'vitest'
-import { openInbox } from '../../../src/transaction/index.ts'
+import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../../effort.ts'
 import { openClient } from '../orm/clients.mjs'
-import { closing, openDatabase, openShop } from '../orm/databases.ts'
+import { closing, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
 import { startFaultyProxy } from '../orm/faulty-proxy.ts'
 
 it.each([
@@ -81,4 +82,35 @@ it("a write leaves its isolation level to none of the application's transactions
   await tx.query('rollback')
   tx.release()
   expect(rows).toHaveLength(1)
+})
+
+it("opening a relay and a worker puts no failed statement into an ORM's log", async () => {
+  const { url } = await openShop('driver', 'mysql')
+  const failed = []
+  const log = ({ level, query }) => void (level === 'error' && failed.push(query.sql))
+  const db = new Kysely({ dialect: new MysqlDialect({ pool: mysql.createPool(url).pool }), log })
+  onTestFinished(() => db.destroy())
+  const openAndClose = async () => {
+    await (await openOutbox(db, { topics: [recordingTopic()] })).close()
+    await (await openWorkflows(db)).close()
+  }
+
+  // The first start finds out that the tables are missing.
+  await openAndClose()
+  failed.length = 0
+  await openAndClose()
+  expect(failed).toEqual([])
+})
+
+it('a worker with more definitions than one poll statement reads finds the runs of the last one', async () => {
+  const pool = mysql.createPool((await openShop('driver', 'mysql')).url)
+  onTestFinished(() => pool.end())
+  const [starter, worker] = [
+    await closing(openWorkflows(pool, { concurrency: 0, pollMs: 20 })),
+    await closing(openWorkflows(pool, { pollMs: 20 })),
+  ]
+  for (let at = 0; at < 120; at++) worker.define(`job${at}`, () => at)
+  const last = starter.define('job119', () => -1)
+  await last.start('a')
+  expect(await last.result('a')).toBe(119)
 })

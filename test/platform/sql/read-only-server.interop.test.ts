@@ -8,6 +8,7 @@ import { openOutbox } from '../../../src/transaction/index.ts'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../../effort.ts'
 import { type RealMariaDb, startRealMariaDb } from '../../interop/real-mariadb.ts'
+import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { openClient } from '../orm/clients.mjs'
 import { closing, recordingTopic } from '../orm/databases.ts'
 
@@ -66,7 +67,6 @@ const WRITER = 'select, insert, update, delete'
 describe('on a read-only server', () => {
   it.each([
     ['driver', WRITER, {}],
-    ['driver', undefined, {}],
     ['kysely', WRITER, { sessionSettings: false }],
     ...repeatsInDeepRun(
       ...['prisma', 'drizzle', 'typeorm', 'knex', 'sequelize'].map((name) => [name, WRITER, {}]),
@@ -82,10 +82,12 @@ describe('on a read-only server', () => {
     },
   )
 
-  it('a privileged account keeps publishing', async () => {
+  it('a privileged account gets a warning, has no problem and keeps publishing', async () => {
+    const warnings = emittedWarnings()
     const { problems, outbox, topic, transaction } = await openWorker('driver', await openDatabase())
     await query('set global read_only = 1')
-    await expect.poll(problems).toEqual([READ_ONLY, READ_ONLY])
+    await expect.poll(() => warnings.map(({ type }) => type)).toContain('FenbuReadOnly')
+    expect(problems()).toEqual([[], []])
 
     await transaction((tx) => outbox.publish(tx, topic, 'placed'))
     await expect.poll(topic.events).toEqual(['placed'])
@@ -138,8 +140,8 @@ describe('the check for a read-only server', () => {
   })
 
   it('does not wait for the table lock of a backup, and keeps its last result meanwhile', async () => {
-    const url = await openDatabase()
-    const backup = await mysql.createConnection(url)
+    const url = await openDatabase(WRITER)
+    const backup = await mysql.createConnection(Object.assign(new URL(url), { username: 'root' }).href)
     onTestFinished(() => backup.end())
     await backup.query('lock tables fenbu_outbox read')
 

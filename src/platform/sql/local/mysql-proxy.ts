@@ -1,31 +1,29 @@
 // The checks at the start that find out which statements reach a MySQL server behind a proxy.
 import { assert, optionError } from '../../base/index.ts'
 import { classifySqlError } from '../../engines/index.ts'
-import { driverErrorOf, hasOpenSavepoint, isOpen, type Orm, type Query } from '../../orm/internal.ts'
+import { driverErrorOf, hasOpenSavepoint, type Orm, type Query } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
 
 const READS_UNCOMMITTED = `show variables where variable_name in ('transaction_isolation', 'tx_isolation') and value = 'READ-UNCOMMITTED'`
 
+/** ProxySQL answers exactly this text itself (`SELECT_VERSION_COMMENT` in its `lib/MySQL_Session.cpp`). */
+const VERSION_COMMENT = 'select @@version_comment limit 1'
+
 /**
- * True if a proxy answers SET TRANSACTION itself, as ProxySQL does. It sends that statement only before the next
- * one, and closes the server's connection if it fails. In the application's transaction, `isOpen` would
- * therefore lose that transaction, so an empty one finds this out beforehand.
+ * True behind ProxySQL, which answers SET TRANSACTION itself. It sends that statement only before the next one, and closes the
+ * server's connection if it fails, so `isOpen` would lose the application's transaction. Trying that in an empty transaction
+ * would put a failed statement into the ORM's log at each start.
  */
 export function defersSetTransaction(orm: Orm): Promise<boolean> {
   return inEmptyTransaction(orm, async (query) => {
-    const send = (text: string): Promise<unknown> => query(text, [])
-    // A server that refuses the statement for another reason has received it too.
-    if (await isOpen('mysql', send).catch(() => true)) return false
-
-    // This statement gets the deferred error, which would otherwise fail the COMMIT.
-    await send('do 0').catch(() => {})
-    return true
+    const [row = {}] = await query(VERSION_COMMENT, [])
+    return String(Object.values(row)).includes('ProxySQL')
   })
 }
 
 export function warnOfProxy(where: string): void {
   warn(
-    `${where}: a proxy such as ProxySQL answers SET TRANSACTION itself. fenbu's session settings bind connections to one host group there, so that your own reads can fail with error 9006: pass sessionSettings: false, or true to keep them without this warning`,
+    `${where}: ProxySQL answers SET TRANSACTION itself. fenbu's session settings bind connections to one host group there, so that your own reads can fail with error 9006: pass sessionSettings: false, or true to keep them without this warning`,
     { type: 'FenbuProxy' },
   )
 }
