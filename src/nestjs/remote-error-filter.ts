@@ -52,8 +52,8 @@ export class RemoteErrorFilter extends BaseExceptionFilter {
 
 /** Keeps a microservice's message failed, unless the subclass has answered it in another way. */
 function checkedResult(result: unknown, error: RemoteError | DefinedError, host: ArgumentsHost): unknown {
-  // The host of a unit test may have only the methods that the subclass calls.
-  if (host.getType?.() !== 'rpc') return result
+  // A unit test may pass no host, or one with only the methods that the subclass calls.
+  if (host?.getType?.() !== 'rpc') return result
 
   const orFailure = (value: unknown): unknown => {
     if (!unusedReplies.has(host)) return value

@@ -63,3 +63,18 @@ it.each([
   await guard.run(work)
   expect(guard.status().breaker).toBe('open')
 })
+
+it('the time of a listener does not make a probe slow', async () => {
+  let nowMs = 0
+  const on = ({ type }) => {
+    if (type === 'breaker') nowMs += 60
+  }
+  const breaker = { windowCalls: 1, slowCallMs: 50, probes: 1 }
+  const guard = govern({ breaker, on }, { clock: { monotonicMs: () => nowMs } })
+  await expect(guard.run(() => Promise.reject(new Error('down')))).rejects.toThrow('down')
+  expect(guard.status().breaker).toBe('open')
+
+  nowMs += 120_000
+  await guard.run(() => 'up')
+  expect(guard.status().breaker).toBe('closed')
+})

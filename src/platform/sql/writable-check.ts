@@ -71,9 +71,13 @@ export class WritableCheck {
       if (classifySqlError('mysql', driverErrorOf(error)) === 'lock-timeout') return
     }
 
+    this.#isReadOnly = false
+    this.#clearProblem()
+  }
+
+  #clearProblem(): void {
     if (this.problem) this.#reporter.recovered()
     this.problem = undefined
-    this.#isReadOnly = false
     this.#failures = 0
   }
 
@@ -85,6 +89,7 @@ export class WritableCheck {
     // A privileged account goes on working, so the application's health check must not fail.
     if (propertyOf(refusal, 'message') === READ_ONLY_SETTING) {
       if (isNew) warn(`${text}. This account can still write there`, { type: 'FenbuReadOnly' })
+      this.#clearProblem()
       return
     }
     this.problem = txError('TX_UNAVAILABLE', text)

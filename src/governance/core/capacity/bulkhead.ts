@@ -17,8 +17,6 @@ const SERIAL_OVERLOAD_TIMEOUTS = 8
 export class Bulkhead<Waiter extends object> {
   readonly #options: ResolvedBulkheadOptions
   readonly #waiting = new WaitQueue<Waiter>(() => this.#options.maxConcurrent)
-  /** Waiters that will get no permit. Each has a time limit, at which it gives up. */
-  readonly #skipped = new Set<Waiter>()
   #consecutiveTimeouts = 0
   #running = 0
 
@@ -38,8 +36,7 @@ export class Bulkhead<Waiter extends object> {
 
   /** Empties the queue, and returns its waiters. */
   takeWaiters(): Waiter[] {
-    const waiters = [...this.#skipped, ...this.#waiting]
-    this.#skipped.clear()
+    const waiters = [...this.#waiting]
     for (const waiter of waiters) this.#waiting.delete(waiter)
     return waiters
   }
@@ -79,8 +76,7 @@ export class Bulkhead<Waiter extends object> {
    * if waiters have time limits.
    */
   leave(nowMs = 0): Waiter | undefined {
-    if (this.#options.maxConcurrent === 1)
-      for (const late of this.#waiting.takeLate(nowMs)) this.#skipped.add(late)
+    if (this.#options.maxConcurrent === 1) this.#waiting.dropLate(nowMs)
 
     const next = this.#running <= this.#options.maxConcurrent ? this.#waiting.next(nowMs) : undefined
     if (next !== undefined) {
@@ -93,8 +89,8 @@ export class Bulkhead<Waiter extends object> {
     return undefined
   }
 
-  /** Removes a waiter. False if it already holds a permit, which it must then release. */
+  /** Removes a waiter. False if it was skipped, or if it already holds a permit, which it must then release. */
   giveUp(waiter: Waiter): boolean {
-    return this.#waiting.delete(waiter) || this.#skipped.delete(waiter)
+    return this.#waiting.delete(waiter)
   }
 }

@@ -50,10 +50,18 @@ export class BreakerHooks {
   }
 
   #acquire(call: GuardedCall): undefined {
-    const nowMs = this.#state === 'closed' ? call.startMs : this.#world.clock.monotonicMs()
+    if (this.#state === 'closed') {
+      call.ticket = this.breaker.acquire(call.startMs)
+      return undefined
+    }
+
+    const nowMs = this.#world.clock.monotonicMs()
     call.ticket = this.breaker.acquire(nowMs)
     if (call.ticket === 0) throw this.#refusal(nowMs)
     this.#notice(nowMs)
+
+    // The time of the application's listener is not that of the probe.
+    call.startMs = this.#world.clock.monotonicMs()
     return undefined
   }
 

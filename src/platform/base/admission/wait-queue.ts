@@ -113,15 +113,12 @@ export class WaitQueue<Waiter> {
     return this.#passedOver.first?.waiter
   }
 
-  /** With a capacity of one: removes the first waiters if they are late, in place of passing them over. The last one stays. */
-  takeLate(nowMs: number): readonly Waiter[] {
-    const late: Waiter[] = []
+  /** With a capacity of one: removes the late waiters at the head, except the last waiter. Their time limits then end them. */
+  dropLate(nowMs: number): void {
     for (const entry of this.#entries.values()) {
-      if (this.size === 1 || !this.#passesOver(entry, nowMs)) break
+      if (this.size === 1 || !this.#passesOver(entry, nowMs)) return
       this.delete(entry.waiter)
-      late.push(entry.waiter)
     }
-    return late
   }
 
   get #isSerial(): boolean {
