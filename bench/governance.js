@@ -66,7 +66,8 @@ export function report({ ratios, cpuNs, versions }) {
   return `${table(['', 'for each call', 'CPU, ns', 'fenbu ÷ this'], rows)}
 
 The table gives the CPU time for each sequential call of an async function that returns at once. Breakers are compared with breakers, and
-full policies with full policies.
+full policies with full policies. fenbu reads the clock twice for a call, and gives the function a context whose \`signal\` is an own property
+that is created on demand. Defining that property takes about a quarter of the time of a call through the breaker.
 
 Versions: ${Object.entries(versions)
     .map(([name, version]) => `${name} ${version}`)

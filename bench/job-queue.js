@@ -130,7 +130,7 @@ without the pause of its own worker.
 ${table([`${count(plan.starts)} runs`, '`startAll`, runs/s', `\`start\` in ${STARTERS} loops, runs/s`, 'ratio'], startRows)}
 
 A run's row has four indexes, and each statement is planned anew because none is prepared. A claim without the poll before it gained less than the spread of the rounds.
-On PostgreSQL, \`startAll\` can miss its target of five times the single starts: it sends one statement at a time, so the process and the server alternate, while the loops use both cores.
+\`startAll\` sends one statement at a time, so the process and the server alternate, while the loops use both cores.
 
 Versions: pg ${versions.pg}, graphile-worker ${versions['graphile-worker']}, pg-boss ${versions['pg-boss']}; the newest versions of both need Node 22.`
 }

@@ -186,6 +186,6 @@ ${table(['', 'fenbu', 'RabbitMQ', 'fenbu ÷ RabbitMQ'], more)}
 Three fenbu servers and three nodes of RabbitMQ ${RABBITMQ_VERSION} with a quorum queue share one machine and one disk with the clients.
 One connection publishes with up to 2,000 messages in flight, and one consumes and acknowledges. The CPU time of all three servers
 for each message is in brackets. Failover is the time until fenbu's client, connected to the other two servers, gets a confirm for
-a message that it sent after the kill. Memory is the growth of the resident set from a fresh start, on the member that grows most;
+a message that it sent after the kill. A new leader of fenbu [waits 400 ms](../internals/broker.md#failover) for the lease of the old one. Memory is the growth of the resident set from a fresh start, on the member that grows most;
 most of it is buffers of a fixed size, which the first half of the messages fills.`
 }

@@ -63,7 +63,8 @@ One local transaction takes the stock of one of ${ITEMS} items, and another writ
 its own process and the same application statements. The protocol by hand logs the step and inserts the barrier rows with prepared
 statements, but has no timeouts, checks or recovery. DBOS has its default settings, and does more than a saga: it stores the result of each step, as [a workflow](#workflows) does.
 
-fenbu is slower than the protocol by hand mainly because its coordinator needs more CPU time in Node.
+fenbu is slower than the protocol by hand mainly because its coordinator needs more CPU time in Node, which no single function dominates.
+PostgreSQL also sets the timeouts of each branch, and runs the checks that detect a commit by the application.
 
 An idle process with one database and default options makes ${idle.bare} round trips a second, ${idle.topics} with topics, and ${idle.steps} with topics and steps.
 

@@ -1,4 +1,4 @@
-import { withSearchPath } from '../../../examples/shop/dist/stores/database.js'
+import { withSchema } from '../../../examples/shop/dist/stores/database.js'
 
 /** The example shop's pool size. */
 const CONNECTIONS_MAX = 8
@@ -40,7 +40,7 @@ async function openSqlite(path) {
 
 async function openPostgres(url, schema) {
   const { default: pg } = await import('pg')
-  const pool = new pg.Pool({ connectionString: withSearchPath(url, schema), max: CONNECTIONS_MAX })
+  const pool = new pg.Pool({ connectionString: withSchema(url, schema), max: CONNECTIONS_MAX })
   return {
     read: async (text, values) => (await pool.query(text, values)).rows,
     async commit(...statements) {
