@@ -38,6 +38,8 @@ export const reasons = {
     'rpc ErrorDefinition.is(error)',
     'rpc ProvideOptions.*',
     'rpc RpcServer.provide(implementation)',
+    'transaction OutboxOptions.topics',
+    'transaction TransactionsOptions.topics',
     'rpc ServiceDefinition.*',
     'rpc ServiceOptions.idempotent',
     'transaction Inbox.once(tx)',
