@@ -10,12 +10,7 @@ export function postgresStatement(text: string, values: readonly unknown[] = [])
 
 /** A string becomes an escape string, which does not depend on `standard_conforming_strings`. */
 export function postgresLiteral(value: unknown): string {
-  if (typeof value === 'string') return `E'${escaped(value)}'`
+  if (typeof value === 'string') return `E'${value.replace(/['\\\0]/g, (found) => ESCAPES[found] ?? found)}'`
   assert(value === null || typeof value !== 'object', 'a value is a text, a number, a boolean or null')
   return String(value)
-}
-
-function escaped(text: string): string {
-  // Most texts are ids, for which the search alone is faster.
-  return /['\\\0]/.test(text) ? text.replace(/['\\\0]/g, (found) => ESCAPES[found] ?? found) : text
 }

@@ -45,11 +45,7 @@ export function standardTables(fragments: SqlFragments): TableSql {
       const key = `${table} ${columns} ${rows.length}`
       if (!inserts.has(key)) inserts.set(key, insertIfAbsentSql(table, columns, rows.length))
       const text = inserts.get(key)!
-
-      // Every saga step and every handled message comes here, and `flatMap` takes several times as long.
-      const values: unknown[] = []
-      for (const row of rows) values.push(...Object.values(row))
-      return session.query(text, values)
+      return session.query(text, rows.flatMap(Object.values))
     },
     async removeExpired(session, table, expiry) {
       const { column, isUpdated } = expiry

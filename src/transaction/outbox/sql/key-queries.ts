@@ -131,8 +131,7 @@ export class KeyQueries {
   }
 
   get #idIfReadySql(): string {
-    // As a subquery, the time is computed once for the statement instead of once for each key.
-    return `case when ${dueSql(`(select ${this.#sql.nowMs})`, this.#selection.ageMs)} and ${isSelectedSql(this.#sql)} then message_id end`
+    return `case when ${dueSql(this.#sql.nowMs, this.#selection.ageMs)} and ${isSelectedSql(this.#sql)} then message_id end`
   }
 
   get #headSql(): string {

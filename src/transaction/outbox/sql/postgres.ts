@@ -161,10 +161,8 @@ async function changeAll(
   change: string,
   ids: readonly string[],
 ): Promise<void> {
-  // Normally all rows are changed, and the counts save the comparison of their ids.
   const text = `, changed as (${change} where ${IS_TARGET} returning message_id)
-select message_id from (select message_id from target except select message_id from changed) as missed
-where (select count(*) from changed) < (select count(*) from target)`
+select message_id from target except select message_id from changed`
   const missed = await write<IdRow>(session, table, withIds(table, ids), text)
   if (missed.length === 0) return
 
