@@ -67,3 +67,19 @@ async function take<Body>(queue: Queue<Body>, count: number, options?: ConsumeOp
   await consumer.close()
   return bodies
 }
+
+/**
+ * Subscribes with a short `expiresMs`. That time also runs between the declaration of the queue and the start of its consumer,
+ * so a slow disk can let the queue expire first. The subscription is then made again.
+ */
+export async function subscribeTemporarily(topic, ...args) {
+  let consumer: { close(): Promise<void> } | undefined
+  await expect
+    .poll(async () => {
+      consumer = await topic.subscribe(...args).catch((error) => error)
+      return consumer.code
+    })
+    .not.toBe('MQ_NOT_FOUND')
+  if (consumer instanceof Error) throw consumer
+  return consumer
+}

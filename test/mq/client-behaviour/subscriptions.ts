@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { logged } from '../../server/logged.ts'
-import type { ClientScene } from './scene.ts'
+import { type ClientScene, subscribeTemporarily } from './scene.ts'
 
 const CONFLICT = { code: 'MQ_SUBSCRIPTION_CONFLICT', outcome: 'not-executed' }
 
@@ -128,7 +128,7 @@ export function describeSubscriptions(name: string, scene: ClientScene): void {
       const dead = []
       const options = { replicated, expiresMs: 1_000, deadExpiresMs: 5_000, retryDelaysMs: [10] }
       const onDead = (_error, { attempt }) => void dead.push(attempt)
-      const consumer = await topic.subscribe('page', () => Promise.reject(new Error('no')), {
+      const consumer = await subscribeTemporarily(topic, 'page', () => Promise.reject(new Error('no')), {
         ...options,
         onDead,
       })

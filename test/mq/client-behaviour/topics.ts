@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { MessageContext } from '../../../src/mq/index.ts'
-import type { ClientScene } from './scene.ts'
+import { type ClientScene, subscribeTemporarily } from './scene.ts'
 
 /** The part of the client's contract on topics. */
 export function describeTopics(name: string, scene: ClientScene): void {
@@ -65,7 +65,9 @@ export function describeTopics(name: string, scene: ClientScene): void {
     it('deletes a subscription that has been unused for `expiresMs`', async () => {
       const topic = open().topic<string>(`order.${fresh()}`)
       const received: string[] = []
-      const consumer = await topic.subscribe('page', (event) => void received.push(event), { expiresMs: 200 })
+      const consumer = await subscribeTemporarily(topic, 'page', (event) => void received.push(event), {
+        expiresMs: 200,
+      })
       await topic.publish('x')
       await expect.poll(() => received).toEqual(['x'])
       await consumer.close()

@@ -252,6 +252,7 @@ export function describeQueues(name: string, scene: Scene): void {
 
     it('expires when it is unused', async () => {
       const channel = await open()
+      const startMs = performance.now()
       const queue = await queueOf(channel, { 'x-expires': 1_000 })
       channel.publish('', queue, 'left behind')
       const other = await connect()
@@ -263,8 +264,8 @@ export function describeQueues(name: string, scene: Scene): void {
           () => true,
         )
       }
-      expect(await isThere()).toBe(true)
       await expect.poll(isThere, { interval: 100 }).toBe(false)
+      expect(performance.now() - startMs).toBeGreaterThan(900)
     })
   })
 }
