@@ -123,6 +123,15 @@ it('a subclass of RemoteErrorFilter takes a host that has only the methods which
   expect(new Own().catch(new Error('failed'), { switchToHttp: () => 502 })).toBe(502)
 })
 
+it('a subclass of RemoteErrorFilter needs no host if it uses none', () => {
+  class Own extends RemoteErrorFilter {
+    catch(error) {
+      return error.message
+    }
+  }
+  expect(new Own().catch(new Error('failed'))).toBe('failed')
+})
+
 it('RemoteErrorFilter answers with a declared status, and leaves other declared errors to other filters', () => {
   const gone = defineError('GONE', { httpStatus: 410 })('no item', { id: 7 })
   const caught = Reflect.getMetadata(FILTER_CATCH_EXCEPTIONS, RemoteErrorFilter)

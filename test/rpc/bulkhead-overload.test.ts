@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { govern } from '../../src/governance/index.ts'
+import { govern, rulesFromCode } from '../../src/governance/index.ts'
 import { sleep } from '../../src/platform/base/index.ts'
 import { currentCall } from '../../src/rpc/index.ts'
 import { VirtualPair } from './virtual-pair.ts'
@@ -9,7 +9,8 @@ const BULKHEAD = { maxConcurrent: 4, maxQueued: 100 }
 
 /** `call(ms)` works for so long behind a bulkhead, and resolves with whether it has succeeded. */
 function setUp(place, aborts = false, bulkhead = BULKHEAD) {
-  const pair = new VirtualPair({ unused() {} })
+  const rules = rulesFromCode({ format: 1, rules: [] })
+  const pair = new VirtualPair({ unused() {} }, { client: { rules } })
   const { time } = pair
   let paused: Promise<void> | undefined
   /** The durations of the calls, in the order in which they have started. */
@@ -51,7 +52,7 @@ function setUp(place, aborts = false, bulkhead = BULKHEAD) {
     paused = sleep(time, ms)
   }
   const hasty = () => succeeds(job.with({ timeoutMs: 30 }).work(100))
-  return { time, started, call, hasty, staggered, standingQueue, pause }
+  return { time, rules, started, call, hasty, staggered, standingQueue, pause }
 }
 
 describe.each(['guard', 'provider', 'consumer'])('the bulkhead of a %s', (place) => {
@@ -117,3 +118,11 @@ it.each(['provider', 'consumer'])(
     expect(await others).toEqual([false, false, false])
   },
 )
+
+it('a change of the rules does not run the calls that a bulkhead with a limit of 1 has skipped', async () => {
+  const { time, rules, started, call, staggered } = setUp('consumer', true, { ...BULKHEAD, maxConcurrent: 1 })
+  time.after(6_000, () => rules.set({ format: 1, rules: [{ service: 'other', timeoutMs: 800 }] }))
+  let durationMs = 100
+  expect(await staggered(160, 50, () => call(durationMs++))).toContain(false)
+  expect(started).toEqual(started.toSorted((one, other) => one - other))
+})

@@ -159,6 +159,21 @@ describe('the check for a read-only server', () => {
     expect(check.problem?.message).toContain('read-only')
   })
 
+  it('ends its problem when the account may write again on a server that stays read-only', async () => {
+    const url = await openDatabase(WRITER)
+    const pool = mysql.createPool(url)
+    onTestFinished(() => pool.end())
+    const check = new WritableCheck(await LocalDatabase.open('test', pool, {}), nodeClock, IN_PROBLEM_LIST)
+    await query('set global read_only = 1')
+    await check.run('fenbu_outbox', AbortSignal.timeout(60_000))
+    expect(check.problem?.message).toContain('read-only')
+
+    // The refused check has destroyed its connection, and a new one has the new privileges.
+    await query(`grant all on *.* to ${new URL(url).username}@'127.0.0.1'`)
+    await check.run('fenbu_outbox', AbortSignal.timeout(60_000))
+    expect(check.problem).toBeUndefined()
+  })
+
   it('is no problem for an account that is denied it', async () => {
     const url = await openDatabase('select, insert')
     const { problems } = await openWorker('driver', url)
