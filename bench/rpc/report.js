@@ -14,7 +14,7 @@ export function report({ cases, versions }) {
 
 const METHOD = `Except in the last column, 64 calls are in flight, each awaited by its caller. The server returns the argument; the small object is
 \`{ item: '${SMALL}', qty: 1 }\`. Client and server are separate processes with one connection (HTTP/1.1: one for each call in flight).
-Both are warmed up (20 000 calls, at least 1 s, at most 4.5 s), and the replies are checked. Raw TCP frames are as long as fenbu's but
+Both are warmed up (20,000 calls, at least 1 s, at most 4.5 s), and the replies are checked. Raw TCP frames are as long as fenbu's but
 are not decoded, and those of one event-loop iteration leave in one write. CPU time is that of client + server.`
 
 function payloadTable(payload, loaded, alone) {

@@ -23,14 +23,14 @@ export interface ConnectOptions {
    * process until the application closes: a pino or winston logger, or `console`. Default: none, or Nest's logger in `FenbuModule`.
    */
   readonly logger?: Logger
-  /** Time limit for the engines to answer, in ms. Default 10 000. */
+  /** Time limit for the engines to answer, in ms. Default 10,000. */
   readonly timeoutMs?: number
   /** Aborts connecting, with the signal's reason. */
   readonly signal?: AbortSignal
-  /** Time for which this process's registrations and locks outlive it, in ms. Default 10 000. */
+  /** Time for which this process's registrations and locks outlive it, in ms. Default 10,000. */
   readonly sessionTimeoutMs?: number
   /**
-   * The drain time: how long all running work gets to finish at shutdown, in ms. By default calls get 10 000, message
+   * The drain time: how long all running work gets to finish at shutdown, in ms. By default calls get 10,000, message
    * handlers `mq.drainTimeoutMs`, and leaders their `ttlMs`.
    */
   readonly drainTimeoutMs?: number

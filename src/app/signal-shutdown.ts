@@ -23,7 +23,7 @@ export interface CloseOnSignalOptions {
    */
   readonly delayMs?: number
   /**
-   * Time after the delay at which the process ends even if the shutdown has not, in ms. Default 60 000, or 10 000 more than
+   * Time after the delay at which the process ends even if the shutdown has not, in ms. Default 60,000, or 10,000 more than
    * `drainTimeoutMs` of `connect` if that is longer.
    */
   readonly timeoutMs?: number

@@ -6,17 +6,17 @@ import { type Credential, checkedCredentials } from './credentials.ts'
 /** Options of `connect`. */
 export interface CoordinationClientOptions {
   /**
-   * Session timeout to request, in ms; the server may clamp it. Default 10 000. Too small a value loses sessions in
+   * Session timeout to request, in ms; the server may clamp it. Default 10,000. Too small a value loses sessions in
    * short stalls; too large a value keeps the ephemeral nodes of crashed clients for longer.
    */
   readonly sessionTimeoutMs?: number
-  /** Default timeout of a call, in ms. Default 5 000. */
+  /** Default timeout of a call, in ms. Default 5,000. */
   readonly callTimeoutMs?: number
-  /** Limit on calls that are in flight or wait for a connection. Further calls are rejected. Default 4 096. */
+  /** Limit on calls that are in flight or wait for a connection. Further calls are rejected. Default 4,096. */
   readonly maxCalls?: number
   /** Limit on the request bytes of those calls. Default 16 MiB. */
   readonly maxCallBytes?: number
-  /** Maximum reconnect backoff, in ms. Default 1 000. Too small a value floods a restarting server. */
+  /** Maximum reconnect backoff, in ms. Default 1,000. Too small a value floods a restarting server. */
   readonly reconnectDelayMsMax?: number
   /** TLS options. Without them the client connects in plain text. */
   readonly tls?: TlsOptions

@@ -17,7 +17,7 @@ export interface ReplicatedSource {
   readonly primary: string | URL
   /** URLs of its read replicas. Default none. */
   readonly replicas?: readonly (string | URL)[]
-  /** A replica that is further behind gets no reads, in ms. Default 1 000. The lag is checked four times as often. */
+  /** A replica that is further behind gets no reads, in ms. Default 1,000. The lag is checked four times as often. */
   readonly maxLagMs?: number
 }
 
@@ -29,9 +29,9 @@ export interface DialectOptions {
   readonly columns?: Readonly<Record<string, ColumnType>>
   /** Connections to each database for statements and transactions; a coordinator takes as many again, and checks two more. Default 10. Too small: callers wait. */
   readonly poolSize?: number
-  /** Longest wait for a connection, new or from the pool, in ms. Default 10 000. */
+  /** Longest wait for a connection, new or from the pool, in ms. Default 10,000. */
   readonly connectTimeoutMs?: number
-  /** Longest wait for a lock, in ms; MySQL rounds it up to seconds. Default: that of the server, 5 000 on SQLite. */
+  /** Longest wait for a lock, in ms; MySQL rounds it up to seconds. Default: that of the server, 5,000 on SQLite. */
   readonly lockTimeoutMs?: number
   /**
    * MySQL and MariaDB only: the fixed offset of the times in `datetime` and `date` columns, such as `'+08:00'`.

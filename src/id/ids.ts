@@ -2,7 +2,7 @@ import type { AsyncClosable } from '../platform/base/index.ts'
 
 /** Options of `take`. */
 export interface TakeOptions {
-  /** Time after which the call fails with `ID_TIMEOUT`, in ms. Default 10 000. */
+  /** Time after which the call fails with `ID_TIMEOUT`, in ms. Default 10,000. */
   readonly timeoutMs?: number
   /** Cancels the wait, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal

@@ -31,8 +31,8 @@ export interface SnowflakeOptions<Form extends IdForm = 'bigint'> extends IdOpti
   /** Bit layout. Default: 41 bits of ms, 10 of worker id and 12 of sequence; for `form: 'number'` 41, 6 and 6. */
   readonly layout?: Partial<SnowflakeLayout>
   /**
-   * Time that is reserved ahead, and so the longest engine outage that the generator survives, in ms; at most 3 500
-   * 000. Default 30 minutes.
+   * Time that is reserved ahead, and so the longest engine outage that the generator survives, in ms; at most
+   * 3,500,000. Default 30 minutes.
    */
   readonly reserveMs?: number
   /**
@@ -47,7 +47,7 @@ export interface SnowflakeOptions<Form extends IdForm = 'bigint'> extends IdOpti
 export interface SegmentIdOptions<Form extends IdForm = 'bigint'> extends IdOptions<Form> {
   /** Initial and smallest range size. Default 1000. */
   readonly stepMin?: number
-  /** Largest range size. Default 1 000 000. */
+  /** Largest range size. Default 1,000,000. */
   readonly stepMax?: number
   /** Target lifetime of a range, in ms; the range size adapts to it. Default 15 minutes. */
   readonly lastsMs?: number

@@ -86,7 +86,7 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
   counter(name: string): SharedCounter
   /** Resolves once the engine has answered; fails with `LOCK_UNREACHABLE`. */
   ready(options?: {
-    /** Longest wait, in ms. Default: the value given to `connect`, or 10 000. */
+    /** Longest wait, in ms. Default: the value given to `connect`, or 10,000. */
     readonly timeoutMs?: number
     /** Aborting ends the wait, and rejects with the signal's reason. */
     readonly signal?: AbortSignal

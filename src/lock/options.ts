@@ -3,9 +3,9 @@ import { checkClientTls, type TlsOptions } from '../platform/engines/index.ts'
 
 /** Options of `connect`. */
 export interface LocksOptions {
-  /** Default `ttlMs` of each lock, in ms. Default 10 000. */
+  /** Default `ttlMs` of each lock, in ms. Default 10,000. */
   readonly ttlMs?: number
-  /** Default `timeoutMs` of each lock, in ms. Default 10 000. */
+  /** Default `timeoutMs` of each lock, in ms. Default 10,000. */
   readonly timeoutMs?: number
   /** Enables TLS for `zookeeper:`, `fenbu:` and `etcd:`, and configures it for `rediss:`. */
   readonly tls?: TlsOptions
@@ -18,10 +18,10 @@ export interface LockOptions {
   /**
    * Time after which the lock of an unresponsive holder expires, in ms; a live holder renews it. ZooKeeper clamps it to
    * its session timeout limits. Too small loses locks during short stalls; too large keeps others waiting after a
-   * crash. Each distinct value uses its own session. Default: the value given to `connect`, or 10 000.
+   * crash. Each distinct value uses its own session. Default: the value given to `connect`, or 10,000.
    */
   readonly ttlMs?: number
-  /** Acquire timeout, in ms; 0 is a try-lock. Default: the value given to `connect`, or 10 000. */
+  /** Acquire timeout, in ms; 0 is a try-lock. Default: the value given to `connect`, or 10,000. */
   readonly timeoutMs?: number
   /** Cancels the wait, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal

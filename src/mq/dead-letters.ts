@@ -9,7 +9,7 @@ export interface DeadLetter<Body> {
   readonly body: Body | undefined
   /** The encoded body. */
   readonly bytes: Uint8Array
-  /** The error of the last attempt, of up to 1 000 characters. For a dead letter of the broker, it is the same as `reason`. */
+  /** The error of the last attempt, of up to 1,000 characters. For a dead letter of the broker, it is the same as `reason`. */
   readonly error: string
   /** `overflow`: the queue had reached its `maxLength`. */
   readonly reason: 'failed' | 'expired' | 'overflow'
@@ -37,7 +37,7 @@ export type DeadLetterFilter<Body> = (letter: DeadLetter<Body>) => boolean | Pro
 export interface DeadLetterMethods<Body> {
   /** Returns the first dead letters, and leaves them in their queue. */
   deadLetters(options?: {
-    /** Most dead letters to return, up to 10 000. Default 100. */
+    /** Most dead letters to return, up to 10,000. Default 100. */
     readonly limit?: number
   }): Promise<DeadLetter<Body>[]>
   /**

@@ -52,7 +52,7 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   MQ_TOO_MUCH_WAITING: {
     outcome: 'not-executed',
     meaning:
-      'Unconfirmed messages have reached `maxWaitingBytes`, or 10 000 requests are waiting for replies.',
+      'Unconfirmed messages have reached `maxWaitingBytes`, or 10,000 requests are waiting for replies.',
     remedy:
       'Await each `send` before the next, or raise the limit. Check whether the broker has blocked publishers.',
   },

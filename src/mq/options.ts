@@ -14,7 +14,7 @@ export interface MqClientOptions {
   /** TLS for `amqps:` and `fenbu:` URLs: `ca` verifies the broker, `cert` and `key` identify the client. */
   readonly tls?: TlsOptions
   /**
-   * Time limit for a message to be confirmed, in ms. Default 30 000. If too small, sends fail while a broker restarts;
+   * Time limit for a message to be confirmed, in ms. Default 30,000. If too small, sends fail while a broker restarts;
    * if too large, callers wait long for a broker that does not come back.
    */
   readonly sendTimeoutMs?: number
@@ -28,7 +28,7 @@ export interface MqClientOptions {
    * Default 64 MiB.
    */
   readonly maxWaitingBytes?: number
-  /** Time that `close()` waits for running handlers, and then again for outstanding confirms, in ms. Default 30 000. */
+  /** Time that `close()` waits for running handlers, and then again for outstanding confirms, in ms. Default 30,000. */
   readonly drainTimeoutMs?: number
   /**
    * Heartbeat timeout to negotiate, in seconds; the broker may lower it. The connection is dropped after twice this
@@ -36,7 +36,7 @@ export interface MqClientOptions {
    * the broker's value. If too small, a busy broker is taken for a dead one.
    */
   readonly heartbeatSeconds?: number
-  /** Maximum backoff between connection attempts, in ms. Default 2 000. */
+  /** Maximum backoff between connection attempts, in ms. Default 2,000. */
   readonly reconnectDelayMsMax?: number
 }
 

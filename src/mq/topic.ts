@@ -58,7 +58,7 @@ export interface SubscribeOptions extends ConsumeOptions, LayoutOptions {
    */
   readonly expiresMs?: number
   /**
-   * Only with `expiresMs`: deletes `<queue>.dead` and its messages this long after the last dead letter, in ms, at least 5 000.
+   * Only with `expiresMs`: deletes `<queue>.dead` and its messages this long after the last dead letter, in ms, at least 5,000.
    * Default: never.
    */
   readonly deadExpiresMs?: number

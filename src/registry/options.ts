@@ -24,18 +24,18 @@ export interface RegistryOptions {
   readonly root?: string
   /** Shortest interval between two reads of a list, in ms; changes in between are coalesced. Default 100. */
   readonly coalesceMs?: number
-  /** Interval at which own registrations and watched lists are verified even without events, and `dns:` names are resolved, in ms. Default 10 000. */
+  /** Interval at which own registrations and watched lists are verified even without events, and `dns:` names are resolved, in ms. Default 10,000. */
   readonly verifyMs?: number
   /**
-   * Time for which the previous list is kept after more than half of the instances vanished, in ms. Default 10 000. If
+   * Time for which the previous list is kept after more than half of the instances vanished, in ms. Default 10,000. If
    * it is shorter than the providers' reconnection time, a registry restart empties the list.
    */
   readonly confirmGraceMs?: number
-  /** Timeout of `register`, after which the registration is withdrawn, in ms. Default 10 000. */
+  /** Timeout of `register`, after which the registration is withdrawn, in ms. Default 10,000. */
   readonly registerTimeoutMs?: number
-  /** Timeout of `update` and `deregister`, in ms. Default 3 000. */
+  /** Timeout of `update` and `deregister`, in ms. Default 3,000. */
   readonly changeTimeoutMs?: number
-  /** Time after which the registrations of a dead process expire, in ms; the registry may clamp it, and Nacos has its own. Default 10 000. */
+  /** Time after which the registrations of a dead process expire, in ms; the registry may clamp it, and Nacos has its own. Default 10,000. */
   readonly sessionTimeoutMs?: number
   /**
    * Enables TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:`, `nacos:` and `eureka:`, and configures it for `rediss:`. `ca` verifies the

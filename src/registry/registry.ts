@@ -85,7 +85,7 @@ export interface Registry extends AsyncClosable {
   watch(service: string): ServiceWatch
   /** Called by an RPC client when an instance drains or its connection fails, so that a polled list can be read early. Must not throw. */
   onInstanceFailure?(instance: Instance): void
-  /** Names of all services that have a provider; some engines also list those that had one. Default time limit 5 000 ms. */
+  /** Names of all services that have a provider; some engines also list those that had one. Default time limit 5,000 ms. */
   services(options?: WaitOptions): Promise<readonly string[]>
   status(): RegistryStatus
   /** Resolves once the registry has answered. Default time limit: none. */

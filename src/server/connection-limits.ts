@@ -3,11 +3,11 @@ import { CONNECTION_DEFAULTS, type ConnectionOptions, MemoryBudget } from '../pl
 
 /** Limits for the connections of the main, ZooKeeper and AMQP ports. A peer that exceeds one is disconnected. */
 export interface ConnectionLimits {
-  /** Time allowed for the protocol's handshake, in ms. A TLS handshake gets the same time again. Default 5 000. */
+  /** Time allowed for the protocol's handshake, in ms. A TLS handshake gets the same time again. Default 5,000. */
   readonly handshakeTimeoutMs?: number
-  /** Time allowed for the rest of a frame after its first byte, in ms. 0 is unlimited. Default 10 000. */
+  /** Time allowed for the rest of a frame after its first byte, in ms. 0 is unlimited. Default 10,000. */
   readonly partialFrameTimeoutMs?: number
-  /** Time within which a peer must read some of its unsent bytes, in ms. 0 is unlimited. Default 30 000. */
+  /** Time within which a peer must read some of its unsent bytes, in ms. 0 is unlimited. Default 30,000. */
   readonly unsentTimeoutMs?: number
   /** Unsent bytes of one connection. Default 64 MiB, or four times `mq.maxMessageBytes` if that is more. */
   readonly maxUnsentBytes?: number

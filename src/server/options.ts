@@ -50,7 +50,7 @@ export interface ServerOptions {
   readonly insecure?: boolean
   /**
    * Connection limit of each port. Connections above it, or above three quarters of the process's file limit, are
-   * closed at once. Default 10 000.
+   * closed at once. Default 10,000.
    */
   readonly maxConnections?: number
   /**
@@ -60,7 +60,7 @@ export interface ServerOptions {
   readonly maxConnectionsPerPeer?: number
   /** Timeouts and buffer sizes of connections. */
   readonly connection?: ConnectionLimits
-  /** Time for connections to finish their requests when the server closes, in ms. Default 5 000. */
+  /** Time for connections to finish their requests when the server closes, in ms. Default 5,000. */
   readonly drainTimeoutMs?: number
   /** The features to start. Default all. The stored data of the others is left untouched. */
   readonly only?: readonly ServerFeature[]

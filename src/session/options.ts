@@ -38,7 +38,7 @@ export interface SessionsOptions<Data extends object = SessionData> {
   readonly absoluteTimeoutMs?: number
   /**
    * A request that changes nothing writes only if that extends the session by this much, or by a tenth of its lifetime, in
-   * ms. An idle session can end that much early. Default 60 000; 0 writes on every request.
+   * ms. An idle session can end that much early. Default 60,000; 0 writes on every request.
    */
   readonly touchIntervalMs?: number
   /**
@@ -48,18 +48,18 @@ export interface SessionsOptions<Data extends object = SessionData> {
   readonly userOf?: (data: Partial<Data>) => UserId | null | undefined
   /** A login beyond this number destroys the user's oldest sessions. Default: no limit. */
   readonly maxSessionsPerUser?: number
-  /** Largest session, in bytes of JSON. Default 524 288; at most 4 194 304. */
+  /** Largest session, in bytes of JSON. Default 524,288; at most 4,194,304. */
   readonly maxBytes?: number
   /** Separates applications that share a store. Changing it hides all existing sessions. Default `default`. */
   readonly namespace?: string
-  /** Time limit of each call to the store, in ms. Default 3 000, which allows for the election of a new leader. */
+  /** Time limit of each call to the store, in ms. Default 3,000, which allows for the election of a new leader. */
   readonly timeoutMs?: number
   /**
    * Most connections to PostgreSQL or MySQL; the other stores have no pool. Further calls wait for up to
    * `timeoutMs`. The pools of all instances must fit into the database's limit. Default 10.
    */
   readonly poolSize?: number
-  /** Interval at which expired rows are deleted from an SQL database, in ms. Default 60 000; 0 leaves it to `sweep()`. */
+  /** Interval at which expired rows are deleted from an SQL database, in ms. Default 60,000; 0 leaves it to `sweep()`. */
   readonly sweepIntervalMs?: number
   /** Creates the SQL table if it is missing. With false, that is an error: see `fenbu schema`. Default true. */
   readonly createTables?: boolean

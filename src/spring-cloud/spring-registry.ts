@@ -3,7 +3,7 @@ import { openRegistries, registryUrls } from '../registry/internal.ts'
 import { springConsulLayout } from './consul-layout.ts'
 import { springTree } from './tree-layout.ts'
 
-/** Options of `openSpringRegistry`. On Eureka, `sessionTimeoutMs` and `confirmGraceMs` default to 90 000. */
+/** Options of `openSpringRegistry`. On Eureka, `sessionTimeoutMs` and `confirmGraceMs` default to 90,000. */
 export type SpringRegistryOptions = Omit<RegistryOptions, 'root'>
 
 /**

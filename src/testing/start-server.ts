@@ -103,7 +103,7 @@ export interface SettleOptions {
    * clients of it. It advances no heartbeat, session or handler timeout. Default 0.
    */
   readonly skipMs?: number
-  /** Time limit, in ms of real time. Default 4 000, so that the error comes before the usual timeout of a test. */
+  /** Time limit, in ms of real time. Default 4,000, so that the error comes before the usual timeout of a test. */
   readonly timeoutMs?: number
 }
 

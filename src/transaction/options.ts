@@ -48,17 +48,17 @@ export interface TransactionsOptions<Destination extends OutboxDestination = Eve
   /** Topics and queues that `tx.publish` accepts. This process also publishes their events for dead processes. */
   readonly topics?: readonly Destination[]
   /**
-   * Largest message body that `publish` accepts, in bytes. Default 16 777 216, as in fenbu's broker and RabbitMQ 4. Above the
+   * Largest message body that `publish` accepts, in bytes. Default 16,777,216, as in fenbu's broker and RabbitMQ 4. Above the
    * broker's limit, an event is committed and cannot be published.
    */
   readonly maxEventBytes?: number
   /**
-   * Most events that one batch of the relay publishes concurrently, from 1 to 1 000. Default 100. Too large: a
+   * Most events that one batch of the relay publishes concurrently, from 1 to 1,000. Default 100. Too large: a
    * slow destination times out. Too small: a backlog drains slowly.
    */
   readonly batchSize?: number
   /**
-   * Size of the events, as JSON, at which a batch of the relay ends. Default 8 388 608. Too large: a backlog of
+   * Size of the events, as JSON, at which a batch of the relay ends. Default 8,388,608. Too large: a backlog of
    * large events exhausts the heap. Too small: they reach a slow destination a few at a time.
    */
   readonly batchBytes?: number
@@ -77,21 +77,21 @@ export interface TransactionsOptions<Destination extends OutboxDestination = Eve
   /** Storage of idempotency keys. Without it, `run` accepts no key. */
   readonly keys?: KeysOptions
   /**
-   * Time limit of a transaction's function. Default 30 000. Too large: a function that hangs holds its locks that long.
+   * Time limit of a transaction's function. Default 30,000. Too large: a function that hangs holds its locks that long.
    */
   readonly timeoutMs?: number
   /**
-   * Longest lock wait of a statement. Default 3 000. It also breaks deadlocks across databases, which no single
+   * Longest lock wait of a statement. Default 3,000. It also breaks deadlocks across databases, which no single
    * database can detect. Too small: transactions fail under ordinary contention.
    */
   readonly lockTimeoutMs?: number
   /**
-   * Time limit for the votes, and again for logging the decision. Default 10 000. Too small: transactions abort, or end
+   * Time limit for the votes, and again for logging the decision. Default 10,000. Too small: transactions abort, or end
    * with an unknown outcome, when a database is slow.
    */
   readonly commitTimeoutMs?: number
   /**
-   * Duration of the coordinator lease, after which other processes recover this one's transactions. Default 10 000. Too
+   * Duration of the coordinator lease, after which other processes recover this one's transactions. Default 10,000. Too
    * small: a short pause of the process aborts its transactions.
    */
   readonly leaseMs?: number
@@ -101,7 +101,7 @@ export interface TransactionsOptions<Destination extends OutboxDestination = Eve
 export interface KeysOptions {
   /** One of `databases`. It is the first branch of every transaction with a key, so choose one that they use anyway. */
   readonly database: DatabaseHandle
-  /** Minimum retention of a key. Default 86 400 000, a day. Too small: a late retry takes effect again. */
+  /** Minimum retention of a key. Default 86,400,000, a day. Too small: a late retry takes effect again. */
   readonly retentionMs?: number
 }
 

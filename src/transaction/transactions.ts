@@ -492,10 +492,10 @@ export class Transactions implements AsyncClosable {
   /**
    * Stops taking over the sagas and outbox events of other processes, as the first step of a shutdown. Transactions can
    * still be run, and their own steps and events are completed. Resolves when those that are running now have ended, or
-   * after `timeoutMs` (default 10 000).
+   * after `timeoutMs` (default 10,000).
    */
   async stopRecovery(options?: {
-    /** Longest wait, in ms. Default 10 000. */
+    /** Longest wait, in ms. Default 10,000. */
     readonly timeoutMs?: number | undefined
   }): Promise<void> {
     const timeoutMs = wholeNumberOption(

@@ -95,7 +95,7 @@ export interface AttemptOptions {
   readonly retry?: {
     /** Number of attempts, including the first. Default 5. */
     readonly attempts?: number
-    /** Delay before the second attempt. It doubles up to ten minutes, and jitter shortens it by up to half. Default 1 000. */
+    /** Delay before the second attempt. It doubles up to ten minutes, and jitter shortens it by up to half. Default 1,000. */
     readonly delayMs?: number
     /**
      * With `fail`, the default, the operation fails after its last attempt. With `stuck`, the run is reported instead, nothing is
@@ -103,7 +103,7 @@ export interface AttemptOptions {
      */
     readonly exhausted?: 'fail' | 'stuck'
   }
-  /** Time limit of each attempt, also of the compensation. Default 60 000. After a crash in a transaction, its run waits this long. */
+  /** Time limit of each attempt, also of the compensation. Default 60,000. After a crash in a transaction, its run waits this long. */
   readonly timeoutMs?: number
 }
 

@@ -25,10 +25,10 @@ export interface WorkflowsOptions {
   readonly sessionSettings?: boolean
   /** Most runs that this process executes at once. Waiting runs do not count. Default 16. With 0 it executes none. */
   readonly concurrency?: number
-  /** Poll interval for the starts, signals and results of other processes, up to 60 000. Default 1 000. */
+  /** Poll interval for the starts, signals and results of other processes, up to 60,000. Default 1,000. */
   readonly pollMs?: number
   /**
-   * Time after which another process takes over the runs of a dead one, from 100. Default 30 000. Too small: a blocked event loop
+   * Time after which another process takes over the runs of a dead one, from 100. Default 30,000. Too small: a blocked event loop
    * makes steps run twice.
    */
   readonly leaseMs?: number
@@ -39,7 +39,7 @@ export interface WorkflowsOptions {
   readonly leaseClient?: object | undefined
   /** Time for which the runs that this process starts are kept after their end. Default 7 days. After that, their ids start new runs. */
   readonly retentionMs?: number
-  /** Time that `close` gives the running operations and jobs. Default 10 000. Too small: another process repeats them. */
+  /** Time that `close` gives the running operations and jobs. Default 10,000. Too small: another process repeats them. */
   readonly drainTimeoutMs?: number
 }
 
@@ -60,7 +60,7 @@ export interface DefineOptions<Input = unknown> {
   /** Limits the runs that are in progress for each key, across processes and versions. Default: no limit. */
   readonly perKey?: PerKeyOptions<Input> | undefined
   /**
-   * Most runs that begin in a second, across processes and versions, from 0.001 to 100 000. Retries and later steps do not count.
+   * Most runs that begin in a second, across processes and versions, from 0.001 to 100,000. Retries and later steps do not count.
    * Default: no limit.
    */
   readonly perSecond?: number | undefined
@@ -70,7 +70,7 @@ export interface DefineOptions<Input = unknown> {
 export interface PerKeyOptions<Input> {
   /** Returns the key of a run: an integer, or a text of 1 to 800 bytes. A worker calls it with the input, before the function. */
   readonly key: (input: Input) => string | number | bigint
-  /** Most runs of one key that are in progress, from 1 to 1 000. A run that sleeps, waits or is stuck counts too. */
+  /** Most runs of one key that are in progress, from 1 to 1,000. A run that sleeps, waits or is stuck counts too. */
   readonly limit: number
 }
 

@@ -36,9 +36,8 @@ it('no guide has more than 520 lines', () => {
   expect(lengths.filter(({ lines }) => lines > 520)).toEqual([])
 })
 
-it('the guides separate thousands with a comma', () => {
-  const both = guides.flatMap((page) => [page, chineseOf(page)])
-  expect(both.filter((page) => /\b\d{1,3} \d{3}\b/.test(proseOf(page)))).toEqual([])
+it('the pages separate thousands with a comma', () => {
+  expect(pages().filter((page) => /\b\d{1,3} \d{3}\b/.test(proseOf(page)))).toEqual([])
 })
 
 it('the programs of the guides leave the signals of an application to closeOnSignal', () => {

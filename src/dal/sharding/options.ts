@@ -84,7 +84,7 @@ export interface ShardedOptions extends DialectOptions {
     | Omit<TransactionsOptions, 'databases' | 'keys' | 'topics' | 'batchSize' | 'batchBytes' | 'relay'>
   /** Without `transactions`: commit in one source after the other. A crash between the commits leaves a partial write. */
   readonly crossSourceWrites?: 'best-effort'
-  /** Most rows that one merge holds in memory. Default 100 000. It does not limit `stream()` without aggregates. */
+  /** Most rows that one merge holds in memory. Default 100,000. It does not limit `stream()` without aggregates. */
   readonly maxMergeRows?: number
   /**
    * PostgreSQL: prepare recurring reads of sharded tables outside transactions. Default true; behind a pooler nothing is

@@ -18,7 +18,7 @@ export interface ShardsOptions<Client = unknown> {
    * created as drift, and `drizzle-kit push` drops it. If false, `ENGINE_TABLE_MISSING` reports it.
    */
   readonly createTables?: boolean
-  /** Longest wait for one of fenbu's own connections, which read the layout, in ms. Default 10 000. */
+  /** Longest wait for one of fenbu's own connections, which read the layout, in ms. Default 10,000. */
   readonly connectTimeoutMs?: number
 }
 

@@ -5,7 +5,7 @@ import { USER_AGENT } from '../wire/triple.ts'
 
 /**
  * Longest default delay, in ms. After its first ten changes, a Dubbo consumer applies a list of providers at most once in
- * 5 000 ms (`delay-notification`).
+ * 5,000 ms (`delay-notification`).
  */
 const DELAY_MS_DEFAULT = 6_000
 

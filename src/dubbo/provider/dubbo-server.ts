@@ -43,11 +43,11 @@ const SHARED_OPTIONS = [
 export interface DubboServerOptions
   extends Pick<RpcServerOptions, (typeof SHARED_OPTIONS)[number]>,
     JavaTypeOptions {
-  /** Time after which a silent connection is closed, in ms. Default 180 000; Dubbo's consumers ping every minute. */
+  /** Time after which a silent connection is closed, in ms. Default 180,000; Dubbo's consumers ping every minute. */
   readonly keepAliveMs?: number
   /**
    * Time for which `close` and `withdraw` keep serving after they have deregistered, in ms. If it is too short, calls of
-   * Java consumers fail. Default: until all Java consumers have disconnected, at most 6 000; 0 without a registry.
+   * Java consumers fail. Default: until all Java consumers have disconnected, at most 6,000; 0 without a registry.
    */
   readonly drainDelayMs?: number
   /**

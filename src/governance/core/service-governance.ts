@@ -13,7 +13,7 @@ export interface GovernanceOptions<Choice extends Member> {
   readonly zone?: string
   /** Default none. `setRules` changes them. */
   readonly rules?: readonly RoutingRule[]
-  /** Time until an instance gets its whole share, ms. Default 60 000; 0 turns warm-up off. */
+  /** Time until an instance gets its whole share, ms. Default 60,000; 0 turns warm-up off. */
   readonly warmUpMs?: number
   /** Returns false for a member whose circuit breaker is open, which is then avoided. Default: always true. */
   readonly permits?: (member: Choice, nowMs: number) => boolean

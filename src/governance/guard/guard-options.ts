@@ -35,9 +35,9 @@ export type FallbackOptions<Answer> =
   | {
       /** Returns the last successful result for the call's key. */
       readonly type: 'last-good'
-      /** Most keys whose results are kept. Default 1 000. */
+      /** Most keys whose results are kept. Default 1,000. */
       readonly entriesMax?: number
-      /** Time for which a result is kept, in ms. Default 60 000. */
+      /** Time for which a result is kept, in ms. Default 60,000. */
       readonly maxAgeMs?: number
     }
 

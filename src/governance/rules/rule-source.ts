@@ -11,7 +11,7 @@ export interface RulesInForce {
 export interface RuleReadyOptions {
   /** Aborting ends the wait, and rejects with the signal's reason. */
   readonly signal?: AbortSignal
-  /** Default 5 000. */
+  /** Default 5,000. */
   readonly timeoutMs?: number
 }
 

@@ -19,7 +19,7 @@ import type { RuleSource } from './rule-source.ts'
 export interface TreeRulesOptions {
   /** Top-level znode. Default `fenbu`. */
   readonly root?: string
-  /** Interval at which the rules are read even without a watch event, in ms. Default 10 000. */
+  /** Interval at which the rules are read even without a watch event, in ms. Default 10,000. */
   readonly verifyMs?: number
 }
 

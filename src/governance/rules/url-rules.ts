@@ -17,12 +17,12 @@ export interface RuleStoreOptions {
   readonly root?: string
   /** Enables TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:` and `nacos:`, and configures it for `rediss:`. */
   readonly tls?: TlsOptions
-  /** Timeout of each request, in ms. Default 5 000. */
+  /** Timeout of each request, in ms. Default 5,000. */
   readonly timeoutMs?: number
 }
 
 export interface UrlRulesOptions extends RuleStoreOptions {
-  /** Interval at which the rules are read even without a notification, in ms. Default 10 000. */
+  /** Interval at which the rules are read even without a notification, in ms. Default 10,000. */
   readonly verifyMs?: number
 }
 

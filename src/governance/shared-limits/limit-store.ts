@@ -32,9 +32,9 @@ export interface LimitStore extends AsyncClosable {
   readonly url: string
   /** The error of a failed request, while some limits follow their `whenStoreDown`; otherwise undefined. */
   readonly problem: Error | undefined
-  /** Resolves once the store has answered. Default time limit 5 000 ms, after which the store counts as down. */
+  /** Resolves once the store has answered. Default time limit 5,000 ms, after which the store counts as down. */
   ready(options?: {
-    /** Longest wait, in ms. Default 5 000. */
+    /** Longest wait, in ms. Default 5,000. */
     readonly timeoutMs?: number
     /** Aborting ends the wait, and rejects with the signal's reason. */
     readonly signal?: AbortSignal

@@ -18,7 +18,7 @@ import {
 import { CONSISTENCIES, type Consistency, KEY_BYTES_MAX, kvError } from '../../protocols/data-sets/index.ts'
 
 export interface KvClientOptions {
-  /** Default timeout of a call, in ms. Default 5 000. */
+  /** Default timeout of a call, in ms. Default 5,000. */
   readonly timeoutMs?: number
   /** Default consistency of reads. Default `linearizable`. */
   readonly consistency?: Consistency

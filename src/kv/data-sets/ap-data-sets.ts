@@ -27,7 +27,7 @@ export interface ApOptions<Type extends ApType = ApType> {
   /** The data type, which decides how concurrent writes are merged. */
   readonly type: Type
   /**
-   * Time within which all servers should have each other's writes, in ms, from 1 000. Default 5 000. A server that
+   * Time within which all servers should have each other's writes, in ms, from 1,000. Default 5,000. A server that
    * exceeds it shows in `status()`, and the other servers log a warning. It does not change how fast writes spread.
    */
   readonly convergeMs?: number
@@ -158,7 +158,7 @@ export class ApSet<Element extends string | number = string> extends ApDataSet {
     return (await this.readKey(elementKey(element), options)) !== undefined
   }
 
-  /** Reads all elements, in pages of 10 000. `timeoutMs` applies to each page. */
+  /** Reads all elements, in pages of 10,000. `timeoutMs` applies to each page. */
   async values(options: DataCallOptions = {}): Promise<Element[]> {
     const call = this.callOf(options)
     const elements: Element[] = []

@@ -33,7 +33,7 @@ export interface DataListOptions extends DataCallOptions {
   readonly prefix?: string
   /** Lists only the keys that sort after it: the `next` of the previous page. */
   readonly after?: string | undefined
-  /** Most entries of the page, up to 10 000. Default 1 000. Large values make a page shorter. */
+  /** Most entries of the page, up to 10,000. Default 1,000. Large values make a page shorter. */
   readonly limit?: number
 }
 

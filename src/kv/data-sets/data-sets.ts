@@ -19,7 +19,7 @@ import { type DataUrl, parseDataUrl } from './url.ts'
 
 /** Options of `connectDataSets`. */
 export interface DataSetsOptions {
-  /** Default timeout of a call, in ms. Default 5 000. It includes retries, so it must outlast an election. */
+  /** Default timeout of a call, in ms. Default 5,000. It includes retries, so it must outlast an election. */
   readonly timeoutMs?: number
   /** TLS options. Without them the client connects, and sends its password, in plain text. */
   readonly tls?: TlsOptions

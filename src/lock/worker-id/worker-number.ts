@@ -33,7 +33,7 @@ export interface WorkerNumber extends FencedLease {
 }
 
 export interface WorkerOptions {
-  /** Number of worker ids, which start at 0. Must be the same in all processes. Default 1 024. */
+  /** Number of worker ids, which start at 0. Must be the same in all processes. Default 1,024. */
   readonly count?: number
   /**
    * Any text that describes the bit layout of the ids. The first one given for a space is stored permanently, and any

@@ -15,9 +15,9 @@ export type BatchHandler<Body> = (bodies: Body[], contexts: MessageContext[]) =>
 
 /** `concurrency` counts batches here, and `prefetch` defaults to `concurrency` times `batchSize`. */
 export interface BatchOptions extends ConsumeOptions {
-  /** Maximum number of messages in a batch, up to 10 000. Default 100. */
+  /** Maximum number of messages in a batch, up to 10,000. Default 100. */
   readonly batchSize?: number
-  /** Longest time that a message waits for its batch to fill, in ms, up to 60 000. Default 50. */
+  /** Longest time that a message waits for its batch to fill, in ms, up to 60,000. Default 50. */
   readonly batchWaitMs?: number
 }
 

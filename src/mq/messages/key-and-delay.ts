@@ -3,7 +3,7 @@ import { invalidOption, wholeNumberOption } from '../../platform/base/index.ts'
 /** Options that determine when, and after which other messages, a message is handled. */
 export interface KeyAndDelayOptions {
   /**
-   * Ordering key, of up to 1 000 characters: messages with the same key are handled in order, one at a time. Required on
+   * Ordering key, of up to 1,000 characters: messages with the same key are handled in order, one at a time. Required on
    * an `ordered` queue or topic, and refused on others.
    */
   readonly key?: string

@@ -61,7 +61,7 @@ export interface ConsumerSize {
 
 export interface ConsumeOptions extends ConsumerSize {
   /**
-   * Delay before each retry, in ms. Default [1 000, 10 000, 60 000]. After the last attempt the message goes to the
+   * Delay before each retry, in ms. Default `[1_000, 10_000, 60_000]`. After the last attempt the message goes to the
    * queue `<queue>.dead`; with an empty list, after the first. A handler can decide otherwise with `nonRetryable` and `retryAfter`.
    */
   readonly retryDelaysMs?: readonly number[]

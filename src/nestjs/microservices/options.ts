@@ -31,7 +31,7 @@ export interface FenbuTransportOptions
   /**
    * Maximum number of unacknowledged messages that are handled at the same time. Default 100, or `prefetch` if that is less. If too small,
    * services that call themselves or each other deadlock. `Infinity` corresponds to the default of
-   * `Transport.RMQ`, and means `prefetch` or else 65 535, AMQP's largest prefetch count.
+   * `Transport.RMQ`, and means `prefetch` or else 65,535, AMQP's largest prefetch count.
    */
   readonly concurrency?: number
   /**
@@ -40,7 +40,7 @@ export interface FenbuTransportOptions
    */
   readonly noAck?: boolean
   /**
-   * Delay before each retry of a failed event, in ms. Default [1 000, 10 000, 60 000]. After the last attempt the event goes to
+   * Delay before each retry of a failed event, in ms. Default `[1_000, 10_000, 60_000]`. After the last attempt the event goes to
    * `<queue>.dead`. A handler skips the retries with `nack(message, false, false)`.
    */
   readonly retryDelaysMs?: readonly number[]

@@ -5,7 +5,7 @@ export type EngineRole = 'coordination' | 'registry' | 'lock' | 'limits' | 'mq'
 
 export interface EngineCallOptions {
   readonly signal?: AbortSignal
-  /** Time limit, ms. Default 5 000. */
+  /** Time limit, ms. Default 5,000. */
   readonly timeoutMs?: number
   /**
    * Marks the renewal of a lease, which must not wait behind other requests or fail with them. Redis, etcd and Consul send

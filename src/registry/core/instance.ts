@@ -17,7 +17,7 @@ export interface Instance {
   readonly isVersionAssumed?: boolean
   /** Separates sets of instances that must not see each other, such as regions. Default `default`. */
   readonly group: string
-  /** Share of the calls relative to the others, 0 to 10 000; 0 takes no new calls. Default 100. */
+  /** Share of the calls relative to the others, 0 to 10,000; 0 takes no new calls. Default 100. */
   readonly weight: number
   /** Availability zone, for callers that prefer nearby instances; empty if unknown. */
   readonly zone: string

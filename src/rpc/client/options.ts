@@ -63,23 +63,23 @@ import {
 export interface RpcClientOptions {
   /** The registry that lists the instances of services. */
   readonly registry: Registry
-  /** Default call timeout, in ms. Default 1 000; 1 to 86 400 000. */
+  /** Default call timeout, in ms. Default 1,000; 1 to 86,400,000. */
   readonly timeoutMs?: number
-  /** Default maximum lifetime of an open stream, in ms. Default 3 600 000 (one hour); 1 to 86 400 000. */
+  /** Default maximum lifetime of an open stream, in ms. Default 3,600,000 (one hour); 1 to 86,400,000. */
   readonly streamTimeoutMs?: number
   /** Default `messagepack`. `json` is readable in packet captures, but carries fewer types. */
   readonly codec?: CodecName
-  /** Timeout for TCP, TLS and HELLO together, in ms. Default 5 000. */
+  /** Timeout for TCP, TLS and HELLO together, in ms. Default 5,000. */
   readonly connectTimeoutMs?: number
-  /** Idle time after which the client sends a PING, in ms. Default 30 000. */
+  /** Idle time after which the client sends a PING, in ms. Default 30,000. */
   readonly keepaliveMs?: number
-  /** Time to wait for any response to a PING before closing the connection, in ms. Default 5 000. */
+  /** Time to wait for any response to a PING before closing the connection, in ms. Default 5,000. */
   readonly keepaliveTimeoutMs?: number
   /** Maximum message size in either direction, in bytes. Default 4 MiB. */
   readonly maxFrameBytes?: number
   /**
    * Maximum number of calls that wait for a connection to one address, or for the first instance list of one service.
-   * Default 1 024. Further calls fail with `RPC_QUEUE_FULL`.
+   * Default 1,024. Further calls fail with `RPC_QUEUE_FULL`.
    */
   readonly maxQueued?: number
   /** Connects over TLS. Default none. */
@@ -248,10 +248,10 @@ function serverOption(where: string, server: RpcClientOptions['server']): Resolv
 export interface ServiceOptions<Name extends string = string> extends PolicyChoices {
   /**
    * Timeout of a call over all attempts, until the response arrives or the stream opens, in ms. Defaults to the
-   * client's; 1 to 86 400 000.
+   * client's; 1 to 86,400,000.
    */
   readonly timeoutMs?: number
-  /** Maximum lifetime of an open stream, in ms. Defaults to the client's; 1 to 86 400 000. */
+  /** Maximum lifetime of an open stream, in ms. Defaults to the client's; 1 to 86,400,000. */
   readonly streamTimeoutMs?: number
   /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default all. */
   readonly version?: string

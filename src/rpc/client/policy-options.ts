@@ -53,8 +53,8 @@ const SERVICE_MODES: readonly ServiceMode[] = CALL_MODES.filter((mode) => mode !
 export type FallbackAnswer =
   | { readonly type: 'value'; readonly value: unknown }
   /**
-   * The last successful result for the same arguments, `key` and metadata. Keeps up to `entriesMax` results (default 1
-   * 000) for `maxAgeMs` (default 60 000).
+   * The last successful result for the same arguments, `key` and metadata. Keeps up to `entriesMax` results (default
+   * 1,000) for `maxAgeMs` (default 60,000).
    */
   | { readonly type: 'last-good'; readonly entriesMax?: number; readonly maxAgeMs?: number }
   /** The function's return value. If it throws, the call fails with that error. */

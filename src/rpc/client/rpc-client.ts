@@ -88,7 +88,7 @@ const SUBSCRIBE = new UserHook('subscribe of the rule source')
 
 /** Options of `RpcClient.close`. */
 export interface CloseOptions {
-  /** Time that calls in flight get to finish, in ms. Default 10 000. */
+  /** Time that calls in flight get to finish, in ms. Default 10,000. */
   readonly timeoutMs?: number
 }
 

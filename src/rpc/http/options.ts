@@ -34,16 +34,16 @@ export interface HttpOptions {
    * rejected, which prevents DNS rebinding.
    */
   readonly hosts?: readonly string[]
-  /** Timeout of calls that send none, in ms. Default 10 000. */
+  /** Timeout of calls that send none, in ms. Default 10,000. */
   readonly timeoutMs?: number
   /** Maximum size of a request body, in bytes. Default 1 MiB. */
   readonly maxBodyBytes?: number
   /** Maximum total size of the request bodies being received, in bytes. Default 64 MiB. */
   readonly maxBodyBytesTotal?: number
-  /** Maximum number of sockets; further ones are closed at once. One peer may use a quarter. Default 1 000. */
+  /** Maximum number of sockets; further ones are closed at once. One peer may use a quarter. Default 1,000. */
   readonly maxConnections?: number
   /**
-   * Time after which an idle connection is closed, in ms. Default 75 000. Too small: a load balancer with a longer idle
+   * Time after which an idle connection is closed, in ms. Default 75,000. Too small: a load balancer with a longer idle
    * timeout sends requests on connections that are being closed, and answers 502.
    */
   readonly keepAliveMs?: number

@@ -2,9 +2,9 @@ import { type FenbuError, optionError, TIMER_MS_MAX, wholeNumberOption } from '.
 
 /** Limits on the resources that clients can use on a server. Calls above them are rejected before they are decoded. */
 export interface ServerLimits {
-  /** Maximum number of concurrent calls on one connection, including open streams. Further calls wait in the client. Default 1 024. */
+  /** Maximum number of concurrent calls on one connection, including open streams. Further calls wait in the client. Default 1,024. */
   readonly maxInFlight?: number
-  /** Maximum number of concurrent calls on the server. Default 10 000. */
+  /** Maximum number of concurrent calls on the server. Default 10,000. */
   readonly maxInFlightTotal?: number
   /**
    * Maximum total size of the encoded, uncompressed arguments of calls in flight, in bytes. Decoded values may take
@@ -22,7 +22,7 @@ export interface ServerLimits {
   /** Maximum message size in either direction, in bytes. Default 4 MiB. */
   readonly maxFrameBytes?: number
   /**
-   * Time that a stream waits for its consumer before it fails with `RPC_STREAM_STALLED`, in ms. Default 60 000.
+   * Time that a stream waits for its consumer before it fails with `RPC_STREAM_STALLED`, in ms. Default 60,000.
    * Consumers report progress once a second. If it is too short, slow consumers lose their streams; if too long,
    * handlers of dead consumers keep running.
    */

@@ -38,7 +38,7 @@ import type { ServerCall } from './call/server-call.ts'
 /** Governance options for all calls of a server. */
 export interface ServerGovernanceOptions {
   /**
-   * Adaptive concurrency limit for each method. On by default, starting at 2 000 with a minimum of 100, which is far
+   * Adaptive concurrency limit for each method. On by default, starting at 2,000 with a minimum of 100, which is far
    * above the concurrency of a healthy method. `false` turns it off.
    */
   readonly adaptive?: AdaptiveOptions | false

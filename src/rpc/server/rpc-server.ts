@@ -49,7 +49,7 @@ const LAST_ANSWERS_MS = 1_000
 /** Options of `RpcServer.drain`. */
 export interface DrainOptions {
   /**
-   * Time that calls in flight get to finish, in ms. Default 10 000. If it is given, it includes the `drainDelayMs` of a
+   * Time that calls in flight get to finish, in ms. Default 10,000. If it is given, it includes the `drainDelayMs` of a
    * Dubbo server, which then takes at most half of it.
    */
   readonly timeoutMs?: number | undefined

@@ -3,7 +3,7 @@ import { checkKnownOptions, wholeNumberOption } from '../../platform/base/index.
 /** Compression settings. Messages are compressed only if both client and server set this option. */
 export interface CompressionOptions {
   /**
-   * Arguments, results and stream messages below this size are sent uncompressed, in bytes. Default 1 024; 64 to 1 GiB.
+   * Arguments, results and stream messages below this size are sent uncompressed, in bytes. Default 1,024; 64 to 1 GiB.
    * If it is too small, compressing costs more time than it saves on the network.
    */
   readonly thresholdBytes?: number

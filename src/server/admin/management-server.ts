@@ -13,7 +13,7 @@ import {
 import { type ManagementResponse, refused } from './call.ts'
 import type { ManagementRequest } from './management-request.ts'
 
-/** Limit on a request body. It holds a message of 16 MiB in base64, or about 200 000 entries of definitions. */
+/** Limit on a request body. It holds a message of 16 MiB in base64, or about 200,000 entries of definitions. */
 const BODY_BYTES_MAX = 32 * 2 ** 20
 /** Limit on all bodies that are being received. */
 const RECEIVING_BYTES_MAX = 4 * BODY_BYTES_MAX

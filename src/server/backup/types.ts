@@ -30,7 +30,7 @@ export interface BackupOptions extends ProgressOptions {
     /** TLS options of the connection, if the servers listen with TLS. */
     readonly tls?: TlsOptions
   }
-  /** Time limit for each response, in ms. The first one waits for the server's snapshots. Default 120 000. */
+  /** Time limit for each response, in ms. The first one waits for the server's snapshots. Default 120,000. */
   readonly timeoutMs?: number
   /** Replaces an existing file once the new backup is verified. Default false. */
   readonly force?: boolean
@@ -75,7 +75,7 @@ export interface RestoreOptions extends ProgressOptions {
   readonly newLedger?: boolean
   /**
    * Number of ids that each `segment` and `strict` counter skips. It must exceed the number issued since the backup.
-   * Default 1 000 000 000; 0 leaves the counters as they are.
+   * Default 1,000,000,000; 0 leaves the counters as they are.
    */
   readonly idGap?: number
   /** Replaces the data of a server in the directories. Default false. */

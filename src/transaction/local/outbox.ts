@@ -36,25 +36,25 @@ import { EventWriter } from './event-writer.ts'
 export interface OutboxOptions<Destination extends OutboxDestination = EventTopic> extends LocalOptions {
   /** Topics and queues that `publish` accepts. This process also publishes their events for other processes. */
   readonly topics: readonly Destination[]
-  /** Poll interval for events that other processes have left. Default 1 000. */
+  /** Poll interval for events that other processes have left. Default 1,000. */
   readonly pollMs?: number
   /**
-   * Time after which the events that a dead relay was sending are sent again, from 5 000 to 120 000. Default 30 000. Too
+   * Time after which the events that a dead relay was sending are sent again, from 5,000 to 120,000. Default 30,000. Too
    * small: a slow broker gets duplicates.
    */
   readonly leaseMs?: number
   /**
-   * Largest message body that `publish` accepts, in bytes. Default 16 777 216, as in fenbu's broker and RabbitMQ 4. Above the
+   * Largest message body that `publish` accepts, in bytes. Default 16,777,216, as in fenbu's broker and RabbitMQ 4. Above the
    * broker's limit, an event is committed and cannot be published.
    */
   readonly maxEventBytes?: number
   /**
-   * Most events that one batch of the relay publishes concurrently, from 1 to 1 000. Default 500. Too large: a
+   * Most events that one batch of the relay publishes concurrently, from 1 to 1,000. Default 500. Too large: a
    * slow destination times out. Too small: a backlog drains slowly.
    */
   readonly batchSize?: number
   /**
-   * Size of the events, as JSON, at which a batch of the relay ends. Default 8 388 608. Too large: a backlog of
+   * Size of the events, as JSON, at which a batch of the relay ends. Default 8,388,608. Too large: a backlog of
    * large events exhausts the heap. Too small: they reach a slow destination a few at a time.
    */
   readonly batchBytes?: number

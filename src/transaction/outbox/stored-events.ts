@@ -33,7 +33,7 @@ interface Batch {
   textOf(expressions: readonly (readonly string[])[], condition: string | undefined): string
 }
 
-/** Most rows of one statement. They have up to five parameters, of which Prisma takes 32 767. */
+/** Most rows of one statement. They have up to five parameters, of which Prisma takes 32,767. */
 const ROWS_MAX = 500
 /** Most bytes of the values of one statement, unless it has a single row. */
 const BYTES_MAX = 1024 * 1024

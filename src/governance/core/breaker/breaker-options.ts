@@ -2,7 +2,7 @@ import { Fields } from '../fields.ts'
 
 /** Options of a circuit breaker. */
 export interface BreakerOptions {
-  /** Length of the sliding window, in ms; or set `windowCalls` for a count-based window. Default 10 000 ms. */
+  /** Length of the sliding window, in ms; or set `windowCalls` for a count-based window. Default 10,000 ms. */
   readonly windowMs?: number
   /** Length of the sliding window as a number of calls, instead of `windowMs`. */
   readonly windowCalls?: number
@@ -17,13 +17,13 @@ export interface BreakerOptions {
   readonly slowCallMs?: number
   /** Opens when this share of the calls was slow. Default 0.8. */
   readonly slowRatio?: number
-  /** Initial open duration, in ms; it doubles each time the probes fail. Default 5 000. */
+  /** Initial open duration, in ms; it doubles each time the probes fail. Default 5,000. */
   readonly openMs?: number
-  /** Longest time that it stays open, ms. Default 60 000. */
+  /** Longest time that it stays open, ms. Default 60,000. */
   readonly openMsMax?: number
   /** Number of probe calls in the half-open state. Default 5. */
   readonly probes?: number
-  /** Time after which unfinished probes are abandoned, in ms. Default 10 000. */
+  /** Time after which unfinished probes are abandoned, in ms. Default 10,000. */
   readonly probeTimeoutMs?: number
 }
 

@@ -7,7 +7,7 @@ export interface AdaptiveOptions {
   readonly initialLimit?: number
   /** Default 4. Too small: too few calls are measured for the limit to recover. */
   readonly minLimit?: number
-  /** Default 1 000. */
+  /** Default 1,000. */
   readonly maxLimit?: number
   /** Multiple of the baseline latency above which the limit falls. Default 1.5. */
   readonly tolerance?: number

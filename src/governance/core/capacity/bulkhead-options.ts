@@ -6,7 +6,7 @@ export interface BulkheadOptions {
   readonly maxConcurrent: number
   /** Limit of calls that wait for a permit; further ones are rejected. Default 0. */
   readonly maxQueued?: number
-  /** Longest wait for a permit, in ms. Default 1 000. Too large: calls run after their result is no longer needed. */
+  /** Longest wait for a permit, in ms. Default 1,000. Too large: calls run after their result is no longer needed. */
   readonly maxWaitMs?: number
 }
 

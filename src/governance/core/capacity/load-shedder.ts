@@ -11,7 +11,7 @@ export interface SheddingOptions {
   readonly loadedDelayMs?: number
   /** Event-loop delay from which all calls below `high` priority are shed, in ms. Default 500. */
   readonly overloadedDelayMs?: number
-  /** Window of the peak throughput and the minimum latency, in ms. Default 10 000. */
+  /** Window of the peak throughput and the minimum latency, in ms. Default 10,000. */
   readonly windowMs?: number
 }
 

@@ -42,7 +42,7 @@ export type LimitOptions =
       readonly type: 'sliding-window'
       /** Most permits in one window. */
       readonly permits: number
-      /** Length of the window, in ms. Default 1 000. */
+      /** Length of the window, in ms. Default 1,000. */
       readonly windowMs?: number
       /** Limits each `key` of the calls separately, for up to this many keys. Default: one limit. */
       readonly keysMax?: number
@@ -62,7 +62,7 @@ export type LimitOptions =
       readonly type: 'warm-up'
       /** Calls per second after the warm-up. */
       readonly perSecond: number
-      /** Time in which the rate rises to `perSecond`, in ms. Default 10 000. */
+      /** Time in which the rate rises to `perSecond`, in ms. Default 10,000. */
       readonly warmUpMs?: number
       /** The rate starts at `perSecond / coldFactor`. Default 3. */
       readonly coldFactor?: number

@@ -7,7 +7,7 @@ export interface RetryBudgetOptions {
   readonly ratio?: number
   /** Retries a second that are always allowed, for callers with little traffic. Default 10. */
   readonly minPerSecond?: number
-  /** Length of the sliding window, in ms. Default 10 000. */
+  /** Length of the sliding window, in ms. Default 10,000. */
   readonly windowMs?: number
 }
 

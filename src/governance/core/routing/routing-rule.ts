@@ -23,7 +23,7 @@ export interface CallMatch {
 
 /** Selects instances; all given conditions must match. */
 export interface RouteTarget {
-  /** Share of the calls relative to the rule's other targets, 0 to 10 000. Default 100. */
+  /** Share of the calls relative to the rule's other targets, 0 to 10,000. Default 100. */
   readonly weight?: number
   /** A version or a version prefix: `1.4` matches every 1.4.x. */
   readonly version?: string

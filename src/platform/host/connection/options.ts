@@ -8,13 +8,13 @@ export interface ConnectionOptions {
    * fill memory.
    */
   readonly maxFrameBytes?: number
-  /** Time allowed for the rest of a frame after its first byte, in ms. 0 is unlimited. Default 10 000. */
+  /** Time allowed for the rest of a frame after its first byte, in ms. 0 is unlimited. Default 10,000. */
   readonly partialFrameTimeoutMs?: number
-  /** Time allowed for the protocol's handshake, in ms. A TLS handshake gets the same time again. Default 5 000. */
+  /** Time allowed for the protocol's handshake, in ms. A TLS handshake gets the same time again. Default 5,000. */
   readonly handshakeTimeoutMs?: number
   /**
-   * Idle timeout: the connection is closed after receiving nothing for this long, in ms. 0 disables it. Default 300
-   * 000.
+   * Idle timeout: the connection is closed after receiving nothing for this long, in ms. 0 disables it. Default
+   * 300,000.
    */
   readonly idleTimeoutMs?: number
   /**
@@ -24,7 +24,7 @@ export interface ConnectionOptions {
   readonly pauseReadingBytes?: number
   /** Unsent bytes above which the peer is disconnected as a slow reader. Default 64 MiB. */
   readonly maxUnsentBytes?: number
-  /** Time within which the peer must read at least one pending write, in ms. 0 is unlimited. Default 30 000. */
+  /** Time within which the peer must read at least one pending write, in ms. 0 is unlimited. Default 30,000. */
   readonly unsentTimeoutMs?: number
   /** Bounds the unfinished frames of all connections that share it. Default: one of 256 MiB for the process. */
   readonly receiveBudget?: MemoryBudget

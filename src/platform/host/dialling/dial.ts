@@ -26,7 +26,7 @@ import { describeConnectFailure, silentEndAdvice } from './connect-failure.ts'
 export type TlsVerification = 'full' | 'chain' | 'none'
 
 export interface DialOptions {
-  /** Time for the name look-up and the TCP and TLS handshakes, ms. Default 5 000. */
+  /** Time for the name look-up and the TCP and TLS handshakes, ms. Default 5,000. */
   readonly connectTimeoutMs?: number
   readonly tls?: TlsOptions
   /** Default `full`. */

@@ -24,11 +24,11 @@ export interface HttpListenerOptions {
   readonly authenticated?: boolean
   /** Listen beyond this machine without authentication. Default false. */
   readonly insecure?: boolean
-  /** Sockets above this are closed at once. Default 10 000. */
+  /** Sockets above this are closed at once. Default 10,000. */
   readonly maxConnections?: number
   /** True if a few sockets get in even while other listeners hold all descriptors, for operators. Default false. */
   readonly hasReserve?: boolean
-  /** Time after which an idle connection is closed, in ms. Default 5 000. */
+  /** Time after which an idle connection is closed, in ms. Default 5,000. */
   readonly keepAliveMs?: number
 }
 

@@ -33,7 +33,7 @@ export interface ListenerOptions {
   readonly insecure?: boolean
   /**
    * Sockets above this are closed at once, as are those beyond three quarters of the descriptors that the
-   * process may have. Services with `acceptReserved` share 64 more. Default 10 000.
+   * process may have. Services with `acceptReserved` share 64 more. Default 10,000.
    */
   readonly maxConnections?: number
   /**

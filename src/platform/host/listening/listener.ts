@@ -12,7 +12,7 @@ import { Acceptor, type ListenerStatistics } from './acceptor.ts'
 import { type ListenerOptions, resolveListenerOptions } from './listener-options.ts'
 
 export interface ListenerCloseOptions {
-  /** Time for the work in flight to finish, in ms. Then the remaining connections are aborted. Default 10 000. */
+  /** Time for the work in flight to finish, in ms. Then the remaining connections are aborted. Default 10,000. */
   readonly drainTimeoutMs?: number
 }
 

@@ -23,7 +23,7 @@ export type ClientCredentials =
       readonly secret: Rotating<Secret>
     }
   | {
-      /** At most 16 384 bytes. */
+      /** At most 16,384 bytes. */
       readonly token: Rotating<string>
       /** Allows sending the token without TLS, where an eavesdropper can read and reuse it. Default false. */
       readonly plainText?: boolean

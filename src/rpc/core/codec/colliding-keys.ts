@@ -4,7 +4,7 @@ const HARMLESS_KEYS = 512
 const BUCKET_KEYS_MAX = 64
 
 /**
- * Detects hash flooding: numbers or bigints chosen so that building a Map or Set takes quadratic time. 30 000 such keys
+ * Detects hash flooding: numbers or bigints chosen so that building a Map or Set takes quadratic time. 30,000 such keys
  * (150 KB on the wire) cost seconds. V8 seeds its string hash, but hashes numbers with a public function
  * (`ComputeUnseededHash`, `ComputeLongHash`), and only the low 64 bits of a bigint. On an engine with another hash the
  * check is unnecessary but harmless. Every `step`th value is a key.

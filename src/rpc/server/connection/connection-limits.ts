@@ -3,26 +3,26 @@ import type { ListenerOptions } from '../../../platform/host/index.ts'
 
 /** Limits on the connections of a server. */
 export interface ConnectionLimits {
-  /** Maximum number of sockets; further ones are closed at once. Default 10 000. */
+  /** Maximum number of sockets; further ones are closed at once. Default 10,000. */
   readonly maxConnections?: number
   /**
    * Maximum number of sockets of one peer (an IPv4 address or an IPv6 /64 network). Default a quarter of
    * `maxConnections`. If it is too small, clients behind one NAT are rejected.
    */
   readonly maxConnectionsPerPeer?: number
-  /** Timeout for TLS, HELLO and `authenticate` together, in ms. Default 5 000. */
+  /** Timeout for TLS, HELLO and `authenticate` together, in ms. Default 5,000. */
   readonly handshakeTimeoutMs?: number
-  /** Timeout from the first byte of a frame to its last, in ms; 0 for none. Default 10 000. */
+  /** Timeout from the first byte of a frame to its last, in ms; 0 for none. Default 10,000. */
   readonly partialFrameTimeoutMs?: number
-  /** Idle time after which a connection is closed, in ms; 0 for never. Default 300 000. */
+  /** Idle time after which a connection is closed, in ms; 0 for never. Default 300,000. */
   readonly idleTimeoutMs?: number
 }
 
 /** Keepalive and maximum age of a server's established connections. */
 export interface KeepaliveOptions {
-  /** Idle time after which the server sends a PING, in ms; 0 for never. Default 30 000. */
+  /** Idle time after which the server sends a PING, in ms; 0 for never. Default 30,000. */
   readonly keepaliveMs?: number
-  /** Time to wait for any response to a PING before closing the connection, in ms. Default 10 000. */
+  /** Time to wait for any response to a PING before closing the connection, in ms. Default 10,000. */
   readonly keepaliveTimeoutMs?: number
   /**
    * Age at which a connection is retired, with 10 % jitter, in ms. Default 0, for never. Its calls finish and the

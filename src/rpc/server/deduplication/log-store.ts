@@ -18,11 +18,11 @@ import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from './log-records.
 /** Options of `openDedupeLog`. */
 export interface DedupeLogOptions {
   /**
-   * Time for which keys are kept, in ms. Default 600 000; 1 000 to 86 400 000. Consumers retry a call that may have run
+   * Time for which keys are kept, in ms. Default 600,000; 1,000 to 86,400,000. Consumers retry a call that may have run
    * only if its timeout is not longer.
    */
   readonly ttlMs?: number
-  /** Maximum number of keys. Default 100 000. Above it, calls with new keys fail with `RPC_KEYS_FULL`. */
+  /** Maximum number of keys. Default 100,000. Above it, calls with new keys fail with `RPC_KEYS_FULL`. */
   readonly maxEntries?: number
   /** Maximum size of keys and results, in bytes, with the same effect. Default 64 MiB; at most 128 MiB. */
   readonly maxBytes?: number

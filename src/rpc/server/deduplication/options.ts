@@ -11,9 +11,9 @@ import { MemoryDedupeStore } from './memory-store.ts'
 
 /** Options for deduplicating calls that carry an idempotency key. */
 export interface DeduplicateOptions {
-  /** Time for which keys are kept, in ms. Default 600 000; 1 000 to 86 400 000. A later duplicate runs again. */
+  /** Time for which keys are kept, in ms. Default 600,000; 1,000 to 86,400,000. A later duplicate runs again. */
   readonly ttlMs?: number
-  /** Maximum number of keys; above it the oldest result is evicted. Default 10 000. */
+  /** Maximum number of keys; above it the oldest result is evicted. Default 10,000. */
   readonly maxEntries?: number
   /** Maximum size of keys and results, in bytes; above it the oldest are evicted. Default 16 MiB. */
   readonly maxBytes?: number

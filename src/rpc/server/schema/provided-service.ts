@@ -32,7 +32,7 @@ export interface ProvideOptions<T> extends ServiceGovernanceOptions {
   readonly idempotent?: readonly MethodName<T>[]
   /** Methods that require a function argument. Calls without one, which includes all HTTP calls, are rejected. */
   readonly callbacks?: readonly MethodName<T>[]
-  /** Share of the calls relative to other instances, 0 to 10 000. Default 100. */
+  /** Share of the calls relative to other instances, 0 to 10,000. Default 100. */
   readonly weight?: number
   /**
    * Runs calls with the same idempotency key once. By default keys are kept in memory for ten minutes. A durable store
@@ -41,7 +41,7 @@ export interface ProvideOptions<T> extends ServiceGovernanceOptions {
   readonly deduplicate?: DeduplicateOptions | false
   /** Metadata of the instance, which consumers can read from the registry. Undefined values are left out. */
   readonly metadata?: Readonly<Record<string, string | undefined>>
-  /** Timeout for registration, in ms. Default 10 000. On `REGISTRY_UNREACHABLE` the service is not provided. */
+  /** Timeout for registration, in ms. Default 10,000. On `REGISTRY_UNREACHABLE` the service is not provided. */
   readonly timeoutMs?: number
   /** Aborting rejects with the signal's reason, and nothing is provided. */
   readonly signal?: AbortSignal

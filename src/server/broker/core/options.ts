@@ -23,27 +23,27 @@ export interface BrokerOptionsInput {
   readonly publishBufferBytes?: number
   /**
    * Maximum number of queues, exchanges and bindings per virtual host; further declarations fail. A topic binding
-   * counts once per word of its pattern, and each KiB of arguments counts as one more object. Default: 500 000, a few
+   * counts once per word of its pattern, and each KiB of arguments counts as one more object. Default: 500,000, a few
    * hundred MB.
    */
   readonly maxObjects?: number
   /**
    * Maximum number of channels and consumers across all connections. Above it, the connection with the most is closed.
-   * Default: 250 000, a few hundred MB.
+   * Default: 250,000, a few hundred MB.
    */
   readonly maxClientObjects?: number
   /**
    * Maximum number of slots for unacknowledged deliveries across all connections, at about 35 bytes each, including
    * spare slots. A channel with many gets no more deliveries until it acknowledges some. Above the limit, the
-   * connection with the most is closed. Default: 8 000 000.
+   * connection with the most is closed. Default: 8,000,000.
    */
   readonly maxUnacknowledged?: number
-  /** Maximum number of channels per connection. Default: 2 047. */
+  /** Maximum number of channels per connection. Default: 2,047. */
   readonly maxChannels?: number
   /**
    * Time limit for acknowledging a delivery, in ms; 0 disables it. When it passes, the channel is closed and its
    * messages are requeued. Detection can take up to twice as long. A handler that needs longer never completes its
-   * message. The argument `x-consumer-timeout` overrides it for a queue. Default: 1 800 000 (30 minutes).
+   * message. The argument `x-consumer-timeout` overrides it for a queue. Default: 1,800,000 (30 minutes).
    */
   readonly consumerTimeoutMs?: number
   /** Heartbeat interval proposed to clients, in seconds; 0 for none. Default: 60. */

@@ -12,7 +12,7 @@ const METADATA_MAX_AGE_MS = 10_000
  * Creates a producer of kafkajs through which `kafkaTopic` sends batches. The application connects and disconnects it.
  *
  * It has `retries: 0`, because a retry of kafkajs can lose messages of a batch. `settings` are passed to `kafka.producer`, with
- * a default `metadataMaxAge` of 10 000 ms. Throws `OPTION_INVALID` for the settings `retry` and `idempotent: true`.
+ * a default `metadataMaxAge` of 10,000 ms. Throws `OPTION_INVALID` for the settings `retry` and `idempotent: true`.
  */
 export function kafkaBatchProducer<Settings extends object, Producer extends KafkaProducer>(
   kafka: { producer(settings?: Settings): Producer },

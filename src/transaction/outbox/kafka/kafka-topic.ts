@@ -28,7 +28,7 @@ export interface KafkaTopicOptions<Event = unknown> {
    */
   readonly batch?: boolean
   /**
-   * Largest event with its key and headers, and largest batch, in bytes. Default 1 000 000. Keep it 20 000 below the topic's
+   * Largest event with its key and headers, and largest batch, in bytes. Default 1,000,000. Keep it 20,000 below the topic's
    * `max.message.bytes`, for the id and the trace. Too large: an event is committed and cannot be published.
    */
   readonly maxBytes?: number
@@ -40,7 +40,7 @@ export interface KafkaTopicOptions<Event = unknown> {
 }
 
 const WHERE = 'kafkaTopic'
-/** Kafka's default `message.max.bytes` is 1 048 588. */
+/** Kafka's default `message.max.bytes` is 1,048,588. */
 const BYTES_DEFAULT = 1_000_000
 const BYTES_MAX = 2 ** 31 - 1
 const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/

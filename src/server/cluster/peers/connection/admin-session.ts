@@ -20,7 +20,7 @@ import { ADMIN_GROUP } from './peers.ts'
 
 export interface AdminOptions {
   readonly credentials?: PeerCredentials
-  /** Time limit for each response, and up to 10 s for connecting, in ms. Default 5 000. Adding a server may take much longer. */
+  /** Time limit for each response, and up to 10 s for connecting, in ms. Default 5,000. Adding a server may take much longer. */
   readonly timeoutMs?: number
   readonly world?: DialWorld & { readonly random: Random }
   /** Set if the session is opened by an attempt of a `ServerSelector`. */

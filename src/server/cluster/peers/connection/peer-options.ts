@@ -5,11 +5,11 @@ export interface PeerOptions {
   /** Heartbeat interval. Default 500. */
   readonly pingMs?: number
   /**
-   * Time without traffic after which a connection is closed and reopened. Default 3 000. Too small a value causes
+   * Time without traffic after which a connection is closed and reopened. Default 3,000. Too small a value causes
    * reconnects under load.
    */
   readonly idleTimeoutMs?: number
-  /** Connect timeout. Default 1 000. */
+  /** Connect timeout. Default 1,000. */
   readonly connectTimeoutMs?: number
   /** Maximum reconnect backoff. Default 500. A larger value delays a restarted peer. */
   readonly reconnectMsMax?: number
@@ -17,7 +17,7 @@ export interface PeerOptions {
    * Bytes queued for one connection. Further messages are dropped and counted, and the log retransmits them. Default 8 MiB.
    */
   readonly maxQueuedBytes?: number
-  /** Unanswered requests on one connection. Default 20 000. */
+  /** Unanswered requests on one connection. Default 20,000. */
   readonly maxRequests?: number
 }
 

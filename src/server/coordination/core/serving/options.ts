@@ -10,13 +10,13 @@ import {
 /** Limits and timeouts of the coordination service. */
 export interface CoordinationServerOptions {
   /**
-   * ZooKeeper's `tickTime`, in ms. Default 2 000. Session timeouts are clamped to between 2 and 20 ticks, and a session
+   * ZooKeeper's `tickTime`, in ms. Default 2,000. Session timeouts are clamped to between 2 and 20 ticks, and a session
    * expires up to one tick late. A smaller value detects crashed clients sooner, but loses sessions in shorter stalls.
    */
   readonly tickMs?: number
   /**
    * Limit on the pending requests of all connections. Above it, the server reads only from connections that consume
-   * their replies, each up to an equal share. Default 10 000.
+   * their replies, each up to an equal share. Default 10,000.
    */
   readonly maxOutstanding?: number
   /**
@@ -24,7 +24,7 @@ export interface CoordinationServerOptions {
    * the queue.
    */
   readonly maxOutstandingBytes?: number
-  /** Limit on the pending requests of one connection, above which the server stops reading from it. Default 1 000. */
+  /** Limit on the pending requests of one connection, above which the server stops reading from it. Default 1,000. */
   readonly maxConnectionOutstanding?: number
   /** Limit on the bytes of those requests. Default 4 MiB. */
   readonly maxConnectionOutstandingBytes?: number
@@ -34,7 +34,7 @@ export interface CoordinationServerOptions {
    * Limit on the memory of all watches, in bytes, above which the connection with the most is closed. Default 256 MiB.
    */
   readonly maxAllWatchBytes?: number
-  /** Limit on sessions, above which clients that request a new one are disconnected. Default 100 000, about 100 MB. */
+  /** Limit on sessions, above which clients that request a new one are disconnected. Default 100,000, about 100 MB. */
   readonly maxSessions?: number
   /**
    * Limit on the approximate memory of all nodes, in bytes. Above it, `create`, `setData`, `setACL` and `multi` fail
@@ -63,7 +63,7 @@ export interface CoordinationServerOptions {
    */
   readonly fourLetterWords?: readonly string[]
   /**
-   * Interval of the scan for expired containers and TTL nodes, in ms, and so their maximum delay. Default 60 000, as in
+   * Interval of the scan for expired containers and TTL nodes, in ms, and so their maximum delay. Default 60,000, as in
    * ZooKeeper, whose clients rely on a briefly empty container surviving. The scan blocks the server for under a
    * millisecond at a time.
    */
