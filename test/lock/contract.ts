@@ -414,12 +414,19 @@ export function describeLocks(
       await session.enqueue(own.queue, own.entry)
       const renew = () => session.renewEntries?.([own])[0] ?? session.renew().then(() => true)
       await renew()
-      let answered = 0
-      const backlog = Array.from({ length: 600 }, () => session.list(own.queue).then(() => answered++))
-      expect(await renew()).toBe(true)
+
+      const overtakesBacklog = async () => {
+        let answered = 0
+        const backlog = Array.from({ length: 600 }, () => session.list(own.queue).then(() => answered++))
+        expect(await renew()).toBe(true)
+        const hasOvertaken = answered < backlog.length
+        await Promise.all(backlog)
+        return hasOvertaken
+      }
+      // One slow fsync can delay a renewal beyond all the reads, but a renewal that waits behind them is last every time.
       // Redis answers the whole backlog within one round trip; renewals.interop.test.ts blocks its connection instead.
-      if (server.fences) expect(answered).toBeLessThan(backlog.length)
-      await Promise.all(backlog)
+      if (server.fences) await expect.poll(overtakesBacklog).toBe(true)
+      else await overtakesBacklog()
     })
 
     if (oneAddress)
