@@ -8,6 +8,9 @@ import { ROOT } from './mutants/root.ts'
 /** Below `node_modules`, so that Node resolves our packages from there and Vitest does not transform the bundles. */
 const FOLDER = join(ROOT, 'node_modules/.cache/bundled-tests')
 
+/** The folder for the programs of one run, by the id of Vitest's main process, which removes it. */
+const programsOf = (pid: number): string => join(FOLDER, `programs-${pid}`)
+
 export interface BundleOptions {
   /** Paths of the test files to bundle. */
   readonly files: RegExp
@@ -26,6 +29,7 @@ export function bundledTests(options: BundleOptions): Plugin {
       // The cache key does not cover the file's imports.
       define(({ id }) => (options.files.test(id) ? false : null))
       vitest.onClose(() => folders.splice(0).forEach((folder) => void rmSync(folder, { recursive: true })))
+      vitest.onClose(() => rmSync(programsOf(process.pid), { recursive: true, force: true }))
     },
     async load(path) {
       if (!options.files.test(path)) return undefined
@@ -59,6 +63,13 @@ export async function bundleInto(
     .write({ dir, sourcemap, keepNames: true, comments: false, ...names })
     .finally(() => bundle.close())
   return join(dir, 'test.mjs')
+}
+
+/** Bundles a program that tests start many times, because a bundle loads faster. Returns the path of the result. */
+export async function bundledProgram(path: string): Promise<string> {
+  const programs = programsOf(process.ppid)
+  mkdirSync(programs, { recursive: true })
+  return await bundleInto(mkdtempSync(`${programs}/`), join(ROOT, path), { plugins: [], sourcemap: false })
 }
 
 /** Keeps `import.meta` pointing at each module's source file. */

@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { repeatsInDeepRun } from '../effort.ts'
 import { sharedMariaDb, sharedPostgres, sharedRabbitMq } from '../interop/shared-engines.ts'
 import { codeBlocks } from './markdown.ts'
 
@@ -31,12 +32,13 @@ function run(name: string, env: Record<string, string>) {
   return spawnSync(process.execPath, [`${folder}/${name}.mjs`], { env, encoding: 'utf8', timeout: 120_000 })
 }
 
-it.each([
-  ['PostgreSQL', sharedPostgres],
-  ['MariaDB', sharedMariaDb],
-])('the program delivers its message on %s', async (_, database) => {
-  expect(run('embedded', { DATABASE_URL: (await database()).url })).toMatchObject(SUCCESS)
-})
+// The next test uses PostgreSQL.
+it.each([['MariaDB', sharedMariaDb], ...repeatsInDeepRun(['PostgreSQL', sharedPostgres])])(
+  'the program delivers its message on %s',
+  async (_, database) => {
+    expect(run('embedded', { DATABASE_URL: (await database()).url })).toMatchObject(SUCCESS)
+  },
+)
 
 it('the program delivers its message through RabbitMQ, with only its URL changed', async () => {
   expect(code).toContain("connect('embedded:')")

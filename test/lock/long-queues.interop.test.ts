@@ -7,7 +7,7 @@ import { connect } from '../../src/lock/index.ts'
 import { SessionPool } from '../../src/lock/session/session-pool.ts'
 import { NODE_WORLD } from '../../src/lock/world.ts'
 import { startEmbedded } from '../coordination/embedded-engine.ts'
-import { firstSeed } from '../effort.ts'
+import { effort, firstSeed } from '../effort.ts'
 import { sharedEtcd, sharedMariaDb, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
 import { startRelay } from '../platform/engines/relay.ts'
 
@@ -144,7 +144,7 @@ function describeLongQueues(engineName, start) {
         ['permit10'],
       ]) {
         const [queue, whole] = [randomUUID(), []]
-        for (let step = 0; step < 100; step++) {
+        for (let step = 0; step < Math.max(50, 200 * effort); step++) {
           const context = `seed ${firstSeed}, ${labels.at(-1)}, step ${step}`
           const entry = entryOf(randomBytes(8).toString('hex'), pick(random, labels))
           const isTry = below(random, 8) === 0

@@ -13,8 +13,10 @@ import {
   DECIDE,
   itFencesAFrozenCoordinator,
   itRecoversAKilledCoordinator,
+  itRecoversAKilledRecovery,
   itRecoversManyTransactions,
   outliveConnections,
+  POINTS,
   recovered,
   start,
 } from './killed-coordinator.ts'
@@ -63,7 +65,8 @@ const BANKS = [MIXED_BANK, ...repeatsInDeepRun(POSTGRES_BANK)]
 const SECOND_DIALECTS = [MIXED_BANK, POSTGRES_BANK]
 
 describe.each(BANKS)('a coordinator of %s that is killed with -9', (_, open) => {
-  itRecoversAKilledCoordinator(open, LAST_AGENT_POINTS)
+  itRecoversAKilledCoordinator(open, [...POINTS, ...LAST_AGENT_POINTS])
+  itRecoversAKilledRecovery(open)
 })
 
 describe('a coordinator with its log on MariaDB', () => {
@@ -71,7 +74,13 @@ describe('a coordinator with its log on MariaDB', () => {
     ...(await openMixedBank(server, mariadb.url)),
     log: mysqlLogOf(await makeMysqlDatabase(mariadb.url)),
   })
-  itRecoversAKilledCoordinator(open)
+  // At the other points no statement of the log is in progress, so they repeat those above.
+  const others = POINTS.filter(({ dies }) => dies !== DECIDE)
+  itRecoversAKilledCoordinator(open, [
+    ...POINTS.filter(({ dies }) => dies === DECIDE),
+    ...repeatsInDeepRun(...others),
+  ])
+  for (const again of repeatsInDeepRun(open)) itRecoversAKilledRecovery(again)
   itFencesAFrozenCoordinator(open)
   itCommitsDespiteAKilledLog(open, () => mariadb.restart(), ['sent'])
 })

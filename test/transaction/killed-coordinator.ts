@@ -5,11 +5,14 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { withSession } from '../../src/platform/sql/table-database.ts'
 import { connect, type DatabaseHandle, listInDoubt } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
+import { bundledProgram } from '../bundle.ts'
 import { effort } from '../effort.ts'
 import type { Bank } from './bank.ts'
 import { frozen } from './frozen.ts'
 import { leaveMysqlBranch } from './mixed-bank.ts'
 import type { TestLog } from './test-log.ts'
+
+const PROGRAM = await bundledProgram('test/transaction/dying-coordinator.mjs')
 
 export type AnyBank = Bank<DatabaseHandle> & { readonly log: TestLog }
 type Open = () => Promise<AnyBank>
@@ -39,7 +42,7 @@ export const COMMIT = {
 }
 const BOTH = ['left', 'right'] as const
 
-const POINTS: readonly CrashPoint[] = [
+export const POINTS: readonly CrashPoint[] = [
   { after: 'the first write', dies: '^update account', when: 'after', locked: [], ends: 'aborted' },
   { after: 'all writes', dies: PREPARE.left, when: 'before', locked: [], ends: 'aborted' },
   {
@@ -73,8 +76,8 @@ const POINTS: readonly CrashPoint[] = [
 ]
 
 /** `more`: the crash points that only this log has. */
-export function itRecoversAKilledCoordinator(open: Open, more: readonly CrashPoint[] = []): void {
-  const titled = [...POINTS, ...more].map((point) => [`after ${point.after}: ${point.ends}`, point] as const)
+export function itRecoversAKilledCoordinator(open: Open, points: readonly CrashPoint[] = POINTS): void {
+  const titled = points.map((point) => [`after ${point.after}: ${point.ends}`, point] as const)
   it.each(titled)('leaves nothing in doubt, %s', async (_, point) => {
     const bank = await open()
     await crash(bank, point)
@@ -100,7 +103,9 @@ export function itRecoversAKilledCoordinator(open: Open, more: readonly CrashPoi
     if (point.ends !== 'either') expect(left).toBe(point.ends === 'committed' ? 90 : 100)
     expect((await bank.log.query('select * from fenbu_decision')).rows).toEqual([])
   })
+}
 
+export function itRecoversAKilledRecovery(open: Open): void {
   it('is recovered by a third process if the recovering one is killed too', async () => {
     const bank = await open()
     await crash(bank, { dies: DECIDE, when: 'after' })
@@ -184,11 +189,7 @@ type Plan = Pick<CrashPoint, 'dies' | 'when' | 'holds' | 'lastAgent'> & {
 }
 
 export function start({ urls, log }: AnyBank, plan: Plan): ChildProcess {
-  return fork('test/transaction/dying-coordinator.mjs', [
-    urls.left,
-    urls.right,
-    JSON.stringify({ ...plan, log: log.url }),
-  ])
+  return fork(PROGRAM, [urls.left, urls.right, JSON.stringify({ ...plan, log: log.url })])
 }
 
 export async function crash(bank: AnyBank, plan: Plan): Promise<void> {

@@ -3,8 +3,11 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/transaction/index.ts'
+import { bundledProgram } from '../bundle.ts'
 import type { Bank } from './bank.ts'
 import type { TestLog } from './test-log.ts'
+
+const PROGRAM = await bundledProgram('test/transaction/dying-coordinator.mjs')
 
 type LoggedBank = Bank & { readonly log: TestLog }
 
@@ -56,11 +59,7 @@ export function itEndsTheStepsOfAKilledProcess(open: () => Promise<LoggedBank>):
 }
 
 function start({ urls, log }: LoggedBank, plan: object): ChildProcess {
-  return fork('test/transaction/dying-coordinator.mjs', [
-    urls.left,
-    urls.right,
-    JSON.stringify({ ...plan, log: log.url }),
-  ])
+  return fork(PROGRAM, [urls.left, urls.right, JSON.stringify({ ...plan, log: log.url })])
 }
 
 async function crash(bank: LoggedBank, plan: object): Promise<void> {

@@ -4,7 +4,10 @@ import { expect, it, onTestFinished } from 'vitest'
 import { withSession } from '../../src/platform/sql/table-database.ts'
 import { connect, type DatabaseHandle, type Transaction } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
+import { bundledProgram } from '../bundle.ts'
 import { type OpenLog, openFile } from './pivot-shop.ts'
+
+const PROGRAM = await bundledProgram('test/transaction/dying-worker.mjs')
 
 type Open = () => Promise<readonly [url: string, database: DatabaseHandle]>
 
@@ -47,7 +50,7 @@ async function afterKill(open: Open, openLog: OpenLog, during: string) {
     withSession(databaseOf('database', database), (session) => session.query<{ what: string }>(text))
   await ask('create table effect (what text)')
   const sent: unknown[] = []
-  const worker = fork('test/transaction/dying-worker.mjs', [log, url, during])
+  const worker = fork(PROGRAM, [log, url, during])
   worker.on('message', (message) => sent.push(message))
   expect(await once(worker, 'close')).toEqual([null, 'SIGKILL'])
 

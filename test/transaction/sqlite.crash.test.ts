@@ -4,10 +4,13 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
 import { connect, forgetDatabase, listInDoubt, openSqlite } from '../../src/transaction/index.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
+import { bundledProgram } from '../bundle.ts'
 import { type FileBank, move, openFileBank, openFiles } from './file-bank.ts'
 import { frozen } from './frozen.ts'
 import { itSurvivesKilledServices } from './killed-service.ts'
 import { itFinishesForAKilledWorker } from './killed-worker.ts'
+
+const PROGRAM = await bundledProgram('test/transaction/dying-file-coordinator.mjs')
 
 interface CrashPoint {
   /** The events up to that point. */
@@ -183,7 +186,7 @@ interface Plan {
 }
 
 function start({ folder }: FileBank, plan: Plan): ChildProcess {
-  return fork('test/transaction/dying-file-coordinator.mjs', [folder, JSON.stringify(plan)])
+  return fork(PROGRAM, [folder, JSON.stringify(plan)])
 }
 
 async function crash(bank: FileBank, { dies, holds }: Plan): Promise<void> {

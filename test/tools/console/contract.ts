@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { hostname } from 'node:os'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
+import { effort } from '../../effort.ts'
 import { dataWhere, startConsole } from './client.ts'
 import * as situations from './situations.ts'
 
@@ -162,6 +163,9 @@ export function consoleContract(kind: situations.WorldKind): void {
       })
     await Promise.all([lease, ...readers].map((held) => held.close()))
   })
+
+  // The gate does this on SQLite. The console uses the same functions for every database.
+  if (kind !== 'fenbu' && effort < 1) return
 
   it('resolves a transaction in doubt and a stuck step, and retries an outbox event', async () => {
     const { world, page } = await open()

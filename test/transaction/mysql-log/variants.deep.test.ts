@@ -9,6 +9,7 @@ import { sharedBankServer, startBankServer } from '../bank.ts'
 import {
   itFencesAFrozenCoordinator,
   itRecoversAKilledCoordinator,
+  itRecoversAKilledRecovery,
   itRecoversManyTransactions,
 } from '../killed-coordinator.ts'
 import { itEndsTheStepsOfAKilledProcess } from '../killed-steps.ts'
@@ -42,6 +43,7 @@ function itPassesAllContracts(newUrl: NewUrl, logFor?: LogFor): void {
   itFinishesStepsOfAKilledWorker(newUrl, logFor)
   itEndsTheStepsOfAKilledProcess(openBank)
   itRecoversAKilledCoordinator(openBank)
+  itRecoversAKilledRecovery(openBank)
   itFencesAFrozenCoordinator(openBank)
 }
 
