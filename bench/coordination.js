@@ -268,5 +268,8 @@ ${table(['fault of the leader', 'fenbu, ms without a write', 'ZooKeeper, ms'], g
 
 The failover time is the longest gap between two writes of a client that is connected to the other two servers, median of ${FULL.strokes} rounds.
 
-${table(['server with idle sessions', 'sessions', 'ms to open them', 'KiB of memory for each'], idleRows)}`
+${table(['server with idle sessions', 'sessions', 'ms to open them', 'KiB of memory for each'], idleRows)}
+
+The memory for each session is the growth of the server's resident memory. ZooKeeper's figure does not count the part of the JVM's heap
+that was resident before, so it can be zero or slightly negative.`
 }
