@@ -26,6 +26,6 @@ describe('docs/internals/connection.md', () => {
 function shownDefault(name: string, value: number | MemoryBudget): string {
   if (value instanceof MemoryBudget) return `${value.maxBytes / MIB} MiB`
   if (name.endsWith('Bytes')) return `${value / MIB} MiB`
-  const grouped = value.toLocaleString('en-US').replaceAll(',', ' ')
+  const grouped = value.toLocaleString('en-US')
   return name.endsWith('Ms') ? `${grouped} ms` : grouped
 }
