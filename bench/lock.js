@@ -117,6 +117,7 @@ export function report({ perSecond, comparisons, versions }) {
   )
   const cause =
     'On Redis both sides need two round trips. One at a time, redlock is faster because it sets and deletes one key with four commands,\n' +
-    'while fenbu keeps a queue in two sorted sets with eight, and sets timers for the wait, the lease and each request.'
+    'while fenbu keeps a queue in two sorted sets with eight, and sets timers for the wait, the lease and each request.\n' +
+    'On znodes, the callers of one lock share each listing of its queue, which keeps long queues fast but costs a free lock some CPU time in the client.'
   return `${figures}\n\n${compared}\n\n${cause}`
 }
