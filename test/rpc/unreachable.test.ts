@@ -20,6 +20,27 @@ describe('an address that cannot be reached', () => {
     }
   })
 
+  it('does not fail a forked call, also if the first fork is refused without a connection attempt', async () => {
+    const pair = new VirtualPair([{ buy: () => 'lost' }, { buy: () => 'bought' }])
+    pair.network.unlisten('far-0', 7000)
+    const shop = pair.client.service('s', {
+      mode: 'forking',
+      idempotent: ['buy'],
+      loadBalance: 'round-robin',
+    })
+
+    // The calls follow each other so closely that the probe of the stopped instance comes just after a failed connect.
+    const results = new Set()
+    for (let call = 0; call < 300; call++) {
+      results.add(await pair.soon(shop.buy().catch(({ code }) => code)))
+      await pair.pass(20)
+    }
+
+    expect([...results]).toEqual(['bought'])
+    const firstForks = pair.traces.map(({ attempts }) => attempts[0])
+    expect(firstForks).toContainEqual(expect.objectContaining({ result: 'RPC_UNREACHABLE', durationMs: 0 }))
+  })
+
   it('is found again once it can be reached', async () => {
     const registry = new MemoryRegistry()
     const port = await freePort()

@@ -63,6 +63,11 @@ export class Attempts {
     return this.#tried
   }
 
+  /** The instances that have failed this call, or have an attempt of it in flight. */
+  get #used(): readonly Instance[] {
+    return [...this.#tried, ...this.running.map(({ instance }) => instance)]
+  }
+
   /** Time of the earliest responsiveness check of any attempt in flight, in monotonic ms. */
   get checkAtMs(): number {
     if (this.#newest === undefined) return Number.POSITIVE_INFINITY
@@ -92,9 +97,26 @@ export class Attempts {
   /** Creates a parallel attempt on an instance that has no attempt of this call in flight. */
   beginParallel(nowMs: number, random: () => number): Attempt | undefined {
     const { request } = this.#call
-    const busy = this.running.map(({ instance }) => instance)
-    const fits = (member: Instance): boolean => isIdempotentAt(request, member) && !busy.includes(member)
-    return this.#begin(nowMs, random, [...this.#tried, ...busy], fits, true)
+
+    // A `VersionSearch` applies this filter again later, and must then be able to ask an instance that another attempt has left.
+    const fits = (member: Instance): boolean =>
+      isIdempotentAt(request, member) && !this.running.some(({ instance }) => instance === member)
+    return this.#begin(nowMs, random, this.#used, fits, true)
+  }
+
+  /** Creates the attempts of a forked call without sending them. Returns none if no instance is eligible. */
+  beginForks(nowMs: number, random: () => number): readonly Attempt[] {
+    const first = this.begin(nowMs, random, undefined)
+    if (first === undefined) return NONE
+
+    const { choices, governance } = this.#call.request.policy
+    const width = forkingWidth(choices.forks, governance.members.length, first.idempotent)
+    const forks = [first]
+    for (let tries = 1; tries < width; tries++) {
+      const fork = this.beginParallel(nowMs, random)
+      if (fork !== undefined) forks.push(fork)
+    }
+    return forks
   }
 
   /**
@@ -122,20 +144,13 @@ export class Attempts {
     random: () => number,
   ): Attempt | undefined {
     const { method, policy } = this.#call.request
-    const used = [...this.#tried, ...this.running.map(({ instance }) => instance)]
+    const used = this.#used
     const instance = search.afterRange(attempt.instance, used, nowMs, random)
     if (instance === undefined) return undefined
 
     this.#passOver(attempt, nowMs)
     const instanceMethod = instance.methodNamed(method, policy.choices.breaker)
     return this.#beginAt(instance, instanceMethod, used, search.isParallel, nowMs, search, attempt)
-  }
-
-  /** Number of forks to start, including the first attempt. 1 if the first has already finished. */
-  get forkingWidth(): number {
-    const first = this.#newest
-    const { choices, governance } = this.#call.request.policy
-    return first === undefined ? 1 : forkingWidth(choices.forks, governance.members.length, first.idempotent)
   }
 
   /** Delay before a hedged attempt starts, in ms. Infinite if hedging is not allowed. */
@@ -280,7 +295,7 @@ export class Attempts {
   ): Attempt | undefined {
     const { method, policy } = this.#call.request
     const { running } = this
-    const used = [...this.#tried, ...running.map(({ instance }) => instance)]
+    const used = this.#used
     const instance = search.after(lacking, used, nowMs, random)
 
     // Another version must not win a race against 1.0.0.

@@ -282,18 +282,26 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     const { target, policy } = this.request
     this.#recorder?.lookedUp(target, nowMs)
     policy.budget?.onCall(nowMs)
-    this.#next(nowMs)
 
     // A call for one given instance has no parallel attempts, nor has one with an upload or a function argument.
-    if (this.request.only !== undefined || hasLiveArguments(this.request)) return
+    const mayBeParallel = this.request.only === undefined && !hasLiveArguments(this.request)
+    if (mayBeParallel && policy.choices.mode === 'forking') {
+      this.#fork(nowMs)
+      return
+    }
 
-    if (policy.choices.mode === 'forking') {
-      const width = this.#attempts.forkingWidth
-      for (let fork = 1; fork < width && !this.#settled; fork++) this.#beginParallel(nowMs)
-    } else if (policy.choices.hedge !== undefined) {
+    this.#next(nowMs)
+    if (mayBeParallel && policy.choices.hedge !== undefined) {
       this.#hedgeAtMs = nowMs + this.#attempts.hedgeDelayMs
       if (!this.#settled) this.#arm()
     }
+  }
+
+  /** Creates all forks before it sends any. An attempt can fail during its `send`, which would end a call without another one. */
+  #fork(nowMs: number): void {
+    const forks = this.#attempts.beginForks(nowMs, this.#world.random)
+    if (forks.length === 0) this.#noInstance(nowMs)
+    for (const fork of forks) if (!fork.finished) this.#send(fork, nowMs)
   }
 
   /** Starts the next attempt, or fails the call if no instance is available. */
@@ -301,8 +309,10 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     if (this.#settled) return
     const fits = this.#retryState?.candidates(nowMs)
     const attempt = this.#attempts.begin(nowMs, this.#world.random, fits)
-    if (this.#send(attempt, nowMs)) return
+    if (!this.#send(attempt, nowMs)) this.#noInstance(nowMs)
+  }
 
+  #noInstance(nowMs: number): void {
     // Every instance that routing allows may have refused the call and named a time for a retry. Wait for the earliest one.
     const retryAtMs = this.#retryState?.earliestRetryAtMs(nowMs) ?? Number.POSITIVE_INFINITY
     if (retryAtMs < this.#deadlineMs) {
@@ -318,13 +328,10 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     )
   }
 
-  #beginParallel(nowMs: number): void {
-    this.#send(this.#attempts.beginParallel(nowMs, this.#world.random), nowMs)
-  }
-
   #hedge(nowMs: number): void {
     this.#hedgeAtMs = Number.POSITIVE_INFINITY
-    if (this.#attempts.mayHedge(nowMs, this.#deadlineMs)) this.#beginParallel(nowMs)
+    if (this.#attempts.mayHedge(nowMs, this.#deadlineMs))
+      this.#send(this.#attempts.beginParallel(nowMs, this.#world.random), nowMs)
   }
 
   /** Returns false if there is no attempt to send. */
