@@ -97,10 +97,8 @@ export class Attempts {
   /** Creates a parallel attempt on an instance that has no attempt of this call in flight. */
   beginParallel(nowMs: number, random: () => number): Attempt | undefined {
     const { request } = this.#call
-
-    // A `VersionSearch` applies this filter again later, and must then be able to ask an instance that another attempt has left.
-    const fits = (member: Instance): boolean =>
-      isIdempotentAt(request, member) && !this.running.some(({ instance }) => instance === member)
+    const busy = this.running.map(({ instance }) => instance)
+    const fits = (member: Instance): boolean => isIdempotentAt(request, member) && !busy.includes(member)
     return this.#begin(nowMs, random, this.#used, fits, true)
   }
 

@@ -1,5 +1,5 @@
 import type { Instance } from '../discovery/instance.ts'
-import { type Request, shortenedToMs } from './request.ts'
+import { isIdempotentAt, type Request, shortenedToMs } from './request.ts'
 
 /**
  * Finds the instance for one attempt among addresses with an `AssumedVersion`. It passes over those that lack
@@ -43,6 +43,7 @@ export class VersionSearch {
     const isCandidate = (member: Instance): boolean =>
       !passed.includes(member) &&
       (hasFallback || !member.assumed?.isRefused(nowMs)) &&
+      this.#fits?.(member) !== false &&
       this.#isAvailable(member, used, nowMs)
 
     while (only === undefined && passed.length <= othersMax) {
@@ -66,11 +67,16 @@ export class VersionSearch {
     const { target, policy, method, routed, only } = this.#request
     if (only !== undefined) return undefined
 
+    // The filter of a parallel attempt also excludes the instances that other attempts were using when it began. Those
+    // attempts may have left without asking for the range, so only `used` excludes instances here.
+    const fits = this.isParallel ? (member: Instance) => isIdempotentAt(this.#request, member) : this.#fits
+
     const outOfRange = this.#outOfRange
     outOfRange.push(lacking)
     const isCandidate = (member: Instance): boolean =>
       !outOfRange.includes(member) &&
       !member.assumed?.isFallbackRefused(nowMs) &&
+      fits?.(member) !== false &&
       this.#isAvailable(member, used, nowMs)
     return target.choose(policy, method, nowMs, random, outOfRange, isCandidate, routed)
   }
@@ -79,8 +85,7 @@ export class VersionSearch {
     return (
       !used.includes(member) &&
       !member.health.suspected &&
-      member.retryAfterMs(this.#request.method, nowMs, shortenedToMs(this.#request, nowMs)) === 0 &&
-      this.#fits?.(member) !== false
+      member.retryAfterMs(this.#request.method, nowMs, shortenedToMs(this.#request, nowMs)) === 0
     )
   }
 }
