@@ -47,7 +47,11 @@ export interface DalDialect extends Dialect {
  */
 export function dialect(source: SourceOption | undefined, options: DialectOptions = {}): DalDialect {
   checkKnownOptions('dialect', options, DIALECT_OPTIONS)
-  const cluster = new Cluster(resolveOptions('dialect', [[undefined, source]], options, KYSELY_ENGINES))
+  const resolved = resolveOptions('dialect', [[undefined, source]], options, KYSELY_ENGINES)
+
+  // With one server, `db.connection()` keeps its session, so a program may end its writes with a raw `commit` or `rollback`.
+  const keepsAutocommit = resolved.sources[0]!.replicas.length === 0
+  const cluster = new Cluster({ ...resolved, keepsAutocommit })
   return new FenbuDialect(cluster, new SingleRouter(cluster))
 }
 

@@ -14,6 +14,48 @@ export function mysqlSessions(engine) {
     const made = databases(engine, { ownMySql: true })
     const tables = { orders: { key: 'user_id' }, tickets: { source: 'ds1' } }
 
+    describe('on a server with autocommit = 0', () => {
+      const shared = {}
+      const add = (db, user_id) => db.insertInto('orders').values({ user_id }).execute()
+      const create = (db) => db.schema.createTable('orders').addColumn('user_id', 'integer').execute()
+      const stored = async (db) =>
+        (await db.selectFrom('orders').selectAll().execute()).map((row) => row.user_id)
+
+      beforeAll(async () => {
+        shared.admin = made.plain(await made.url())
+        await sql`set global autocommit = 0`.execute(shared.admin)
+        return () => sql`set global autocommit = 1`.execute(shared.admin)
+      })
+
+      it('dialect() leaves commit and rollback to the program, and warns once', async () => {
+        const warnings = warningsOf('FenbuAutocommit')
+        const url = await made.url()
+        const db = made.plain(url)
+        await create(db)
+        await db.transaction().execute((tx) => add(tx, 1))
+        expect(warnings()).toEqual([])
+
+        await db.connection().execute(async (connection) => {
+          await add(connection, 2)
+          await sql`rollback`.execute(connection)
+          await add(connection, 3)
+          await sql`commit`.execute(connection)
+        })
+        expect(await stored(made.plain(url))).toEqual([1, 3])
+        expect(warnings()).toEqual([expect.stringContaining('has autocommit = 0')])
+      })
+
+      it('sharded() commits a write outside of a transaction', async () => {
+        const warnings = warningsOf('FenbuAutocommit')
+        const options = { sources: await made.sources(), tables: { orders: tables.orders } }
+        const db = made.sharded(options)
+        await create(db)
+        await add(db, 1)
+        expect(await stored(made.sharded(options))).toEqual([1])
+        expect(warnings()).toEqual([])
+      })
+    })
+
     describe('streams', () => {
       const shared = {}
       const open = (options = {}) => made.sharded({ sources: shared.sources, tables, ...options })

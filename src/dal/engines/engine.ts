@@ -13,6 +13,8 @@ export interface PoolOptions {
   readonly size: number
   readonly connectTimeoutMs: number
   readonly lockTimeoutMs: number | undefined
+  /** MySQL's sessions keep the `autocommit` of the server. By default they turn it on. */
+  readonly keepsAutocommit?: boolean
   /** Receives the socket of each connection to a server, perhaps more than once. */
   readonly onSocket?: (socket: Socket) => void
   /** Unlike `onSocket`, it gets each socket before the handshake. */

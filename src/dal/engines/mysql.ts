@@ -8,6 +8,7 @@ import {
   OWN_IDLE_MS,
   OwnedSockets,
 } from '../../platform/engines/index.ts'
+import { warn } from '../../platform/telemetry/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
   type ColumnInfo,
@@ -47,6 +48,14 @@ interface Header {
   readonly insertId: number | string
   readonly affectedRows: number
   readonly changedRows: number
+  readonly serverStatus: number
+}
+
+/** What a session tells the pool that it came from. */
+interface PoolListener {
+  onRelease(): void
+  /** A write outside of a transaction has succeeded, but the server has not committed it. */
+  onUncommittedWrite(): void
 }
 
 /** All sessions of an engine share one decoder, because a merge compares the decoders of its results. */
@@ -81,6 +90,7 @@ const TYPES = new Map<number, readonly [ValueType, Decode?]>([
 const [TINY, BIGINT, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 8, 16, 255, 63, 256 | 2048]
 const UNSIGNED_FLAG = 32
 const ZEROFILL_FLAG = 64
+const SERVER_STATUS_AUTOCOMMIT = 2
 /** An integer of this many digits is exact as a `number`. */
 const SAFE_DIGITS = 15
 /** The largest value of the server's timeouts, in seconds. */
@@ -95,15 +105,16 @@ from information_schema.columns where table_schema = database() and table_name =
 class MysqlSession extends Session {
   readonly #connection: Connection
   readonly #zone: Zone
-  readonly #onRelease: () => void
+  /** Undefined for a connection that a transaction manager has lent. */
+  readonly #pool: PoolListener | undefined
   /** A consumer has left a stream before its end. The holder of the session may go on, but it does not return to the pool. */
   #hasLeftStream = false
 
-  constructor(connection: Connection, label: string, zone: Zone, onRelease = (): void => {}) {
+  constructor(connection: Connection, label: string, zone: Zone, pool?: PoolListener) {
     super(mysql, label)
     this.#connection = connection
     this.#zone = zone
-    this.#onRelease = onRelease
+    this.#pool = pool
   }
 
   protected async run(statement: Statement): Promise<RawResult> {
@@ -116,7 +127,11 @@ class MysqlSession extends Session {
       const convert = converterOf(fields as Field[])
       return { columns: this.#columnsOf(fields as Field[], described), rows: result.map(convert) }
     }
-    const { insertId, affectedRows, changedRows } = result as Header
+
+    const { insertId, affectedRows, changedRows, serverStatus } = result as Header
+    const autocommits = (serverStatus & SERVER_STATUS_AUTOCOMMIT) !== 0
+    if (affectedRows > 0 && !autocommits && !this.isInTransaction) this.#pool?.onUncommittedWrite()
+
     const counts = { numAffectedRows: BigInt(affectedRows), numChangedRows: BigInt(changedRows) }
     return {
       columns: [],
@@ -220,7 +235,7 @@ class MysqlSession extends Session {
     if (this.#hasLeftStream) this.disconnect()
     if (this.isLost || this.isInTransaction || this.isOnReadOnlyServer) this.#connection.destroy()
     else this.#connection.release()
-    this.#onRelease()
+    this.#pool?.onRelease()
   }
 }
 
@@ -344,13 +359,14 @@ async function declaredKind(
 
 async function openDriverPool(
   url: string,
-  { size, connectTimeoutMs, lockTimeoutMs, onSocket, sockets }: PoolOptions,
+  { size, connectTimeoutMs, lockTimeoutMs, keepsAutocommit, onSocket, sockets }: PoolOptions,
   zone: Zone,
 ) {
   const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
 
+  const settings = [`time_zone = '${zone.text}'`]
   // On a server with `autocommit = 0`, a single write would never commit, and reads would keep their first snapshot.
-  const settings = ['autocommit = 1', `time_zone = '${zone.text}'`]
+  if (!keepsAutocommit) settings.push('autocommit = 1')
   if (lockTimeoutMs !== undefined)
     for (const name of ['innodb_lock_wait_timeout', 'lock_wait_timeout'])
       settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)
@@ -380,6 +396,19 @@ function renewalOf(pool: EventEmitter): { renew(): void; isOutdated(connection: 
   }
 }
 
+/** Returns a function that warns at its first call. */
+function autocommitWarning(label: string): () => void {
+  let hasWarned = false
+  return () => {
+    if (hasWarned) return
+    hasWarned = true
+    warn(
+      `a session of ${label} has autocommit = 0, so a write outside of db.transaction() is lost unless a commit follows on the same connection; use db.transaction(), or turn on autocommit on the server`,
+      { type: 'FenbuAutocommit' },
+    )
+  }
+}
+
 export const UTC: UtcOffset = { text: '+00:00', ms: 0 }
 export const mysql: BaseEngine = mysqlAt(UTC)
 
@@ -396,6 +425,10 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
       // The pool of mysql2 lets a caller wait for a free connection without limit.
       const slots = new Semaphore(nodeTimers, options.size)
       const renewal = renewalOf(pool.pool as unknown as EventEmitter)
+      const listener = {
+        onRelease: () => slots.release(),
+        onUncommittedWrite: autocommitWarning(options.label),
+      }
       return {
         renew: renewal.renew,
         async acquire() {
@@ -405,7 +438,7 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
             for (;;) {
               const connection = (await pool.getConnection()) as unknown as Connection
               if (renewal.isOutdated(connection)) connection.destroy()
-              else return new MysqlSession(connection, options.label, zone, () => slots.release())
+              else return new MysqlSession(connection, options.label, zone, listener)
             }
           } catch (error) {
             slots.release()

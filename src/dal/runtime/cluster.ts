@@ -1,7 +1,7 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
 import type { DatabaseHandle, Transactions } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
-import type { BaseEngine, Engine } from '../engines/engine.ts'
+import type { BaseEngine, Engine, PoolOptions } from '../engines/engine.ts'
 import type { Decode } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -47,23 +47,23 @@ export class Cluster<Kind extends BaseEngine = Engine> {
   readonly lockTimeoutMs: number | undefined
   readonly isBestEffort: boolean
   readonly #sharding: Sharding | undefined
-  /** Number of Kysely instances that have begun to use the dialect and are not destroyed. */
   /** Number of connections that Kysely holds for the application's statements and transactions. */
   connectionsInUse = 0
+  /** Number of Kysely instances that have begun to use the dialect and are not destroyed. */
   #drivers = 0
   #isDestroyed = false
   /** A transaction manager that has the Kysely instance among its databases. */
   #attached: Transactions | undefined
 
-  constructor(options: ResolvedOptions<Kind>, sharding?: Sharding) {
-    const { engine, poolSize: size, connectTimeoutMs, lockTimeoutMs } = options
+  constructor(options: ResolvedOptions<Kind> & Pick<PoolOptions, 'keepsAutocommit'>, sharding?: Sharding) {
+    const { engine, poolSize: size, connectTimeoutMs, lockTimeoutMs, keepsAutocommit = false } = options
     this.engine = engine
     this.columns = options.columns
     this.lockTimeoutMs = lockTimeoutMs
     this.isBestEffort = sharding?.isBestEffort ?? false
     this.#sharding = sharding
 
-    const poolOptions = { size, connectTimeoutMs, lockTimeoutMs }
+    const poolOptions = { size, connectTimeoutMs, lockTimeoutMs, keepsAutocommit }
     const checkOpen = (): void => {
       if (this.#isDestroyed)
         throw dalError(
