@@ -15,8 +15,8 @@ const firstOption = args.findIndex((arg) => arg.startsWith('-'))
 const [names, options] = firstOption < 0 ? [args, []] : [args.slice(0, firstOption), args.slice(firstOption)]
 const files = selectOrExit()
 
-// Integration tests spend much of their time waiting for leases, elections and engines, so one more file than cores runs at once.
-if (level === 'integration') process.env.VITEST_MAX_WORKERS ??= String(availableParallelism() + 1)
+// Integration tests spend much of their time waiting for leases, elections and engines, so two more files than cores run at once.
+if (level === 'integration') process.env.VITEST_MAX_WORKERS ??= String(availableParallelism() + 2)
 const passed = runTests(level, files, { options, isBrief: level === 'unit' })
 if (level === 'unit')
   console.log('Tests that need an engine or take long: npm run test:integration, npm run test:deep')

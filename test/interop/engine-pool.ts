@@ -22,7 +22,7 @@ const POSTGRES_SETTINGS = [
 const STARTERS = {
   consul: () => startRealConsul(),
   etcd: () => startRealEtcd(),
-  mariadb: (build: EngineBuild) => startRealMariaDb(build),
+  mariadb: (build: EngineBuild) => startRealMariaDb(build, ['--max-connections=300']),
   postgres: () => startRealPostgres(POSTGRES_SETTINGS),
   rabbitmq: (build: EngineBuild) => startRealRabbitMq(true, build),
   redis: (build: EngineBuild) => startRealRedis(['--databases', '10000'], build),
