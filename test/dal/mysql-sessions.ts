@@ -15,26 +15,23 @@ export function mysqlSessions(engine) {
     const tables = { orders: { key: 'user_id' }, tickets: { source: 'ds1' } }
 
     describe('on a server with autocommit = 0', () => {
-      const shared = {}
       const add = (db, user_id) => db.insertInto('orders').values({ user_id }).execute()
       const create = (db) => db.schema.createTable('orders').addColumn('user_id', 'integer').execute()
       const stored = async (db) =>
         (await db.selectFrom('orders').selectAll().execute()).map((row) => row.user_id)
 
       beforeAll(async () => {
-        shared.admin = made.plain(await made.url())
-        await sql`set global autocommit = 0`.execute(shared.admin)
-        return () => sql`set global autocommit = 1`.execute(shared.admin)
+        const admin = made.plain(await made.url())
+        await sql`set global autocommit = 0`.execute(admin)
+        return () => sql`set global autocommit = 1`.execute(admin)
       })
 
-      it('dialect() leaves commit and rollback to the program, and warns once', async () => {
-        const warnings = warningsOf('FenbuAutocommit')
+      it('dialect() leaves commit and rollback to the program, and warns once of a write without either', async () => {
+        const warnings = warningsOf('FenbuUncommittedWrite')
         const url = await made.url()
         const db = made.plain(url)
         await create(db)
         await db.transaction().execute((tx) => add(tx, 1))
-        expect(warnings()).toEqual([])
-
         await db.connection().execute(async (connection) => {
           await add(connection, 2)
           await sql`rollback`.execute(connection)
@@ -42,11 +39,15 @@ export function mysqlSessions(engine) {
           await sql`commit`.execute(connection)
         })
         expect(await stored(made.plain(url))).toEqual([1, 3])
+        expect(warnings()).toEqual([])
+
+        await add(db, 4)
+        await add(db, 5)
         expect(warnings()).toEqual([expect.stringContaining('has autocommit = 0')])
       })
 
       it('sharded() commits a write outside of a transaction', async () => {
-        const warnings = warningsOf('FenbuAutocommit')
+        const warnings = warningsOf('FenbuUncommittedWrite')
         const options = { sources: await made.sources(), tables: { orders: tables.orders } }
         const db = made.sharded(options)
         await create(db)

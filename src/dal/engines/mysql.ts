@@ -51,13 +51,6 @@ interface Header {
   readonly serverStatus: number
 }
 
-/** What a session tells the pool that it came from. */
-interface PoolListener {
-  onRelease(): void
-  /** A write outside of a transaction has succeeded, but the server has not committed it. */
-  onUncommittedWrite(): void
-}
-
 /** All sessions of an engine share one decoder, because a merge compares the decoders of its results. */
 interface Zone extends UtcOffset {
   readonly decode: Decode
@@ -90,7 +83,8 @@ const TYPES = new Map<number, readonly [ValueType, Decode?]>([
 const [TINY, BIGINT, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 8, 16, 255, 63, 256 | 2048]
 const UNSIGNED_FLAG = 32
 const ZEROFILL_FLAG = 64
-const SERVER_STATUS_AUTOCOMMIT = 2
+/** MySQL's flag for autocommit is of no use: a new session has it also if the server's default is 0. */
+const SERVER_STATUS_IN_TRANS = 1
 /** An integer of this many digits is exact as a `number`. */
 const SAFE_DIGITS = 15
 /** The largest value of the server's timeouts, in seconds. */
@@ -105,16 +99,17 @@ from information_schema.columns where table_schema = database() and table_name =
 class MysqlSession extends Session {
   readonly #connection: Connection
   readonly #zone: Zone
-  /** Undefined for a connection that a transaction manager has lent. */
-  readonly #pool: PoolListener | undefined
+  readonly #onRelease: (hasUncommittedWrite: boolean) => void
   /** A consumer has left a stream before its end. The holder of the session may go on, but it does not return to the pool. */
   #hasLeftStream = false
+  /** A write is part of an open transaction that fenbu has not begun. */
+  #hasUncommittedWrite = false
 
-  constructor(connection: Connection, label: string, zone: Zone, pool?: PoolListener) {
+  constructor(connection: Connection, label: string, zone: Zone, onRelease = (_: boolean): void => {}) {
     super(mysql, label)
     this.#connection = connection
     this.#zone = zone
-    this.#pool = pool
+    this.#onRelease = onRelease
   }
 
   protected async run(statement: Statement): Promise<RawResult> {
@@ -129,8 +124,8 @@ class MysqlSession extends Session {
     }
 
     const { insertId, affectedRows, changedRows, serverStatus } = result as Header
-    const autocommits = (serverStatus & SERVER_STATUS_AUTOCOMMIT) !== 0
-    if (affectedRows > 0 && !autocommits && !this.isInTransaction) this.#pool?.onUncommittedWrite()
+    if ((serverStatus & SERVER_STATUS_IN_TRANS) === 0) this.#hasUncommittedWrite = false
+    else if (affectedRows > 0 && !this.isInTransaction) this.#hasUncommittedWrite = true
 
     const counts = { numAffectedRows: BigInt(affectedRows), numChangedRows: BigInt(changedRows) }
     return {
@@ -235,7 +230,7 @@ class MysqlSession extends Session {
     if (this.#hasLeftStream) this.disconnect()
     if (this.isLost || this.isInTransaction || this.isOnReadOnlyServer) this.#connection.destroy()
     else this.#connection.release()
-    this.#pool?.onRelease()
+    this.#onRelease(this.#hasUncommittedWrite && !this.isLost)
   }
 }
 
@@ -396,17 +391,11 @@ function renewalOf(pool: EventEmitter): { renew(): void; isOutdated(connection: 
   }
 }
 
-/** Returns a function that warns at its first call. */
-function autocommitWarning(label: string): () => void {
-  let hasWarned = false
-  return () => {
-    if (hasWarned) return
-    hasWarned = true
-    warn(
-      `a session of ${label} has autocommit = 0, so a write outside of db.transaction() is lost unless a commit follows on the same connection; use db.transaction(), or turn on autocommit on the server`,
-      { type: 'FenbuAutocommit' },
-    )
-  }
+function warnOfUncommittedWrite(label: string): void {
+  warn(
+    `a connection to ${label} has returned to its pool with an uncommitted write, which can be lost: the server has autocommit = 0, or a raw begin has no commit; write in db.transaction()`,
+    { type: 'FenbuUncommittedWrite' },
+  )
 }
 
 export const UTC: UtcOffset = { text: '+00:00', ms: 0 }
@@ -425,10 +414,15 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
       // The pool of mysql2 lets a caller wait for a free connection without limit.
       const slots = new Semaphore(nodeTimers, options.size)
       const renewal = renewalOf(pool.pool as unknown as EventEmitter)
-      const listener = {
-        onRelease: () => slots.release(),
-        onUncommittedWrite: autocommitWarning(options.label),
+
+      let hasWarned = false
+      const onRelease = (hasUncommittedWrite: boolean): void => {
+        slots.release()
+        if (!hasUncommittedWrite || hasWarned) return
+        hasWarned = true
+        warnOfUncommittedWrite(options.label)
       }
+
       return {
         renew: renewal.renew,
         async acquire() {
@@ -438,7 +432,7 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
             for (;;) {
               const connection = (await pool.getConnection()) as unknown as Connection
               if (renewal.isOutdated(connection)) connection.destroy()
-              else return new MysqlSession(connection, options.label, zone, listener)
+              else return new MysqlSession(connection, options.label, zone, onRelease)
             }
           } catch (error) {
             slots.release()
