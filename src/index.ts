@@ -9,7 +9,6 @@ export {
   type ConnectTargets,
   connect,
   type HealthOptions,
-  type OpenedApp,
   type ShutdownOptions,
 } from './app/index.ts'
 export { FenbuError, isFenbuError, type Outcome } from './platform/base/index.ts'

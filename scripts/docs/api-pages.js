@@ -10,7 +10,7 @@ export async function apiPages(directory) {
   const out = mkdtempSync(join(tmpdir(), 'fenbu-api-'))
   try {
     const app = await Application.bootstrapWithPlugins(typedocOptions(out))
-    app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => keepPublicApi(project))
+    app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => nameModules(project))
     const project = await app.convert()
     if (!project) throw new Error('TypeDoc could not read the source')
     await app.generateOutputs(project)
@@ -66,27 +66,10 @@ function typedocOptions(out) {
   }
 }
 
-/** Names each module as users import it, and removes what is deprecated or exported only through a `deprecated.ts`. */
-function keepPublicApi(project) {
+/** Names each module as users import it. */
+function nameModules(project) {
   for (const module of project.getChildrenByKind(ReflectionKind.Module)) {
     const directory = module.name === 'index' ? 'src' : `src/${module.name}`
-    const deprecated = deprecatedNames(directory)
-    for (const child of [...(module.children ?? [])])
-      if (deprecated.has(child.name)) project.removeReflection(child)
     module.name = directory.replace('server/storage', 'storage').replace('src', 'fenbu')
   }
-  for (const reflection of Object.values(project.reflections))
-    if (project.reflections[reflection.id] && reflection.isDeprecated()) project.removeReflection(reflection)
-}
-
-function deprecatedNames(directory) {
-  if (!readdirSync(directory).includes('deprecated.ts')) return new Set()
-  const source = readFileSync(`${directory}/deprecated.ts`, 'utf8').replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*/g, '')
-  const declared = [...source.matchAll(/^export (?:const|type|function|class|interface) (\w+)/gm)].map(
-    ([, name]) => name,
-  )
-  const reExported = [...source.matchAll(/^export (?:type )?\{([^}]*)\}/gm)].flatMap(([, names]) =>
-    names.match(/\w+(?=\s*(,|$))/g),
-  )
-  return new Set([...declared, ...reExported])
 }

@@ -3,7 +3,7 @@ import type { LimitStore } from '../governance/index.ts'
 import type { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Lease, Locks } from '../lock/index.ts'
-import type { MqClient, OpenedMqClient } from '../mq/index.ts'
+import type { MqClient } from '../mq/index.ts'
 import type { AsyncClosable } from '../platform/base/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import type { Certificates, MetricSource, ProviderCertificates, RpcClient, RpcServer } from '../rpc/index.ts'
@@ -117,16 +117,6 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
    * finished, registrations, sessions and connections close. Until then, every client works. Idempotent.
    */
   close(options?: ShutdownOptions): Promise<void>
-}
-
-/** The result of `connect`. Its queues and consumers also reach their dead letters. */
-export interface OpenedApp<Exclusive extends Lease = FencedLease> extends App<Exclusive> {
-  /** Returns a point-to-point queue: one consumer handles each message. Throws `APP_NOT_CONNECTED` without a broker. */
-  readonly queue: OpenedMqClient['queue']
-  /** Returns a publish/subscribe topic: each subscriber gets a copy. Throws `APP_NOT_CONNECTED` without a broker. */
-  readonly topic: OpenedMqClient['topic']
-  /** The message client. Throws `APP_NOT_CONNECTED` if connect() was given no broker. It closes with the application. */
-  readonly mq: OpenedMqClient
 }
 
 /** The argument of `App.reloadTls`. */

@@ -7,7 +7,7 @@ import { causesOf, nodeTimers } from '../platform/host/index.ts'
 import { useLogger } from '../platform/telemetry/index.ts'
 import { REGISTRY_DEFAULTS, type Registry } from '../registry/index.ts'
 import { cacheTimeoutName } from '../registry/internal.ts'
-import type { App, OpenedApp } from './app.ts'
+import type { App } from './app.ts'
 import { closeAll } from './close-all.ts'
 import { ConnectedApp, type Engines } from './connected-app.ts'
 import { openDataSets } from './data-sets.ts'
@@ -50,14 +50,14 @@ import { whyUnreachable } from './why-unreachable.ts'
 export async function connect<const To extends string | URL | ConnectTargets | undefined = undefined>(
   to?: To,
   options: ConnectOptions = {},
-): Promise<OpenedApp<LockLeaseOf<To>>> {
+): Promise<App<LockLeaseOf<To>>> {
   const targets = resolveTargets(to === undefined ? targetsOfEnvironment(process.env) : to)
   const resolved = resolveConnectOptions(options)
   const opened: (() => Promise<void>)[] = []
   const embedded = new EmbeddedServers()
   try {
     // The result type omits the fencing token if the lock engine has none.
-    return (await open(targets, resolved, embedded, opened)) as App<Lease> as OpenedApp<LockLeaseOf<To>>
+    return (await open(targets, resolved, embedded, opened)) as App<Lease> as App<LockLeaseOf<To>>
   } catch (error) {
     // Report the original error, not those of the cleanup.
     const cleanup = closeAll(opened.toReversed())

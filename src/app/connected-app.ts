@@ -5,7 +5,7 @@ import type { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Locks } from '../lock/index.ts'
 import type { BrokerEngine } from '../mq/engine/index.ts'
-import type { OpenedMqClient, OpenedQueue, OpenedTopic, QueueOptions, TopicOptions } from '../mq/index.ts'
+import type { MqClient, Queue, QueueOptions, Topic, TopicOptions } from '../mq/index.ts'
 import { checkFunction, checkKnownOptions } from '../platform/base/index.ts'
 import { checkClientTls, checkServerTls, formatAddress } from '../platform/host/index.ts'
 import { METRIC_SOURCE, warn } from '../platform/telemetry/index.ts'
@@ -20,7 +20,7 @@ import {
 } from '../rpc/index.ts'
 import { runningCall, withCertificates } from '../rpc/internal.ts'
 import type { Transactions } from '../transaction/index.ts'
-import type { App, AppCertificates, OpenedApp } from './app.ts'
+import type { App, AppCertificates } from './app.ts'
 import { Closings, closeAll } from './close-all.ts'
 import { DrainTime, drainTimeOption, type ShutdownOptions } from './drain-time.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
@@ -72,14 +72,14 @@ export interface AppParts extends Engines {
 }
 
 /** Implements `App`: wires the modules' clients together, opens the RPC server on demand and orders the shutdown. */
-export class ConnectedApp implements OpenedApp {
+export class ConnectedApp implements App {
   readonly registry: OpenedRegistry
   readonly provide: RpcServer['provide']
   readonly service: RpcClient['service']
   readonly invoke: RpcClient['invoke']
   readonly broadcast: RpcClient['broadcast']
-  readonly queue: OpenedMqClient['queue']
-  readonly topic: OpenedMqClient['topic']
+  readonly queue: MqClient['queue']
+  readonly topic: MqClient['topic']
   readonly #addedMetrics = new Set<MetricSource>()
   readonly #parts: AppParts
   /** Scoped to the current RPC call: a handler's requests share its deadline and are cancelled with it. */
@@ -128,12 +128,12 @@ export class ConnectedApp implements OpenedApp {
     this.queue = <Body, Reply>(name: string, options?: QueueOptions<Body>) => {
       const declared =
         options === undefined && parts.transactions?.queues.find((queue) => queue.name === name)
-      return declared ? (declared as OpenedQueue<Body, Reply>) : this.mq.queue<Body, Reply>(name, options)
+      return declared ? (declared as Queue<Body, Reply>) : this.mq.queue<Body, Reply>(name, options)
     }
     this.topic = <Event>(name: string, options?: TopicOptions<Event>) => {
       const declared =
         options === undefined && parts.transactions?.topics.find((topic) => topic.name === name)
-      return declared ? (declared as OpenedTopic<Event>) : this.mq.topic(name, options)
+      return declared ? (declared as Topic<Event>) : this.mq.topic(name, options)
     }
   }
 
@@ -212,7 +212,7 @@ export class ConnectedApp implements OpenedApp {
     return transactions.run.bind(transactions)
   }
 
-  get mq(): OpenedMqClient {
+  get mq(): MqClient {
     const { mq } = this.#parts
     if (mq === undefined)
       throw appError(

@@ -1,4 +1,4 @@
-export type { App, AppCertificates, OpenedApp } from './app.ts'
+export type { App, AppCertificates } from './app.ts'
 export { connect } from './connect.ts'
 export type { ShutdownOptions } from './drain-time.ts'
 export { APP_ERRORS, type AppErrorCode, appError } from './errors.ts'

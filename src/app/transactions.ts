@@ -1,4 +1,4 @@
-import type { OpenedMqClient, OpenedQueue, OpenedTopic, QueueOptions, TopicOptions } from '../mq/index.ts'
+import type { MqClient, Queue, QueueOptions, Topic, TopicOptions } from '../mq/index.ts'
 import { invalidOption } from '../platform/base/index.ts'
 import type { OutboxDestination, Transactions, TransactionsOptions } from '../transaction/index.ts'
 import { appError } from './errors.ts'
@@ -23,21 +23,21 @@ type NamedDestination =
 export interface AppTransactions {
   readonly client: Transactions
   /** The topics of `mq`. */
-  readonly topics: readonly OpenedTopic<unknown>[]
+  readonly topics: readonly Topic<unknown>[]
   /** The queues of `mq`. */
-  readonly queues: readonly OpenedQueue<unknown>[]
+  readonly queues: readonly Queue<unknown>[]
 }
 
 /** Imports the transaction module lazily, since most applications do not use it. */
 export async function openTransactions(
   { topics: wanted = [], ...options }: AppTransactionsOptions,
-  mq: OpenedMqClient | undefined,
+  mq: MqClient | undefined,
 ): Promise<AppTransactions> {
   if (!Array.isArray(wanted))
     throw invalidOption('connect', 'transactions.topics', wanted, 'a list of names or topics')
 
-  const topics: OpenedTopic<unknown>[] = []
-  const queues: OpenedQueue<unknown>[] = []
+  const topics: Topic<unknown>[] = []
+  const queues: Queue<unknown>[] = []
   for (const entry of wanted.filter((each): each is NamedDestination => !isHandle(each))) {
     if (mq === undefined)
       throw appError(

@@ -1,5 +1,4 @@
 export { isFenbuError } from '../platform/base/index.ts'
-export * from './deprecated.ts'
 export {
   type Acl,
   acl,

@@ -53,7 +53,6 @@ export {
   type SheddingOptions,
   type UnhealthyReason,
 } from './core/index.ts'
-export * from './deprecated.ts'
 export { type Guard, govern } from './guard/guard.ts'
 export type { GuardEvent, GuardStatus } from './guard/guard-events.ts'
 export type { FallbackOptions, GuardOptions, MockOptions } from './guard/guard-options.ts'

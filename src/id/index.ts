@@ -13,7 +13,6 @@ export {
   splitObjectId,
   splitUuid,
 } from './core/index.ts'
-export * from './deprecated.ts'
 export type { FixedWorkerOptions } from './fixed-worker.ts'
 export type { Ids, IdsStatus, NamedIdsStatus, ReadyIds, TakeOptions } from './ids.ts'
 export { type InspectedId, inspectId } from './inspect.ts'

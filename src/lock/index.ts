@@ -7,7 +7,6 @@ export {
   type LockErrorCode,
   type SharedCounter,
 } from './core/index.ts'
-export * from './deprecated.ts'
 export { MemoryFence } from './fence/memory-fence.ts'
 export { callFence, FENCE_METADATA, fenceMetadata } from './fence/rpc-fence.ts'
 export { type ExecuteSql, type SqlDialect, SqlFence, type SqlFenceOptions } from './fence/sql-fence.ts'

@@ -50,8 +50,8 @@ import type { MqClientWorld } from './world.ts'
 
 const ON_DEAD = new UserHook('onDead', 'FenbuDeadLetter')
 
-/** A running consumer. */
-export interface Consumer {
+/** A running consumer. Its dead letters can be reached until the client closes. */
+export interface Consumer<Body = unknown> extends DeadLetterMethods<Body> {
   readonly queue: string
   /**
    * Starts no more handlers, and leaves the messages to other consumers. Running handlers and batches continue, so a handler
@@ -73,8 +73,8 @@ export interface Consumer {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** The result of `consume` and `subscribe`. Its dead letters can be reached until the client closes. */
-export interface OpenedConsumer<Body = unknown> extends Consumer, DeadLetterMethods<Body> {}
+/** A consumer as the core starts it. Its queue or topic adds the methods for dead letters. */
+export type CoreConsumer = Omit<Consumer, keyof DeadLetterMethods<unknown>>
 
 /** A request by a queue or topic handle to start a consumer. */
 export interface ConsumerSetup {
@@ -231,7 +231,7 @@ export class ClientCore {
   }
 
   /** Resolves once the broker has accepted the consumer. */
-  async consume(setup: ConsumerSetup, options: ConsumeOptions = {}): Promise<Consumer> {
+  async consume(setup: ConsumerSetup, options: ConsumeOptions = {}): Promise<CoreConsumer> {
     const where = `queue ${JSON.stringify(setup.queue)}`
     const timeoutMs = this.timeoutMs(where, options)
     const retryDelaysMs = resolveRetryDelays(where, options)
@@ -304,7 +304,7 @@ export class ClientCore {
     consumer: BaseConsumer,
     kind: ConsumerKind,
     given: { concurrency: number; prefetch: number | undefined },
-  ): Consumer {
+  ): CoreConsumer {
     const batcher = this.#batchers.get(consumer)
     const close = (): Promise<void> => this.#end(consumer)
     const setPaused = (isPaused: boolean): Promise<void> => {

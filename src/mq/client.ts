@@ -1,8 +1,8 @@
 import type { AsyncClosable } from '../platform/base/index.ts'
 import type { Channel, ChannelHandlers } from './connection/channel.ts'
 import type { ConnectionState } from './connection/recovering-connection.ts'
-import type { OpenedQueue, Queue, QueueOptions } from './queue.ts'
-import type { OpenedTopic, Topic, TopicOptions } from './topic.ts'
+import type { Queue, QueueOptions } from './queue.ts'
+import type { Topic, TopicOptions } from './topic.ts'
 import type { Definitions, DefinitionsOptions } from './topology/definitions.ts'
 
 export interface WaitOptions {
@@ -100,12 +100,4 @@ export interface MqClient extends AsyncClosable {
   finishHandlers(): Promise<void>
   /** Waits for running handlers and then for outstanding confirms, and closes the connections. Idempotent. */
   close(): Promise<void>
-}
-
-/** The result of `connect`. Its queues and consumers also reach their dead letters. */
-export interface OpenedMqClient extends MqClient {
-  /** Returns a typed handle of a point-to-point queue. Does no I/O. Throws `OPTION_…`. */
-  queue<Body, Reply = unknown>(name: string, options?: QueueOptions<Body>): OpenedQueue<Body, Reply>
-  /** Returns a typed handle of a publish/subscribe topic. Does no I/O. Throws `OPTION_…`. */
-  topic<Event>(name: string, options?: TopicOptions<Event>): OpenedTopic<Event>
 }

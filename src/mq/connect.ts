@@ -7,15 +7,15 @@ import {
   urlOption,
 } from '../platform/base/index.ts'
 import { UserHook } from '../platform/telemetry/index.ts'
-import type { MqClientStatus, OpenedMqClient, WaitOptions } from './client.ts'
+import type { MqClient, MqClientStatus, WaitOptions } from './client.ts'
 import { ClientCore } from './client-core.ts'
 import type { Channel, ChannelHandlers } from './connection/channel.ts'
 import { type MqUrl, parseMqUrl } from './connection/url.ts'
 import { mqClientError } from './errors.ts'
 import { type MqClientOptions, resolveMqClientOptions } from './options.ts'
 import { Requests } from './publishing/requests.ts'
-import { type OpenedQueue, QueueHandle, type QueueOptions } from './queue.ts'
-import { type OpenedTopic, TopicHandle, type TopicOptions } from './topic.ts'
+import { type Queue, QueueHandle, type QueueOptions } from './queue.ts'
+import { type Topic, TopicHandle, type TopicOptions } from './topic.ts'
 import { type Definitions, type DefinitionsOptions, definitionsOf } from './topology/definitions.ts'
 import { type MqClientWorld, nodeMqClientWorld } from './world.ts'
 
@@ -34,12 +34,12 @@ const CHANNEL_HANDLER = new UserHook('a handler of a channel')
  * await mq.close()
  * ```
  */
-export function connect(url: string | URL, options: MqClientOptions = {}): OpenedMqClient {
+export function connect(url: string | URL, options: MqClientOptions = {}): MqClient {
   return connectIn(nodeMqClientWorld, urlOption('mq', url), options)
 }
 
 /** `connect` with an injected clock, timers and network, for simulations. */
-export function connectIn(world: MqClientWorld, url: string, options: MqClientOptions = {}): OpenedMqClient {
+export function connectIn(world: MqClientWorld, url: string, options: MqClientOptions = {}): MqClient {
   const parsed = parseMqUrl(url)
   const resolved = resolveMqClientOptions(options, parsed.parameters)
   if (resolved.tls && /^amqp:/i.test(url))
@@ -71,7 +71,7 @@ function detached(handlers: ChannelHandlers, isAbandoned: () => boolean): Channe
 }
 
 /** The public facade of a `ClientCore`. */
-class Client implements OpenedMqClient {
+class Client implements MqClient {
   readonly #url: MqUrl
   readonly #core: ClientCore
   readonly #requests: Requests
@@ -107,11 +107,11 @@ class Client implements OpenedMqClient {
     }
   }
 
-  queue<Body, Reply = unknown>(name: string, options: QueueOptions<Body> = {}): OpenedQueue<Body, Reply> {
+  queue<Body, Reply = unknown>(name: string, options: QueueOptions<Body> = {}): Queue<Body, Reply> {
     return new QueueHandle<Body, Reply>(this.#core, this.#requests, name, options)
   }
 
-  topic<Event>(name: string, options: TopicOptions<Event> = {}): OpenedTopic<Event> {
+  topic<Event>(name: string, options: TopicOptions<Event> = {}): Topic<Event> {
     return new TopicHandle(this.#core, name, options)
   }
 

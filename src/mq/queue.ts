@@ -1,6 +1,6 @@
 import { booleanOption, checkKnownOptions, invalidOption, isFenbuError } from '../platform/base/index.ts'
 import type { FieldValue } from '../protocols/amqp/index.ts'
-import type { ClientCore, Consumer, OpenedConsumer } from './client-core.ts'
+import type { ClientCore, Consumer } from './client-core.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './consuming/batcher.ts'
 import { checkedHandler } from './consuming/checked-handler.ts'
 import type { Delivery, MessageContext } from './consuming/delivery.ts'
@@ -59,7 +59,7 @@ export interface QueueOptions<Body = unknown> extends MessageOptions<Body>, Layo
 }
 
 /** A point-to-point queue: one consumer handles each message, and messages wait while there is no consumer. */
-export interface Queue<Body, Reply = unknown> {
+export interface Queue<Body, Reply = unknown> extends DeadLetterMethods<Body> {
   readonly name: string
   /**
    * Resolves when the broker has confirmed the message, which is then on disk. Rejects with `MQ_UNCONFIRMED`,
@@ -73,17 +73,9 @@ export interface Queue<Body, Reply = unknown> {
    */
   request(body: Body, options?: SendOptions): Promise<Reply>
   /** Starts a consumer, which then recovers by itself. Rejects with the broker's refusal or `MQ_UNREACHABLE`. */
-  consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<Consumer>
+  consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<Consumer<Body>>
   /** As `consume`, with several messages for each call of the handler. In an ordered queue they have different keys. */
-  consumeBatches(handler: BatchHandler<Body>, options?: BatchOptions): Promise<Consumer>
-}
-
-/** The result of `queue`. It and its consumers also reach their dead letters. */
-export interface OpenedQueue<Body, Reply = unknown> extends Queue<Body, Reply>, DeadLetterMethods<Body> {
-  /** Starts a consumer, which then recovers by itself. Rejects with the broker's refusal or `MQ_UNREACHABLE`. */
-  consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<OpenedConsumer<Body>>
-  /** As `consume`, with several messages for each call of the handler. In an ordered queue they have different keys. */
-  consumeBatches(handler: BatchHandler<Body>, options?: BatchOptions): Promise<OpenedConsumer<Body>>
+  consumeBatches(handler: BatchHandler<Body>, options?: BatchOptions): Promise<Consumer<Body>>
 }
 
 /** Length of the longest suffix of a derived queue name: `.retry.2147483647`. */
@@ -91,7 +83,7 @@ const SUFFIX_BYTES_MAX = 17
 const WHEN_FULL: readonly WhenFull[] = ['refuse', 'dead-letter', 'drop-oldest']
 
 /** Implements `Queue` on the default exchange, with the name of the queue or partition as the routing key. */
-export class QueueHandle<Body, Reply> implements OpenedQueue<Body, Reply> {
+export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
   readonly name: string
   readonly #core: ClientCore
   readonly #requests: Requests
@@ -168,17 +160,11 @@ export class QueueHandle<Body, Reply> implements OpenedQueue<Body, Reply> {
     return (await this.#requests.request(this.#target, this.#format, body, options)) as Reply
   }
 
-  async consume(
-    handler: MessageHandler<Body, Reply>,
-    options?: ConsumeOptions,
-  ): Promise<OpenedConsumer<Body>> {
+  async consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<Consumer<Body>> {
     return await this.#consume(checkedHandler(this.#target.name, handler), options)
   }
 
-  async consumeBatches(
-    handler: BatchHandler<Body>,
-    options: BatchOptions = {},
-  ): Promise<OpenedConsumer<Body>> {
+  async consumeBatches(handler: BatchHandler<Body>, options: BatchOptions = {}): Promise<Consumer<Body>> {
     const batcher = new Batcher(
       this.#target.name,
       checkedHandler(this.#target.name, handler),
@@ -217,7 +203,7 @@ export class QueueHandle<Body, Reply> implements OpenedQueue<Body, Reply> {
     handler: DeliveryHandler<Body>,
     options?: ConsumeOptions,
     batcher?: Batcher<Body>,
-  ): Promise<OpenedConsumer<Body>> {
+  ): Promise<Consumer<Body>> {
     const consumer = await this.#core.consume(
       {
         queue: this.name,

@@ -1,6 +1,6 @@
 import { withTimeout } from '../platform/base/index.ts'
 import type { MessageProperties } from '../protocols/amqp/index.ts'
-import type { ClientCore, Consumer, ConsumerSetup } from './client-core.ts'
+import type { ClientCore, ConsumerSetup, CoreConsumer } from './client-core.ts'
 import type { Delivery } from './consuming/delivery.ts'
 import { start } from './messages/message-format.ts'
 import type { ConsumeOptions } from './messages/message-options.ts'
@@ -33,7 +33,7 @@ export class RawQueue {
   }
 
   /** As `Queue.consume`, but it neither decodes nor replies. */
-  consume(handlers: RawHandlers, options: ConsumeOptions): Promise<Consumer> {
+  consume(handlers: RawHandlers, options: ConsumeOptions): Promise<CoreConsumer> {
     const handle: ConsumerSetup['handle'] = (delivery, limit) => {
       const timeLimit: TimeLimit = (work) =>
         limit((_body, { signal }) => work(signal))(undefined, delivery.context, delivery)

@@ -6,7 +6,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import type { ClientCore, Consumer, OpenedConsumer } from './client-core.ts'
+import type { ClientCore, Consumer } from './client-core.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './consuming/batcher.ts'
 import { checkedHandler } from './consuming/checked-handler.ts'
 import { type DeliveryHandler, MessageFormat } from './messages/message-format.ts'
@@ -84,29 +84,17 @@ export interface Topic<Event> {
    * while it has no consumer. Processes that use the same name share its messages. Rejects as `Queue.consume` does, and with
    * `MQ_SUBSCRIPTION_CONFLICT` if this client has another handler on that queue, for another exchange, say.
    */
-  subscribe(subscriber: string, handler: MessageHandler<Event>, options?: SubscribeOptions): Promise<Consumer>
-  /** As `subscribe`, with several events for each call of the handler. */
-  subscribeBatches(
-    subscriber: string,
-    handler: BatchHandler<Event>,
-    options?: SubscribeOptions & BatchOptions,
-  ): Promise<Consumer>
-}
-
-/** The result of `topic`. Its consumers also reach the dead letters of their subscriptions. */
-export interface OpenedTopic<Event> extends Topic<Event> {
-  /** See `Topic.subscribe`. */
   subscribe(
     subscriber: string,
     handler: MessageHandler<Event>,
     options?: SubscribeOptions,
-  ): Promise<OpenedConsumer<Event>>
+  ): Promise<Consumer<Event>>
   /** As `subscribe`, with several events for each call of the handler. */
   subscribeBatches(
     subscriber: string,
     handler: BatchHandler<Event>,
     options?: SubscribeOptions & BatchOptions,
-  ): Promise<OpenedConsumer<Event>>
+  ): Promise<Consumer<Event>>
 }
 
 /** Bytes reserved for `:` and for the suffix of a derived queue name. */
@@ -114,7 +102,7 @@ const SUFFIX_BYTES_MAX = 18
 const WHEN_FULL: readonly WhenFull[] = ['dead-letter', 'drop-oldest']
 
 /** Implements `Topic` on an exchange, with one bound queue per subscriber. */
-export class TopicHandle<Event> implements OpenedTopic<Event> {
+export class TopicHandle<Event> implements Topic<Event> {
   readonly name: string
   readonly ordered: boolean
   /** Undefined if the application has not chosen. */
@@ -205,7 +193,7 @@ export class TopicHandle<Event> implements OpenedTopic<Event> {
     subscriber: string,
     handler: MessageHandler<Event>,
     options: SubscribeOptions = {},
-  ): Promise<OpenedConsumer<Event>> {
+  ): Promise<Consumer<Event>> {
     return await this.#subscribe(subscriber, handler, checkedHandler(this.#where, handler), options)
   }
 
@@ -213,7 +201,7 @@ export class TopicHandle<Event> implements OpenedTopic<Event> {
     subscriber: string,
     handler: BatchHandler<Event>,
     options: SubscribeOptions & BatchOptions = {},
-  ): Promise<OpenedConsumer<Event>> {
+  ): Promise<Consumer<Event>> {
     const batcher = new Batcher(this.#where, checkedHandler(this.#where, handler), options, this.#core.world)
     return await this.#subscribe(subscriber, handler, batcher.handle, batcher.consumeOptions, batcher)
   }
@@ -224,7 +212,7 @@ export class TopicHandle<Event> implements OpenedTopic<Event> {
     handler: DeliveryHandler<Event>,
     given: SubscribeOptions,
     batcher?: Batcher<Event>,
-  ): Promise<OpenedConsumer<Event>> {
+  ): Promise<Consumer<Event>> {
     const where = this.#where
     checkOptions(where, given)
     const {

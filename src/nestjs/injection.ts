@@ -100,7 +100,7 @@ export function InjectInbox(): Injection {
   return Inject(FENBU_INBOX)
 }
 
-/** Injects `OpenedWorkflows` in any module, if the root module has the option `workflows`. */
+/** Injects `Workflows` in any module, if the root module has the option `workflows`. */
 export function InjectWorkflows(): Injection {
   return Inject(FENBU_WORKFLOWS)
 }

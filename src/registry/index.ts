@@ -1,6 +1,5 @@
 export { isFenbuError } from '../platform/base/index.ts'
 export { defaultCacheFolder } from './cache-file.ts'
-export * from './deprecated.ts'
 export { REGISTRY_ERRORS, type RegistryErrorCode } from './errors.ts'
 export { openRegistry } from './open-registry.ts'
 export { REGISTRY_DEFAULTS, type RegistryOptions } from './options.ts'

@@ -76,7 +76,6 @@ export {
   type ServiceOf,
   type StandardSchema,
 } from './core/index.ts'
-export * from './deprecated.ts'
 export type { CorsOptions, HttpOptions } from './http/index.ts'
 export type { ConnectInProcess, LocalServer } from './in-process.ts'
 export type { CallResult, Interceptor } from './interceptor-chain.ts'

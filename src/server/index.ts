@@ -11,7 +11,6 @@ export type {
 export type { ClusterOptions, ConsensusName } from './cluster-options.ts'
 export type { ConnectionLimits } from './connection-limits.ts'
 export type { CoordinationServerOptions } from './coordination/index.ts'
-export * from './deprecated.ts'
 export { type EmbeddedServer, startEmbedded } from './embedded-server.ts'
 export { SERVER_ERRORS, type ServerErrorCode } from './errors.ts'
 export type { FenbuServer, ServerCertificates } from './fenbu-server.ts'

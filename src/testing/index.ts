@@ -4,7 +4,6 @@ export { FaultProxy } from './fault-proxy.ts'
 export { type MockMethods, mockService } from './mock-service.ts'
 export {
   type Faults,
-  type OpenedTestServer,
   type SettleOptions,
   startServer,
   type TestFeature,

@@ -83,17 +83,13 @@ export interface TestServer {
    * all data, and loads the users, virtual hosts and definitions again. Rejects for a server with a `data` folder.
    */
   reset(): Promise<void>
-  close(): Promise<void>
-  [Symbol.asyncDispose](): Promise<void>
-}
-
-/** The result of `startServer`. */
-export interface OpenedTestServer extends TestServer {
   /**
    * Resolves when no queue with a consumer has a message that is due or unacknowledged, and this process's clients have no
    * unconfirmed message. Rejects with `SERVER_NOT_SETTLED`, which names the queues that are still busy.
    */
   settle(options?: SettleOptions): Promise<void>
+  close(): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 /** Options of `settle`. */
@@ -123,7 +119,7 @@ const PORTS = ['port', 'amqpPort', 'zookeeperPort', 'managementPort'] as const
  * await server.faults.dropConnections()
  * ```
  */
-export async function startServer(options: TestServerOptions = {}): Promise<OpenedTestServer> {
+export async function startServer(options: TestServerOptions = {}): Promise<TestServer> {
   const where = 'startServer'
   checkKnownOptions(where, options, [
     'only',
@@ -207,7 +203,7 @@ interface Parts {
   readonly zookeeperPort: number
 }
 
-class ServerBehindFaults implements OpenedTestServer {
+class ServerBehindFaults implements TestServer {
   readonly url: string
   readonly zookeeperUrl: string
   readonly amqpUrl: string

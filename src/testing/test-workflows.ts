@@ -1,4 +1,4 @@
-import type { OpenedWorkflows, Workflows, WorkflowsOptions } from '../workflow/index.ts'
+import type { Workflows, WorkflowsOptions } from '../workflow/index.ts'
 
 /** Workflows whose clock a test can move forward. */
 export interface TestWorkflows<Client = unknown> extends Workflows<Client> {
@@ -17,7 +17,7 @@ export interface TestWorkflows<Client = unknown> extends Workflows<Client> {
 export async function testWorkflows<Client extends object>(
   client: Client,
   options: WorkflowsOptions = {},
-): Promise<OpenedWorkflows<Client> & TestWorkflows<Client>> {
+): Promise<TestWorkflows<Client>> {
   const { openSkippingTime } = await import('../workflow/internal.ts')
   return openSkippingTime(client, options, true)
 }

@@ -13,7 +13,6 @@ import {
   resolveTransactionsOptions,
   type TransactionsOptions,
 } from './options.ts'
-import type { OutboxDestination } from './outbox/queue-topic.ts'
 import { isPostgres, resourceManagersOf } from './resource/databases.ts'
 import { withCheckedPrepare } from './resource/mysql/checked-prepare.ts'
 import { checkCanPrepare, preparedIn } from './resource/operations.ts'
@@ -48,7 +47,7 @@ const POLL_MS = 20
  * another database under one of the names, with `TX_LOG_COPIED` if the log is a copy of one that may be in use, with
  * `OPTION_INVALID` if the log in use is in another schema, and with `ENGINE_…` if the log is unreachable.
  */
-export async function connect(options: TransactionsOptions<OutboxDestination>): Promise<Transactions> {
+export async function connect(options: TransactionsOptions): Promise<Transactions> {
   const resolved = resolveTransactionsOptions(await withMembers(options))
   const { createTables, schema } = resolved
   const databases = new Map(await resourceManagersOf(resolved.databases, createTables, schema))

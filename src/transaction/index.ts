@@ -15,16 +15,9 @@ export {
   rollBackUnknown,
   type StepInput,
 } from './coordinator/in-doubt.ts'
-export * from './deprecated.ts'
 export { TxAborted, TxOutcomeUnknown } from './errors.ts'
 export { type Inbox, type InboxDelivery, type InboxOptions, openInbox } from './local/inbox.ts'
-export {
-  type OpenedOutbox,
-  type Outbox,
-  type OutboxEvent,
-  type OutboxOptions,
-  openOutbox,
-} from './local/outbox.ts'
+export { type Outbox, type OutboxEvent, type OutboxOptions, openOutbox } from './local/outbox.ts'
 export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'
 export type { EventTopic } from './outbox/event-topic.ts'
 export { kafkaBatchProducer } from './outbox/kafka/batch-producer.ts'
@@ -47,7 +40,7 @@ export type {
 } from './resource/handle.ts'
 export type { HeldLocks } from './resource/resource-manager.ts'
 export { openSqlite, type SqliteClient, type SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
-export type { OpenedTransaction, Transaction } from './run/transaction.ts'
+export type { Transaction } from './run/transaction.ts'
 export { currentStep } from './saga/running-step.ts'
 export type { IdempotentContext, Step, StepCall, StepFunctions } from './saga/step.ts'
 export { stepHandler } from './saga/step-handler.ts'

@@ -17,8 +17,8 @@ import { RELAY_OPTIONS, resolveRelayOptions } from './outbox/relay-options.ts'
 import type { DatabaseHandle, MysqlClient } from './resource/handle.ts'
 import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
 
-/** Options of `connect`. Times are in milliseconds. With queues in `topics`, name the type as `TransactionsOptions<OutboxDestination>`. */
-export interface TransactionsOptions<Destination extends OutboxDestination = EventTopic> {
+/** Options of `connect`. Times are in milliseconds. */
+export interface TransactionsOptions {
   /**
    * The decision log. All processes that share databases must use the same one.
    *
@@ -46,7 +46,7 @@ export interface TransactionsOptions<Destination extends OutboxDestination = Eve
    */
   readonly lastAgent?: string | undefined
   /** Topics and queues that `tx.publish` accepts. This process also publishes their events for dead processes. */
-  readonly topics?: readonly Destination[]
+  readonly topics?: readonly OutboxDestination[]
   /**
    * Largest message body that `publish` accepts, in bytes. Default 16,777,216, as in fenbu's broker and RabbitMQ 4. Above the
    * broker's limit, an event is committed and cannot be published.
@@ -139,9 +139,7 @@ const KEY = /^[^\p{Cc}\p{Cs}]{1,200}$/u
 const BATCH_SIZE = 100
 const DAY_MS = 24 * 3_600_000
 
-export function resolveTransactionsOptions(
-  options: TransactionsOptions<OutboxDestination>,
-): ResolvedTransactionsOptions {
+export function resolveTransactionsOptions(options: TransactionsOptions): ResolvedTransactionsOptions {
   checkKnownOptions(WHERE, options, [
     'log',
     'databases',

@@ -39,7 +39,7 @@ import { IdempotencyKeys } from './run/idempotency-keys.ts'
 import { OpenTransaction } from './run/open-transaction.ts'
 import { awaitTransactions, transactionToJoin, warnOfBypass } from './run/propagation.ts'
 import { Runner, SETTLE_MS } from './run/runner.ts'
-import type { OpenedTransaction } from './run/transaction.ts'
+import type { Transaction } from './run/transaction.ts'
 import { Barrier } from './saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from './saga/guard.ts'
 import { Pivots } from './saga/pivot.ts'
@@ -58,7 +58,7 @@ const BARRIER_ATTEMPTS_MAX = 5
 /** Default limit of `stopRecovery`, ms: a transaction may be waiting for the shutdown to cancel its call. */
 const STOP_RECOVERY_MS = 10_000
 
-type Work<Result> = (tx: OpenedTransaction) => Promise<Result>
+type Work<Result> = (tx: Transaction) => Promise<Result>
 
 /**
  * The transaction manager that `connect` returns. It runs XA, saga and TCC transactions, and recovers those of dead
@@ -353,7 +353,7 @@ export class Transactions implements AsyncClosable {
   idempotent<Message, Context extends { readonly messageId: string | undefined } = IdempotentContext>(
     name: string,
     database: DatabaseHandle,
-    handler: (message: Message, tx: OpenedTransaction, context: Context) => Promise<void>,
+    handler: (message: Message, tx: Transaction, context: Context) => Promise<void>,
   ): (message: Message, context: Context) => Promise<void> {
     const barrier = this.#barrierOf('idempotent', database)
     const handle = warningOfObservables(`the idempotent handler ${name}`, handler)
@@ -406,7 +406,7 @@ export class Transactions implements AsyncClosable {
    */
   guarded<Values extends readonly unknown[], Result>(
     database: DatabaseHandle,
-    work: (tx: OpenedTransaction, ...values: Values) => Promise<Result>,
+    work: (tx: Transaction, ...values: Values) => Promise<Result>,
   ): (...values: Values) => Promise<Result> {
     const barrier = this.#barrierOf('guarded', database)
     return markGuarded(async (...values: Values) => {

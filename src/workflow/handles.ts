@@ -9,7 +9,7 @@ import { request } from './store/database.ts'
 import { storedTickSettings, triggerTick } from './trigger.ts'
 import { encode, isEqual } from './values.ts'
 import { checkNotInTransaction } from './worker/transactions.ts'
-import type { RunId, ScheduledJob, WorkflowHandle, WorkflowRuns } from './workflows.ts'
+import type { RunId, ScheduledJob, Workflow, WorkflowRuns } from './workflows.ts'
 
 type Change = (run: Run, nowMs: number) => Run
 
@@ -17,7 +17,7 @@ export function workflowOf<Input, Result, Client>(
   runtime: Runtime,
   name: string,
   version: number,
-): WorkflowHandle<Input, Result, Client> {
+): Workflow<Input, Result, Client> {
   return { ...runsOf(runtime, name), ...startsOf(runtime, name, version), version }
 }
 

@@ -21,7 +21,6 @@ export type {
 } from './options.ts'
 export type { ChildOutcome, OperationStatus, RunError, RunState, RunStatus, SignalStatus } from './status.ts'
 export type {
-  OpenedWorkflows,
   ResultOptions,
   RunId,
   ScheduledJob,
@@ -30,7 +29,6 @@ export type {
   Tick,
   TriggerOptions,
   Workflow,
-  WorkflowHandle,
   WorkflowRuns,
   Workflows,
 } from './workflows.ts'

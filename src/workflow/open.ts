@@ -21,7 +21,7 @@ import {
 } from './options.ts'
 import { Runtime } from './runtime.ts'
 import type { WorkflowFunction } from './worker/running-function.ts'
-import type { OpenedWorkflows } from './workflows.ts'
+import type { Workflows } from './workflows.ts'
 
 /**
  * Opens durable workflows and schedules on a client of Prisma, Drizzle, TypeORM, Kysely, Knex or Sequelize, or on a plain driver.
@@ -41,12 +41,12 @@ import type { OpenedWorkflows } from './workflows.ts'
 export async function openWorkflows<Client extends object>(
   client: Client,
   options: WorkflowsOptions = {},
-): Promise<OpenedWorkflows<Client>> {
+): Promise<Workflows<Client>> {
   return workflowsOf(await Runtime.open('openWorkflows', client, options))
 }
 
 /** @internal */
-export function workflowsOf<Client>(runtime: Runtime): OpenedWorkflows<Client> {
+export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
   const { settings, store, scheduler, worker, monitor } = runtime
   return {
     define(name, run, options = {}) {

@@ -9,7 +9,7 @@ import { insertBatch, insertWithin } from './store/starts.ts'
 import { batchesOf } from './store/table.ts'
 import { encode, isEqual } from './values.ts'
 import { checkNotInTransaction } from './worker/transactions.ts'
-import type { WorkflowHandle } from './workflows.ts'
+import type { Workflow } from './workflows.ts'
 
 const PAIRS = 'an array or another iterable of pairs [id, input]'
 
@@ -17,7 +17,7 @@ export function startsOf<Input, Client>(
   { store, worker, settings, spans }: Runtime,
   name: string,
   version: number,
-): Pick<WorkflowHandle<Input, unknown, Client>, 'start' | 'startAll'> {
+): Pick<Workflow<Input, unknown, Client>, 'start' | 'startAll'> {
   const { database, clock } = store
 
   /** Returns the function that creates the runs of one call, which all have the same time and trace. */

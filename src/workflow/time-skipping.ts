@@ -5,14 +5,14 @@ import { workflowsOf } from './open.ts'
 import { DURATION_MS_MAX, type WorkflowsOptions } from './options.ts'
 import { Runtime } from './runtime.ts'
 import { request } from './store/database.ts'
-import type { OpenedWorkflows } from './workflows.ts'
+import type { Workflows } from './workflows.ts'
 
 /** `isTesting` adds the replay after every operation, and the second run of each step. */
 export async function openSkippingTime<Client extends object>(
   client: Client,
   options: WorkflowsOptions,
   isTesting: boolean,
-): Promise<OpenedWorkflows<Client> & { advance(ms: number): Promise<void> }> {
+): Promise<Workflows<Client> & { advance(ms: number): Promise<void> }> {
   const where = 'testWorkflows'
   checkOptions(where, options, ['the options of openWorkflows'])
 

@@ -45,23 +45,6 @@ export interface Workflows<Client = unknown> extends AsyncClosable {
   close(options?: Pick<WorkflowsOptions, 'drainTimeoutMs'>): Promise<void>
 }
 
-/** The result of `openWorkflows`. Its workflows also have `startAll`. */
-export interface OpenedWorkflows<Client = unknown> extends Workflows<Client> {
-  /** Defines a workflow, whose runs this process executes from now on. Throws `OPTION_INVALID` if the version is defined already. */
-  define<Input = void, Result = void>(
-    name: string,
-    run: (flow: Flow<Client, NoInfer<Input>>, input: Input) => Result | PromiseLike<Result>,
-    options?: DefineOptions<NoInfer<Input>>,
-  ): WorkflowHandle<Input, Result, Client>
-  /** Reaches a workflow or a schedule that is defined elsewhere, such as in another service. It does not make this process execute the runs. */
-  handle<Input = void, Result = void>(
-    name: string,
-    options?: HandleOptions,
-  ): Workflow<Input, Result, Client> &
-    Pick<WorkflowHandle<Input, Result, Client>, 'startAll'> &
-    Pick<ScheduledJob, 'trigger'>
-}
-
 /** A schedule and its runs. */
 export interface ScheduledJob extends WorkflowRuns<void> {
   /**
@@ -86,7 +69,7 @@ export interface Tick {
   readonly at: Date
 }
 
-/** One version of a workflow. Only `start` depends on the version. */
+/** One version of a workflow. Only `start` and `startAll` depend on the version. */
 export interface Workflow<Input, Result = void, Client = unknown> extends WorkflowRuns<Result> {
   readonly version: number
   /**
@@ -94,11 +77,6 @@ export interface Workflow<Input, Result = void, Client = unknown> extends Workfl
    * `WORKFLOW_VALUE_INVALID` or `WORKFLOW_TOO_LARGE`.
    */
   start(id: RunId, input: Input, options?: StartOptions<Client>): Promise<void>
-}
-
-/** A workflow as `define` returns it. */
-export interface WorkflowHandle<Input, Result = void, Client = unknown>
-  extends Workflow<Input, Result, Client> {
   /**
    * Like `start` for each pair of an id and an input, with few statements. If a pair is invalid, it stores none. If an id exists
    * with another input, it stores the other runs, and then fails with `WORKFLOW_ID_REUSED`. After any failure it is safe to repeat.

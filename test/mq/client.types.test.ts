@@ -1,6 +1,6 @@
 import { describe, expectTypeOf, it } from 'vitest'
 import { z } from 'zod'
-import { connect, type OpenedQueue, type Queue } from '../../src/mq/index.ts'
+import { connect, type Queue } from '../../src/mq/index.ts'
 
 interface Order {
   readonly id: string
@@ -19,7 +19,7 @@ describe('the types of queues and topics', () => {
 
   it('follow from a schema', () => {
     const orders = mq.queue('orders', { schema: z.object({ id: z.string() }) })
-    expectTypeOf(orders).toEqualTypeOf<OpenedQueue<{ id: string }>>()
+    expectTypeOf(orders).toEqualTypeOf<Queue<{ id: string }>>()
   })
 
   it('let a handler return anything if no reply type is given', () => {

@@ -15,9 +15,7 @@ const RELEASING =
 const NO_HANDLES = [
   // The method ends something other than the object: a call, a stored session, a saga step, a run of a workflow.
   ...['Broadcast', 'Bulkhead', 'Session', 'SessionStore', 'StepFunctions', 'Provider'],
-  ...['Workflow', 'WorkflowHandle', 'ScheduledJob', 'openWorkflows().handle()'],
-  // The result of `testWorkflows` has the method from two interfaces.
-  ...['testWorkflows().handle()', 'testWorkflows().handle()'],
+  ...['Workflow', 'ScheduledJob', 'openWorkflows().handle()'],
   // Parts that their owner releases, and the application's own client.
   ...[
     'BudgetShare',

@@ -5,7 +5,7 @@ import type { INestApplication, INestApplicationContext } from '@nestjs/common'
 import { Test } from '@nestjs/testing'
 import type { App } from 'fenbu'
 import { FENBU_APP, FENBU_OUTBOX, FENBU_WORKFLOWS } from 'fenbu/nestjs'
-import { type OpenedTestServer, startServer, type TestWorkflows, testWorkflows } from 'fenbu/testing'
+import { startServer, type TestServer, type TestWorkflows, testWorkflows } from 'fenbu/testing'
 import { declarePoolReserve, type Outbox } from 'fenbu/transaction'
 import request from 'supertest'
 import { DataSource } from 'typeorm'
@@ -22,7 +22,7 @@ import { StockModule } from '../src/stock/stock.module'
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
 
-let server: OpenedTestServer
+let server: TestServer
 let stock: INestApplicationContext
 let delivery: INestApplicationContext
 let orders: INestApplication

@@ -8,7 +8,7 @@ import {
   schemeOf,
 } from '../../platform/engines/index.ts'
 import { reasonOf } from '../../platform/host/index.ts'
-import { connect, type MqClientOptions, type OpenedMqClient } from '../index.ts'
+import { connect, type MqClient, type MqClientOptions } from '../index.ts'
 
 /** Default timeout of a request, in ms. */
 const ENGINE_TIMEOUT_MS_DEFAULT = 5_000
@@ -16,7 +16,7 @@ const ENGINE_TIMEOUT_MS_DEFAULT = 5_000
 /** An AMQP 0-9-1 broker: RabbitMQ or fenbu. Each engine has its own connections. */
 export interface BrokerEngine extends Engine {
   /** Closing it closes the engine. */
-  readonly client: OpenedMqClient
+  readonly client: MqClient
 }
 
 /** Creates the engine of a URL, without contacting it. Throws `ENGINE_…`, `OPTION_…` and `HOST_…`. */
@@ -27,9 +27,9 @@ export function openMqEngine(url: string, options: MqClientOptions = {}): Broker
 
 class AmqpBroker implements BrokerEngine {
   readonly name = 'amqp'
-  readonly client: OpenedMqClient
+  readonly client: MqClient
 
-  constructor(client: OpenedMqClient) {
+  constructor(client: MqClient) {
     this.client = client
   }
 

@@ -1,4 +1,4 @@
-import type { ClientCore, Consumer } from '../client-core.ts'
+import type { ClientCore, CoreConsumer } from '../client-core.ts'
 import type { Delivery } from '../consuming/delivery.ts'
 import { durableQueue } from '../topology/topology.ts'
 
@@ -21,7 +21,7 @@ export class ReplyQueue {
   ready: Promise<void> | undefined
   takesRequests = true
   readonly #core: ClientCore
-  readonly #consumer: Promise<Consumer>
+  readonly #consumer: Promise<CoreConsumer>
   readonly #removal = new AbortController()
   /** The pending requests, and one more while this is the client's newest reply queue. */
   #references = 1

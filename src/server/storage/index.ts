@@ -1,6 +1,5 @@
 export { isFenbuError } from '../../platform/base/index.ts'
 export type { StreamPriority, StreamWrite, WriteEnd } from './commit-queue.ts'
-export * from './deprecated.ts'
 export { type DiskLog, openDiskLog } from './disk-log.ts'
 export { STORAGE_ERRORS, type StorageErrorCode } from './errors.ts'
 export type { LogStream } from './log-stream.ts'

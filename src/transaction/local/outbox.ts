@@ -32,10 +32,10 @@ import { stuckWorkTask } from '../stuck-work-logger.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
 import { EventWriter } from './event-writer.ts'
 
-/** Options of `openOutbox`. Times are in milliseconds. With queues in `topics`, name the type as `OutboxOptions<OutboxDestination>`. */
-export interface OutboxOptions<Destination extends OutboxDestination = EventTopic> extends LocalOptions {
+/** Options of `openOutbox`. Times are in milliseconds. */
+export interface OutboxOptions extends LocalOptions {
   /** Topics and queues that `publish` accepts. This process also publishes their events for other processes. */
-  readonly topics: readonly Destination[]
+  readonly topics: readonly OutboxDestination[]
   /** Poll interval for events that other processes have left. Default 1,000. */
   readonly pollMs?: number
   /**
@@ -69,7 +69,8 @@ export interface OutboxOptions<Destination extends OutboxDestination = EventTopi
 export interface Outbox<Client> extends AsyncClosable {
   /**
    * Stores an event with one INSERT in `tx`. It is published if and only if `tx` commits: at least once, and always with
-   * the same `messageId`. The event must be a JSON value. Fails with `TX_NOT_IN_TRANSACTION` if `tx` is the client itself.
+   * the same `messageId`. The destination is a topic or a queue that was passed to `openOutbox`, and the event must be a JSON value.
+   * Fails with `TX_NOT_IN_TRANSACTION` if `tx` is the client itself.
    * Events with the same `key` are published in commit order: `tx` waits here for an open transaction that has used the key.
    * The event carries its `headers` and the active OpenTelemetry trace.
    *
@@ -77,9 +78,18 @@ export interface Outbox<Client> extends AsyncClosable {
    */
   publish<Event>(
     tx: TransactionOf<Client>,
-    topic: EventTopic<Event>,
+    destination: OutboxDestination<Event>,
     event: Event,
     options?: PublishOptions,
+  ): Promise<void>
+  /**
+   * Like `publish` for each event in turn, with one INSERT for up to 500 events or 1 MiB. If one event is invalid, none is
+   * stored. After an error of the database some may be, so let `tx` roll back.
+   */
+  publishAll<Event>(
+    tx: TransactionOf<Client>,
+    destination: OutboxDestination<Event>,
+    events: Iterable<OutboxEvent<NoInfer<Event>>>,
   ): Promise<void>
   /** The reason why events wait, such as a broker that is down. Empty when healthy. */
   readonly problems: readonly string[]
@@ -96,26 +106,6 @@ export interface Outbox<Client> extends AsyncClosable {
    * another process.
    */
   close(): Promise<void>
-}
-
-/** The result of `openOutbox`. It also takes queues, and many events at once. */
-export interface OpenedOutbox<Client> extends Outbox<Client> {
-  /** Like `Outbox.publish`, to a topic or a queue that was passed to `openOutbox`. */
-  publish<Event>(
-    tx: TransactionOf<Client>,
-    destination: OutboxDestination<Event>,
-    event: Event,
-    options?: PublishOptions,
-  ): Promise<void>
-  /**
-   * Like `publish` for each event in turn, with one INSERT for up to 500 events or 1 MiB. If one event is invalid, none is
-   * stored. After an error of the database some may be, so let `tx` roll back.
-   */
-  publishAll<Event>(
-    tx: TransactionOf<Client>,
-    destination: OutboxDestination<Event>,
-    events: Iterable<OutboxEvent<NoInfer<Event>>>,
-  ): Promise<void>
 }
 
 /** An event of `publishAll`, with the options that `publish` takes. */
@@ -155,8 +145,8 @@ const openOutboxes = new WeakMap<object, Set<Registration>>()
  */
 export async function openOutbox<Client extends object>(
   client: Client,
-  options: OutboxOptions<OutboxDestination>,
-): Promise<OpenedOutbox<Client>> {
+  options: OutboxOptions,
+): Promise<Outbox<Client>> {
   const where = 'openOutbox'
   checkKnownOptions(where, options, [
     'topics',
@@ -199,7 +189,7 @@ function registerOutbox(where: string, client: object, entry: Registration): () 
   return () => void open.delete(entry)
 }
 
-export class LocalOutbox implements OpenedOutbox<unknown> {
+export class LocalOutbox implements Outbox<unknown> {
   /** Called when the relay has stopped. */
   onClosed: () => void = () => {}
   readonly #database: LocalDatabase

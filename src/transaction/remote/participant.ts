@@ -2,19 +2,19 @@ import { checkFunction, checkRecord, invalidOption } from '../../platform/base/i
 import { txError } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
-import type { OpenedTransaction } from '../run/transaction.ts'
+import type { Transaction } from '../run/transaction.ts'
 import { BRANCH_KEY, callerOf, type Participant, remoteBranchName } from './protocol.ts'
 import type { RemoteBranches } from './remote-branches.ts'
 
 /** The methods of a participant. Each receives the caller's transaction, followed by the arguments of the call. */
 export type ParticipantMethods = Readonly<
-  Record<string, (tx: OpenedTransaction, ...values: never[]) => Promise<unknown>>
+  Record<string, (tx: Transaction, ...values: never[]) => Promise<unknown>>
 >
 
 /** The RPC service that `transactions.participant` makes of the methods. */
 export type ParticipantOf<Methods> = Participant & {
   readonly [Name in keyof Methods]: Methods[Name] extends (
-    tx: OpenedTransaction,
+    tx: Transaction,
     ...values: infer Values
   ) => infer Result
     ? (...values: Values) => Result

@@ -1,5 +1,4 @@
 import type { ConnectionHolder } from '../../platform/base/internal.ts'
-import type { EventTopic } from '../outbox/event-topic.ts'
 import type { OutboxDestination } from '../outbox/queue-topic.ts'
 import type { PublishOptions } from '../outbox/stored-event.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
@@ -17,24 +16,18 @@ export interface Transaction {
   use<Handle extends DatabaseHandle>(database: Handle): Promise<SessionOf<Handle>>
   /**
    * Stores an event in the transactional outbox. It is published if and only if the transaction commits: at least once,
-   * always with the same `messageId`, and with the `gid` in the header `fenbu-gid`. The topic must have been passed to
+   * always with the same `messageId`, and with the `gid` in the header `fenbu-gid`. The topic or queue must have been passed to
    * `connect`, and the event must be a JSON value. Events with the same `key` are published in commit order: a transaction
    * waits here for an open one that has published with that key. The event carries its `headers` and the active OpenTelemetry trace.
    *
    * An event that could never be published fails with `MQ_BODY_INVALID`, `TX_EVENT_TOO_LARGE` or `OPTION_INVALID`.
    */
-  publish<Event>(topic: EventTopic<Event>, event: Event, options?: PublishOptions): Promise<void>
+  publish<Event>(destination: OutboxDestination<Event>, event: Event, options?: PublishOptions): Promise<void>
   /**
    * Runs the action of a saga or TCC step, which commits at once, and resolves with its result. If the transaction
    * rolls back, the step is compensated. A failed step makes the transaction roll back. The input must be a JSON value.
    */
   call<Input, Result>(step: Step<Input, Result>, input: Input): Promise<Result>
-}
-
-/** The transaction that fenbu passes to the application's function. Its `publish` also takes a queue. */
-export interface OpenedTransaction extends Transaction {
-  /** Like `Transaction.publish`, to a topic or a queue that was passed to `connect`. */
-  publish<Event>(destination: OutboxDestination<Event>, event: Event, options?: PublishOptions): Promise<void>
 }
 
 /** An enclosing transaction, as nested runs see it. `OpenTransaction` implements and documents the members. */

@@ -22,13 +22,13 @@ export const reasons = {
     ...members('rpc RpcServer', 'drain reloadTls'),
     ...members('transaction Transactions', 'open participant service step stopRecovery'),
     ...members('workflow Workflows', 'define handle schedule'),
-    ...members('workflow OpenedWorkflows', 'define handle'),
+    ...members('workflow Workflows', 'define handle'),
   ],
   'it only calls a method that has a row, or shares its state': [
     ...members('app App', 'broadcast ids invoke lock provide transaction'),
-    ...members('app OpenedApp', 'queue topic'),
+    ...members('app App', 'queue topic'),
     'session Sessions.open',
-    'transaction OpenedOutbox.publishAll',
+    'transaction Outbox.publishAll',
     ...members('session SessionStore', 'createSession load'),
   ],
   'it only reads or computes': [

@@ -8,7 +8,7 @@ export const reasons = {
     ...of('registry', 'defaultCacheFolder Registry.onInstanceFailure Registry.status registryError'),
     ...of('session', 'Sessions.handleOf'),
     ...of('transaction', 'currentStep declarePoolReserve heldBy kafka* Outbox.metrics Transactions.metrics'),
-    ...of('workflow', 'OpenedWorkflows.handle Workflows.handle Workflows.metrics'),
+    ...of('workflow', 'Workflows.handle Workflows.metrics'),
   ],
   'It only reads, and locks no row.': [
     ...of('dal', 'DalDialect.position preview'),
@@ -34,10 +34,10 @@ export const reasons = {
     ...of('session', 'Session.destroy Sessions.[* Sessions.close Sessions.destroyByHandle Sessions.hono'),
     ...of('session', 'Sessions.load Sessions.open Sessions.store SessionStore.*'),
     ...of('transaction', 'Inbox.close Outbox.close Outbox.flush Transactions.[* Transactions.close'),
-    ...of('transaction', 'OpenedOutbox.publishAll'),
+    ...of('transaction', 'Outbox.publishAll'),
     ...of('transaction', 'Transactions.flush Transactions.open Transactions.stopRecovery'),
     ...of('workflow', 'ActionCall.progress Flow.all Flow.continueWith Workflows.close'),
-    ...of('workflow', 'WorkflowHandle.startAll WorkflowRuns.result WorkflowRuns.status'),
+    ...of('workflow', 'Workflow.startAll WorkflowRuns.result WorkflowRuns.status'),
   ],
   'An operator runs it by hand, on the sessions and the log of a coordinator.': of(
     'transaction',

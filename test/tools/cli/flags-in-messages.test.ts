@@ -38,10 +38,7 @@ const NOT_OF_A_RUNNING_SERVER = /^(?:cli\/|tools\/cli\/|server\/coordination\/co
 const sources = readdirSync('src', { recursive: true })
   .filter((file) => file.endsWith('.ts'))
   .map((file) => ({ file, code: readFileSync(`src/${file}`, 'utf8') }))
-const deprecated = sources.flatMap(({ code }) =>
-  [...code.matchAll(/@deprecated[^\n]*\*\/\s*readonly (\w+)\?:/g)].map(([, name]) => name),
-)
-const mentions = new RegExp(['--[a-z]', ...Object.keys(SERVER_OPTIONS), ...deprecated].join('|'))
+const mentions = new RegExp(['--[a-z]', ...Object.keys(SERVER_OPTIONS)].join('|'))
 
 /** The strings with at least three words. Others are names, such as the definition of an alias. */
 const messages = sources
@@ -99,9 +96,4 @@ it("a message about a server's setting names today's flag for it", () => {
       ),
     )
   expect(lacking).toEqual([])
-})
-
-it('no message names a deprecated option', () => {
-  expect(deprecated).toContain('onJourney')
-  expect(messages.filter(({ text }) => deprecated.some((name) => text.includes(name)))).toEqual([])
 })

@@ -11,7 +11,7 @@ const running = (run) => async (fn) => {
 
 export const rows = {
   function: awaited(
-    ['workflow Workflows.define(run)', 'workflow OpenedWorkflows.define(run)'],
+    ['workflow Workflows.define(run)'],
     running((_flow, fn) => fn()),
     { gate: ['throws an object whose getters throw'] },
   ),

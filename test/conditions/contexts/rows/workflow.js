@@ -9,7 +9,7 @@ const resultOf = async (run) => (await openWorkflows()).resultOf(run)
 
 export const rows = {
   flow: {
-    covers: ['workflow Workflows.define(run)(flow)', 'workflow OpenedWorkflows.define(run)(flow)'],
+    covers: ['workflow Workflows.define(run)(flow)'],
     members: FLOW,
     run: (take) => resultOf((flow) => take(flow).step('take', () => 1)),
   },

@@ -24,7 +24,7 @@ async function deleteQueues(mq, ...queues) {
 export const rows = {
   ...using(
     'messages with a retry',
-    { reconnects: true, covers: ['mq Queue.send', 'mq OpenedQueue.consume'] },
+    { reconnects: true, covers: ['mq Queue.send', 'mq Queue.consume'] },
     async (mq) => {
       const arrivals = new Arrivals()
       const handler = (name, { attempt, signal }) => {
@@ -37,7 +37,7 @@ export const rows = {
   ),
   ...using(
     'ordered events',
-    { reconnects: true, covers: ['mq OpenedMqClient.topic', 'mq Topic.publish', 'mq OpenedTopic.subscribe'] },
+    { reconnects: true, covers: ['mq MqClient.topic', 'mq Topic.publish', 'mq Topic.subscribe'] },
     async (mq) => {
       const arrivals = new Arrivals()
       const topic = () => mq.topic('paid', { ordered: true })
@@ -45,22 +45,18 @@ export const rows = {
       return (key, signal) => arrivals.after(key, () => topic().publish(key, { key, signal }))
     },
   ),
-  ...using(
-    'batches',
-    { covers: ['mq OpenedQueue.consumeBatches', 'mq OpenedTopic.subscribeBatches'] },
-    async (mq) => {
-      const arrivals = new Arrivals()
-      const handler = (batch) => {
-        for (const each of batch) arrivals.arrive(each.body ?? each)
-      }
-      await mq.queue('jobs').consumeBatches(handler, { batchSize: 5 })
-      await mq.topic('paid').subscribeBatches('audit', handler, { batchSize: 5 })
-      return async (name) => {
-        await arrivals.after(name, () => mq.queue('jobs').send(name))
-        await arrivals.after(name, () => mq.topic('paid').publish(name))
-      }
-    },
-  ),
+  ...using('batches', { covers: ['mq Queue.consumeBatches', 'mq Topic.subscribeBatches'] }, async (mq) => {
+    const arrivals = new Arrivals()
+    const handler = (batch) => {
+      for (const each of batch) arrivals.arrive(each.body ?? each)
+    }
+    await mq.queue('jobs').consumeBatches(handler, { batchSize: 5 })
+    await mq.topic('paid').subscribeBatches('audit', handler, { batchSize: 5 })
+    return async (name) => {
+      await arrivals.after(name, () => mq.queue('jobs').send(name))
+      await arrivals.after(name, () => mq.topic('paid').publish(name))
+    }
+  }),
   ...using('requests', { covers: ['mq Queue.request'] }, async (mq) => {
     await mq.queue('jobs').consume((name) => name)
     return async (name, signal) => assert.equal(await mq.queue('jobs').request(name, { signal }), name)
@@ -104,7 +100,7 @@ export const rows = {
   }),
   ...using(
     'new queues',
-    { gate: ['steady'], covers: ['mq OpenedMqClient.queue', 'mq MqClient.channel', 'mq Channel.call'] },
+    { gate: ['steady'], covers: ['mq MqClient.queue', 'mq MqClient.channel', 'mq Channel.call'] },
     (mq) => async (name) => {
       await mq.queue(name).send(1)
       await deleteQueues(mq, name)

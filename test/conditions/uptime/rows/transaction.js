@@ -80,7 +80,7 @@ export const rows = {
     },
   }),
   ...onEach(SQL_SERVERS, 'an outbox', {
-    covers: ['transaction OpenedOutbox.publish', 'transaction Outbox.flush'],
+    covers: ['transaction Outbox.publish', 'transaction Outbox.flush'],
     // The counter of a key stays for a day.
     keeps: { engineObjects: [1, 1] },
     async open(url) {
@@ -111,7 +111,7 @@ export const rows = {
     covers: [
       ...members('transaction Inbox', 'guard guarded once'),
       ...members('transaction Transactions', 'guarded idempotent'),
-      'transaction OpenedTransaction.publish',
+      'transaction Transaction.publish',
     ],
     needs: ['postgres'],
     async open() {

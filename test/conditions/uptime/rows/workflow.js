@@ -52,7 +52,7 @@ export const rows = {
     },
   },
   'runs with a new key, which are parked and throttled': {
-    covers: ['workflow WorkflowHandle.startAll'],
+    covers: ['workflow Workflow.startAll'],
     needs: ['postgres'],
     async open() {
       const { workflows } = await openWorkflows('postgres')

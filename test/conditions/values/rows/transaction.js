@@ -27,9 +27,7 @@ async function openPublisher(topic) {
 }
 
 export const rows = {
-  'tx.publish': carrier(['transaction OpenedTransaction.publish(event)'], JSON_TEXT, () =>
-    relaying(openPublisher),
-  ),
+  'tx.publish': carrier(['transaction Transaction.publish(event)'], JSON_TEXT, () => relaying(openPublisher)),
   'schema of tx.publish': validated('refuses', (schema) => relaying(openPublisher, { schema })),
   'schema of an outbox': validated('refuses', (schema) => relaying(openOutbox, { schema })),
   Kafka: carrier(
@@ -75,7 +73,7 @@ export const rows = {
         more,
       ),
       [`outbox on ${engine}`]: carrier(
-        ['transaction OpenedOutbox.publish(event)'],
+        ['transaction Outbox.publish(event)'],
         JSON_TEXT,
         () => relaying(open),
         more,

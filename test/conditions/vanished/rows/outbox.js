@@ -80,7 +80,7 @@ export const rows = onEngines({
   },
 
   'publish with a key': {
-    covers: ['transaction OpenedOutbox.publish'],
+    covers: ['transaction Outbox.publish'],
     async run(scenario) {
       const healthy = await openWriter(scenario.healthy, topicOf(true))
       const lost = await openWriter(scenario.lost, topicOf(true))

@@ -101,7 +101,7 @@ export const rows = onEngines({
   'first start': row(['connect'], firstStart(openCoordinator)),
   run: row(['Transactions.run', 'Transaction.use'], (scenario) => paysOnce(scenario, openKeyedRun, PAYMENT)),
   idempotent: row(['Transactions.idempotent'], (scenario) => paysOnce(scenario, openHandler, PAYMENT)),
-  publish: row(['OpenedTransaction.publish'], (scenario) => paysOnce(scenario, openPublisher, PAYMENT)),
+  publish: row(['Transaction.publish'], (scenario) => paysOnce(scenario, openPublisher, PAYMENT)),
   'sweep of keys': row([], async (scenario) => {
     const earlier = await openCoordinator(scenario.healthy)
     await earlier.run({ key: 'lost' }, async () => {})

@@ -96,7 +96,7 @@ const caller = (statement, from, call) => async (scenario) => {
 export const rows = onEngines({
   'first start': { covers: ['workflow openWorkflows'], run: firstStart(open) },
   claim: {
-    covers: ['workflow Workflows.define', 'workflow OpenedWorkflows.define'],
+    covers: ['workflow Workflows.define'],
     run: worker({ statement: UPDATE }),
   },
   'result of a step': {
