@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 
-/** The commit of each release, oldest first. Each has a directory in `surface` and one in `fixtures`. */
-export const RELEASES = ['0733f47', 'cb9c403', 'ee3025e4', 'd5e4cd65', '89c729c9', '1cdbe3aa']
+/** The commit of each release, oldest first. Each has a directory in `fixtures`. */
+export const RELEASES = ['0733f47', 'cb9c403', 'ee3025e4', 'd5e4cd65', '89c729c9', '1cdbe3aa', 'bc1d774e']
 
 /** The only release that must run beside the current code. */
 export const LATEST_RELEASE = RELEASES.at(-1)

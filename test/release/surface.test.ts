@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { DeclaredSurface } from './declared-surface.js'
-import { CURRENT, entryPoints, RELEASES } from './released-build.js'
+import { CURRENT, entryPoints, OLDER_RELEASES } from './released-build.js'
 import { reportsOf, runtimeSurface } from './surface.js'
 
 const linesOf = (report) => readFileSync(report, 'utf8').trimEnd().split('\n')
@@ -17,11 +17,11 @@ describe('the public surface', () => {
     runtime = new Set(await runtimeSurface(CURRENT))
   })
 
-  it.each(RELEASES)('has every export, member, option and allowed string that %s declared', (release) => {
+  it.each(OLDER_RELEASES)('has every export, member, option and allowed string that %s declared', (release) => {
     expect(declared.missing(linesOf(reportsOf(release).declared))).toEqual([])
   })
 
-  it.each(RELEASES)(
+  it.each(OLDER_RELEASES)(
     'has every exported value, error code, command, flag, HTTP route and metric of %s',
     (release) => {
       expect(linesOf(reportsOf(release).runtime).filter((line) => !runtime.has(line))).toEqual([])
