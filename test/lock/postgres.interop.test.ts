@@ -216,29 +216,6 @@ describe('a handover', () => {
     await Promise.all(Array.from({ length: 60 }, buy))
     expect(channels).toEqual([])
   })
-
-  it('notifies the channels on which the waiters of 0.3.0 listen', async () => {
-    const { url } = await sharedPostgres()
-    const listener = await clientOf(url)
-    const locks = open(url)
-    const held = await locks.permit('printer', 1)
-    const waiting = locks.permit('printer', 1)
-    await failure(locks.permit('printer', 1, NOW))
-
-    const [{ places }] = (await listener.query('select places from fenbu_lock')).rows
-    const channels = places.map(({ id }) => `fenbu_lock_${id}`)
-    const notified = []
-    listener.on('notification', ({ channel }) => notified.push(channel))
-    for (const channel of channels) await listener.query(`listen ${channel}`)
-    await held.close()
-    await waiting
-
-    // The release of the first permit, and the grant of the second.
-    await expect.poll(() => notified).toEqual([channels[0], channels[1]])
-    expect((await listener.query('select places from fenbu_lock')).rows).toMatchObject([
-      { places: [{ passed: true }] },
-    ])
-  })
 })
 
 describe('the fence table of a database', () => {

@@ -271,16 +271,6 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     title: 'take effect in their order',
   },
   {
-    id: 'lock does not notify the waiters of 0.3.0',
-    file: 'src/lock/engines/postgres/statements.ts',
-    find: "pg_notify('fenbu_lock_' || id, '')",
-    replace: 'id',
-    why: 'During an upgrade, a handover would take up to 5 s.',
-    tests: ['test/lock/postgres.interop.test.ts'],
-    title: 'notifies the channels',
-    hangs: true,
-  },
-  {
     id: 'lock keeps its token domain after the tables were emptied',
     file: 'src/lock/engines/sql/sql-queues.ts',
     find: 'else this.domain.adopt(domain)',

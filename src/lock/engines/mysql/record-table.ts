@@ -54,7 +54,7 @@ export async function openRecordTable(
   const ask = async <Row>(text: string, ...values: string[]) =>
     mysqlRows<Row>(await run(`${text.replace(/\n */g, ' ')} for update`, ...values))
   // A privileged account could go on counting on a demoted primary. The failure makes the pool replace its connections. If the
-  // address still leads to a read-only server, the call continues there, as it has in every release.
+  // address still leads to a read-only server, the call continues there.
   const askLeavingReadOnly = <Row>(text: string): Promise<readonly Row[]> =>
     ask<Row>(`select ${MYSQL_FAILS_IF_READ_ONLY} as is_writable, state.* from (${text}) as state`).catch(
       (error) => {

@@ -138,10 +138,6 @@ function appendUnlessRefused(kept: string, firstToken: string): string {
   return concatenated(kept, added)
 }
 
-/** The waiters of release 0.3.0 listen on a channel for each entry that they wait for. */
-const NOTIFY = `(select count(pg_notify('fenbu_lock_' || id, ''))::text
-  from jsonb_array_elements_text((${CHANGE}->'remove') || (${CHANGE}->'grant')) as id where queues.places <> '[]')`
-
 /** Size of the sample that a sweep reads, since `used_at` has no index. A smaller table is read in full. */
 const SAMPLE_BYTES = 2 * 1024 * 1024
 
@@ -182,7 +178,7 @@ from unnest((select $1::text[])) as queues(queue) where ${isWritable} order by q
 on conflict (queue) do update set
   token = ${NEXT_TOKEN} + ${ADDITIONS} - 1, used_at = now(),
   places = case when ${IS_LIKE_NEW} then excluded.places else ${append(KEPT_ENTRIES, NEXT_TOKEN)} end
-returning queue, ${excerptOf('places', '$3')} as places, (${domain}), ${NOTIFY}`,
+returning queue, ${excerptOf('places', '$3')} as places, (${domain})`,
     )
 
   return {
