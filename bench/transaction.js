@@ -19,7 +19,6 @@ const AT_A_TIME = [1, 16]
 const ACCOUNTS = 16_000
 const WAYS = {
   fenbu: 'fenbu',
-  lastAgent: 'fenbu with `lastAgent`: one is prepared',
   raw: '2PC by hand, decisions in a file',
   plain: 'two plain commits, not atomic',
 }
@@ -79,8 +78,6 @@ export async function run({ log, quick }) {
     const comparisons = {
       raw2pc1: compare('raw', 1),
       raw2pc16: compare('raw', 16),
-      lastAgent1: compare('lastAgent', 1),
-      lastAgent16: compare('lastAgent', 16),
       plain1: compare('plain', 1),
       plain16: compare('plain', 16),
     }

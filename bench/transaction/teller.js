@@ -9,8 +9,7 @@ const pools = urls.map(
   (connectionString) => new pg.Pool({ connectionString, max: connections, idleTimeoutMillis: 0 }),
 )
 const WAYS = {
-  fenbu: () => fenbuTransfers(),
-  lastAgent: () => fenbuTransfers('left'),
+  fenbu: fenbuTransfers,
   raw: () => rawTwoPhase(pools, decisions),
   plain: () => ({ transfer: plainCommits(pools), close() {} }),
 }
@@ -24,10 +23,10 @@ answerRounds(
   },
 )
 
-async function fenbuTransfers(lastAgent) {
+async function fenbuTransfers() {
   const { connect } = await import('fenbu/transaction')
   const [left, right] = pools
-  const transactions = await connect({ log: urls[0], databases: { left, right }, lastAgent })
+  const transactions = await connect({ log: urls[0], databases: { left, right } })
   const text = 'update account set balance = balance + $1 where id = $2'
   return {
     transfer: (account) =>

@@ -142,6 +142,8 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     }
     const check: QueueCheck = {
       isOrdered,
+      route: name,
+      hasCustomRoute: false,
       connectionProblem: () => core.publishing.problem,
       bodyBytes: (json, keyAndDelay) => {
         // Refuses a name that is too long for the queues of a delay.

@@ -6,7 +6,7 @@ import { createSchema, lacksPrivilege } from '../platform/sql/index.ts'
 import { checkSchemaOption, txError, warnOfTablesLeftBehind, withSession } from '../platform/sql/internal.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'
-import { isMysqlLog, isPostgresLog, openDecisionLog } from './log/open.ts'
+import { isPostgresLog, openDecisionLog } from './log/open.ts'
 import { admissionOfLog } from './log/shared-pool.ts'
 import {
   type ResolvedTransactionsOptions,
@@ -51,8 +51,7 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   const resolved = resolveTransactionsOptions(await withMembers(options))
   const { createTables, schema } = resolved
   const databases = new Map(await resourceManagersOf(resolved.databases, createTables, schema))
-  // With the other logs, released programs prepare in a single database of any version.
-  if (databases.size === 1 && isMysqlLog(resolved.log))
+  if (databases.size === 1)
     for (const [handle, database] of databases) databases.set(handle, withCheckedPrepare(database))
   const all = [...databases.values()]
   checkSchemaOption('transaction connect', schema, isPostgresLog(resolved.log) || all.some(isPostgres))
@@ -61,9 +60,10 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   if (all.length > 1) await Promise.all(all.map((database) => checkCanPrepare(database)))
   await Promise.all(all.map(createIdentity))
   const identities = await identitiesOf(resolved.log, all)
-  const lastAgent = all.find(({ name }) => name === resolved.lastAgent)
-  const setup = { lastAgent, createTables, schema }
-  const decisionLog = await openDecisionLog(resolved.log, identities, resolved.leaseMs, setup)
+  const decisionLog = await openDecisionLog(resolved.log, identities, resolved.leaseMs, {
+    createTables,
+    schema,
+  })
 
   // The sources of a sharded database need no reserve for the DAL's own transactions, but those of the application may nest.
   if (Object.values(options.databases).some(groupOf))

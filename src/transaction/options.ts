@@ -36,15 +36,6 @@ export interface TransactionsOptions {
    * name.
    */
   readonly databases: Readonly<Record<string, DatabaseHandle>>
-  /**
-   * Name of the PostgreSQL database that holds the log, to enable the last agent optimisation: its branch is not
-   * prepared but commits with the decision, which saves two forced writes. Its role must be able to write to the log.
-   * This option is experimental. Default: none.
-   *
-   * This option is frozen: it keeps working and wrong results are corrected, but it gets no new cases or
-   * options.
-   */
-  readonly lastAgent?: string | undefined
   /** Topics and queues that `tx.publish` accepts. This process also publishes their events for dead processes. */
   readonly topics?: readonly OutboxDestination[]
   /**
@@ -123,10 +114,9 @@ export interface RunOptions {
 }
 
 export interface ResolvedTransactionsOptions
-  extends Required<Omit<TransactionsOptions, 'keys' | 'lastAgent' | 'schema' | 'topics'>> {
+  extends Required<Omit<TransactionsOptions, 'keys' | 'schema' | 'topics'>> {
   readonly topics: readonly EventTopic[]
   readonly schema?: string | undefined
-  readonly lastAgent?: string | undefined
   readonly keys?: Required<KeysOptions>
 }
 
@@ -143,7 +133,6 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
   checkKnownOptions(WHERE, options, [
     'log',
     'databases',
-    'lastAgent',
     'topics',
     'maxEventBytes',
     ...RELAY_OPTIONS,
@@ -152,7 +141,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     'schema',
     ...Object.keys(TIMES),
   ])
-  const { databases, lastAgent, topics: destinations = [] } = options
+  const { databases, topics: destinations = [] } = options
   const log = normalizeUrl<TransactionsOptions['log']>(options.log)
   checkLog(WHERE, log)
   const names = Object.keys(databases ?? {})
@@ -160,8 +149,6 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
   for (const name of names)
     if (!NAME.test(name))
       throw invalidOption(WHERE, 'the name of a database', name, 'up to 60 letters, digits, _ and -')
-  if (lastAgent !== undefined && !names.includes(lastAgent))
-    throw invalidOption(WHERE, 'lastAgent', lastAgent, `one of ${names.join(', ')}`)
   const topics = resolveTopics(WHERE, destinations, 0)
   checkTopicNames(WHERE, topics)
   const time = (name: keyof typeof TIMES, min: number): number =>
@@ -170,7 +157,6 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     log,
     schema: options.schema,
     databases,
-    lastAgent,
     topics,
     maxEventBytes: resolveMaxEventBytes(WHERE, options.maxEventBytes),
     ...resolveRelayOptions(WHERE, options, BATCH_SIZE),

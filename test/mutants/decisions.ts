@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const TREE = ['test/transaction/decisions.long.test.ts']
-const AGENT = ['test/transaction/last-agent.interop.test.ts']
+const ON_POSTGRES = ['test/transaction/postgres-log.interop.test.ts']
 const FAILOVER = ['test/transaction/failover.interop.test.ts']
 const ROLES = ['test/transaction/roles.interop.test.ts']
 const ON_MYSQL = ['test/transaction/mysql-log/log.interop.test.ts']
@@ -81,50 +81,14 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     title: 'restored under it',
   },
   {
-    id: 'last agent of the decision log commits for a fenced coordinator',
-    file: 'src/transaction/log/postgres/last-agent.ts',
-    find: "' and epoch =",
-    replace: "' and epoch >=",
-    why: 'It would commit what the next lease owner has rolled back elsewhere.',
-    tests: AGENT,
-    title: 'takeover: read committed',
-  },
-  {
-    id: 'last agent of the decision log believes its snapshot of the lease',
-    file: 'src/transaction/log/postgres/last-agent.ts',
-    find: ' for key share))',
-    replace: '))',
-    why: 'In repeatable read it would not see that another has taken over.',
-    tests: AGENT,
-    title: 'takeover: repeatable read',
-  },
-  {
-    id: 'last agent of the decision log is given up while its commit is in flight',
-    file: 'src/transaction/log/postgres/last-agent.ts',
-    find: 'if (!lock!.ended) return undefined',
-    replace: '',
-    why: 'The others would be rolled back, and it would commit after all.',
-    tests: AGENT,
-    title: 'is waited for',
+    id: 'stored decision without databases is never deleted',
+    file: 'src/transaction/log/sql-lease.ts',
+    find: 'participants.length === 0',
+    replace: 'participants.length < 0',
+    why: 'It would stay in the log for ever.',
+    tests: ON_POSTGRES,
+    title: 'lists no database',
     hangs: true,
-  },
-  {
-    id: 'last agent of the decision log is called aborted when its decision is deleted',
-    file: 'src/transaction/log/postgres/last-agent.ts',
-    find: "else 'superseded'",
-    replace: "else 'rolled-back'",
-    why: 'A caller that retries would buy twice.',
-    tests: AGENT,
-    title: 'is not reported as rolled back after another process has completed and deleted the decision',
-  },
-  {
-    id: 'last agent of the decision log lets the others commit before it has',
-    file: 'src/transaction/coordinator/last-agent-writer.ts',
-    find: 'this.#uncertain.set(transaction, waiting)',
-    replace: 'this.#written.set(transaction, agent)',
-    why: 'A deferred constraint would roll back one half.',
-    tests: AGENT,
-    title: 'is waited for',
   },
   {
     id: 'key of a partially committed transaction is still given its result',
@@ -132,7 +96,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     find: 'isBegunSql: IS_BEGUN,',
     replace: '',
     why: 'A retry would report a success where only one database has committed.',
-    tests: AGENT,
+    tests: ON_POSTGRES,
     title: 'partially committed',
   },
   {
@@ -158,7 +122,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     file: 'src/transaction/log/postgres/log-schema.ts',
     find: "text.startsWith('select ')",
     replace: 'false',
-    why: 'A last agent that has committed would be taken for rolled back.',
+    why: 'A decision that the standby lacks would be taken for an abort.',
     tests: FAILOVER,
     title: 'concludes nothing from a standby',
   },

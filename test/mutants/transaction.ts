@@ -461,6 +461,15 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     title: 'cannot commit after',
   },
   {
+    id: 'pivot lets its steps be confirmed before it has committed',
+    file: 'src/transaction/coordinator/last-agent-writer.ts',
+    find: 'this.#uncertain.set(transaction, waiting)',
+    replace: 'this.#written.set(transaction, agent)',
+    why: 'A deferred constraint would roll back an order whose steps are confirmed.',
+    tests: PIVOT_TESTS,
+    title: 'deferred constraint',
+  },
+  {
     id: 'pivot that commits slowly is taken for refused',
     file: 'src/transaction/coordinator/last-agent-writer.ts',
     find: 'throw new Error(`no answer',

@@ -29,12 +29,11 @@ describe('Kysely with plugins and global type parsers', () => {
   )
 })
 
-it('a last agent and a saga work with global type parsers and a serializable default', async () => {
+it('two databases and a saga work with global type parsers and a serializable default', async () => {
   const [left, right] = [await configuredPg('serializable'), await openPgPool()]
   const transactions = await connect({
     log: left.url,
     databases: { left: left.handle, right },
-    lastAgent: 'left',
   })
   onTestFinished(() => transactions.close())
   const confirm = vi.fn(async () => {})

@@ -1,24 +1,18 @@
-import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
-import { frozen } from './frozen.ts'
 import {
   type AnyBank,
-  COMMIT,
-  type CrashPoint,
   crash,
   DECIDE,
   itFencesAFrozenCoordinator,
   itRecoversAKilledCoordinator,
   itRecoversAKilledRecovery,
   itRecoversManyTransactions,
-  outliveConnections,
   POINTS,
   recovered,
-  start,
 } from './killed-coordinator.ts'
 import { itSurvivesKilledServices } from './killed-service.ts'
 import { itFinishesForAKilledWorker } from './killed-worker.ts'
@@ -34,23 +28,6 @@ beforeAll(async () => {
 })
 afterAll(() => Promise.all([server?.stop(), mariadb?.stop()]))
 
-const LAST = { lastAgent: 'left', dies: '^insert into public.fenbu_decision', locked: ['right'] } as const
-
-const LAST_AGENT_POINTS: readonly CrashPoint[] = [
-  { ...LAST, after: 'all but the last agent have prepared', when: 'before', ends: 'aborted' },
-  { ...LAST, after: 'the last agent was sent the commit', when: 'sent', seen: [90, 100], ends: 'committed' },
-  { ...LAST, after: 'the last agent has committed', when: 'after', seen: [90, 100], ends: 'committed' },
-  {
-    ...LAST,
-    after: 'the other one has followed the last agent',
-    dies: COMMIT.right,
-    when: 'after',
-    locked: [],
-    seen: [90, 110],
-    ends: 'committed',
-  },
-]
-
 const withOwnLog = (bank: Bank<DatabaseHandle>): AnyBank => ({ ...bank, log: postgresLogOf(bank) })
 
 const POSTGRES_BANK = ['two PostgreSQL databases', () => server.open().then(withOwnLog)] as const
@@ -65,7 +42,7 @@ const BANKS = [MIXED_BANK, ...repeatsInDeepRun(POSTGRES_BANK)]
 const SECOND_DIALECTS = [MIXED_BANK, POSTGRES_BANK]
 
 describe.each(BANKS)('a coordinator of %s that is killed with -9', (_, open) => {
-  itRecoversAKilledCoordinator(open, [...POINTS, ...LAST_AGENT_POINTS])
+  itRecoversAKilledCoordinator(open, POINTS)
   itRecoversAKilledRecovery(open)
 })
 
@@ -86,13 +63,10 @@ describe('a coordinator with its log on MariaDB', () => {
 })
 
 describe('a decision', () => {
-  it.each([
-    ['by itself', { dies: DECIDE }],
-    ['with the last agent', LAST],
-  ])('is on disk %s also with synchronous_commit = off', async (_, plan) => {
+  it('is on disk also with synchronous_commit = off', async () => {
     const bank = withOwnLog(await server.open())
     await bank.left.query(`alter database ${bank.urls.left.split('/').at(-1)} set synchronous_commit = off`)
-    await crash(bank, { ...plan, when: 'after' })
+    await crash(bank, { dies: DECIDE, when: 'after' })
     await server.restart()
     await bank.log.expireLeases()
     await recovered(bank)
@@ -101,26 +75,6 @@ describe('a decision', () => {
 })
 
 describe.each(BANKS)('a coordinator of %s that is frozen', (_, open) => itFencesAFrozenCoordinator(open))
-
-describe.each(BANKS)('a coordinator of %s that is frozen, and whose last agent', (_, open) => {
-  it.each([
-    ['has not been sent the commit', 'before', [100, 100], ['TX_ABORTED']],
-    ['was just sent the commit', 'sent', [90, 110], ['committed', 'TX_OUTCOME_UNKNOWN']],
-  ] as const)('%s, does not block a takeover', async (_, when, balances, answers) => {
-    const bank = await open()
-    const slow = start(bank, { ...LAST, when, signal: 'SIGSTOP' })
-    onTestFinished(() => void slow.kill('SIGKILL'))
-    const said = once(slow, 'message')
-    await frozen(slow)
-    await expect.poll(async () => (await bank.balances())[0]).toBe(balances[0])
-    await outliveConnections(bank)
-    await bank.log.expireLeases()
-    await recovered(bank)
-    slow.kill('SIGCONT')
-    expect(answers).toContain((await said)[0])
-    expect(await bank.balances()).toEqual(balances)
-  })
-})
 
 describe.each(BANKS)('a coordinator of %s that lives', (_, open) => {
   it('is not recovered between prepare and decision, despite recovery scans and a clock jump', async () => {

@@ -48,11 +48,11 @@ describe('the log in an SQLite file', () => {
     expect((await decisions.acquireExpired([], [])).map(epochOf)).toEqual([epochOf(first) + LEASE_MS + 1])
   })
 
-  it('has no last agent, and says which database can be one', async () => {
+  it('refuses the option lastAgent', async () => {
     const { start } = await openFileBank()
     await expect(start({ lastAgent: 'left' })).rejects.toMatchObject({
-      code: 'OPTION_INVALID',
-      message: expect.stringMatching(/lastAgent.*PostgreSQL database that holds the log/),
+      code: 'OPTION_UNKNOWN',
+      message: expect.stringMatching(/no option .lastAgent/),
     })
   })
 })

@@ -6,7 +6,7 @@ import pg from 'pg'
 import { connect } from '../../dist/transaction/index.js'
 
 const [leftUrl, rightUrl, plan] = process.argv.slice(2)
-const { dies, when, holds, signal = 'SIGKILL', by, lastAgent, log = leftUrl, leaseMs } = JSON.parse(plan)
+const { dies, when, holds, signal = 'SIGKILL', by, log = leftUrl, leaseMs } = JSON.parse(plan)
 /** However slow the machine is and however long this stands still, no time of its own runs out. */
 const LONG_TIMEOUTS = {
   timeoutMs: 600_000,
@@ -45,7 +45,7 @@ mysql.PromiseConnection.prototype.query = function (statement, ...rest) {
 const poolOf = (url) =>
   url.startsWith('mysql:') ? mysql.createPool(url) : new pg.Pool({ connectionString: url })
 const [left, right] = [leftUrl, rightUrl].map(poolOf)
-const transactions = await connect({ log, databases: { left, right }, lastAgent, ...LONG_TIMEOUTS })
+const transactions = await connect({ log, databases: { left, right }, ...LONG_TIMEOUTS })
 const adds = (pool, amount) =>
   transactions.guarded(pool, async (tx) => {
     await (await tx.use(pool)).query('update account set balance = balance + $1', [amount])

@@ -67,13 +67,7 @@ it('concludes nothing from a standby that lags, and completes every commit after
     (await pool.query('select name from item order by 1')).rows.map(({ name }) => name)
   const moved = gate()
 
-  // Three commits whose replies are lost with the primary: of a last agent, of a pivot and of a prepared branch.
-  const agent = losingReply(pair.url, /^insert into public.fenbu_decision/, moved.opened)
-  const withAgent = await start({
-    log: pair.url,
-    databases: { agent: agent.pool, stock },
-    lastAgent: 'agent',
-  })
+  // Two commits whose replies are lost with the primary: of a pivot and of a prepared branch.
   const pivot = losingReply(pair.url, ONE_PHASE_COMMIT, moved.opened)
   const withPivot = await start({ log: (await openFileBank()).log, databases: { pivot: pivot.pool } })
   const settled = []
@@ -92,10 +86,9 @@ it('concludes nothing from a standby that lags, and completes every commit after
   onTestFinished(() => log.close())
 
   await pair.lag()
-  const executed = [agent, pivot, branch].map((each) => each.loseNext())
+  const executed = [pivot, branch].map((each) => each.loseNext())
   onTestFinished(moved.open)
   const runs = Promise.all([
-    withAgent.run((tx) => Promise.all([insert(tx, agent.pool, 'agent'), insert(tx, stock, 'agent')])),
     withPivot.run((tx) => Promise.all([tx.call(step, null), insert(tx, pivot.pool, 'pivot')])),
     withBranch.run((tx) => Promise.all([insert(tx, branch.pool, 'branch'), insert(tx, stock, 'branch')])),
   ])
@@ -109,7 +102,7 @@ it('concludes nothing from a standby that lags, and completes every commit after
   // The standby shows none of them, and each coordinator keeps asking.
   const standby = poolOf(pair.url)
   expect(await names(standby)).toEqual([])
-  const reported = [withAgent, withPivot, withBranch].map(async (transactions) => {
+  const reported = [withPivot, withBranch].map(async (transactions) => {
     await expect.poll(() => transactions.problems.join()).toMatch(/read-only transaction|during recovery/)
   })
   // A run that concludes a rollback rejects.
@@ -133,10 +126,10 @@ it('concludes nothing from a standby that lags, and completes every commit after
 
   await pair.promote()
   await runs
-  await expect.poll(() => names(stock)).toEqual(['agent', 'branch'])
-  expect(await names(standby)).toEqual(['agent', 'branch', 'pivot'])
+  await expect.poll(() => names(stock)).toEqual(['branch'])
+  expect(await names(standby)).toEqual(['branch', 'pivot'])
   await expect.poll(() => settled).toEqual(['confirm'])
-  for (const transactions of [withAgent, withPivot, withBranch])
+  for (const transactions of [withPivot, withBranch])
     await expect.poll(() => transactions.problems).toEqual([])
 })
 

@@ -137,7 +137,7 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
       })
   })
 
-  it('an event with headers keeps its place in its key, and is stored under a topic that 0.2.0 does not lease', async () => {
+  it('an event with headers keeps its place in its key, and is stored under a topic with a prefix', async () => {
     const [database, sent] = [await open(), [] as Published[]]
     const { transactions, steps } = await start(database, sent)
     const headers = { tenant: "租户'\0", count: 2 }

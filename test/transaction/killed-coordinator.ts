@@ -25,7 +25,6 @@ export interface CrashPoint {
   readonly when: 'before' | 'sent' | 'after'
   /** A statement that is never sent. */
   readonly holds?: string
-  readonly lastAgent?: 'left'
   /** The databases whose account stays locked until recovery. */
   readonly locked: readonly ('left' | 'right')[]
   /** The balances that plain reads see until then. */
@@ -183,7 +182,7 @@ async function expectSales(bank: AnyBank, expected: readonly string[]): Promise<
   }
 }
 
-type Plan = Pick<CrashPoint, 'dies' | 'when' | 'holds' | 'lastAgent'> & {
+type Plan = Pick<CrashPoint, 'dies' | 'when' | 'holds'> & {
   readonly signal?: 'SIGSTOP'
   readonly leaseMs?: number
 }
@@ -198,7 +197,7 @@ export async function crash(bank: AnyBank, plan: Plan): Promise<void> {
 }
 
 /** Saves the wait until MariaDB ends a connection that is idle within a transaction. */
-export async function outliveConnections({ urls, right }: AnyBank): Promise<void> {
+async function outliveConnections({ urls, right }: AnyBank): Promise<void> {
   if (!urls.right.startsWith('mysql:')) return
   const others =
     'select id from information_schema.processlist where db = database() and id <> connection_id()'

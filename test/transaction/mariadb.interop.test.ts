@@ -453,7 +453,7 @@ describe('a prepared branch of MariaDB that waits for the decision', () => {
   })
 })
 
-it.each(['the last agent', 'a replicated log'])(
+it.each(['a log on PostgreSQL', 'a replicated log'])(
   'a key in MariaDB has a nested run, a step and an event done once although its commit is not answered: %s',
   async (decider) => {
     const { urls, left, right, balances } = await openMixedBank(server, mariadb.url)
@@ -464,7 +464,7 @@ it.each(['the last agent', 'a replicated log'])(
     const receive = (what: string) => async () => void received.push(what)
     const topic = { name: 'moved', publish: receive('event') }
     const transactions = await connect({
-      ...(tree ? { log: tree.url } : { log: urls.left, lastAgent: 'left' }),
+      log: tree ? tree.url : urls.left,
       databases: { right, left },
       keys: { database: right },
       topics: [topic],

@@ -4,7 +4,7 @@ import { connect } from '../../src/transaction/index.ts'
 import { closing, openDatabase } from '../platform/orm/databases.ts'
 
 /** `shop` has the log and a listener. A duplicate in `seat` of `stock` fails only when its branch is prepared. */
-async function open(options = {}) {
+async function open() {
   const [shopDatabase, stockDatabase] = [await openDatabase('postgres'), await openDatabase('postgres')]
   await stockDatabase.query('create table seat (id int unique deferrable initially deferred)')
   await shopDatabase.query('create table booking (id int)')
@@ -17,9 +17,7 @@ async function open(options = {}) {
   listener.on('notification', ({ payload }) => payloads.push(payload))
   await listener.connect()
   await listener.query('listen booked')
-  const transactions = await closing(
-    connect({ log: shopDatabase.url, databases: { shop, stock }, ...options }),
-  )
+  const transactions = await closing(connect({ log: shopDatabase.url, databases: { shop, stock } }))
 
   return {
     shop,
@@ -39,8 +37,8 @@ async function open(options = {}) {
 }
 
 describe('a NOTIFY in a transaction over two databases', () => {
-  it.each([{}, { lastAgent: 'shop' }])('is delivered only after a commit, with %j', async (options) => {
-    const { shop, book, delivered } = await open(options)
+  it('is delivered only after a commit', async () => {
+    const { shop, book, delivered } = await open()
     for (const text of [`select pg_notify('booked', 'aborted')`, `NOTIFY booked, 'aborted'`])
       await expect(book(text, 'insert into seat values (1), (1)')).rejects.toMatchObject({
         code: 'TX_ABORTED',

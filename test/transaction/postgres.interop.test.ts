@@ -221,14 +221,13 @@ describe('a transaction over two PostgreSQL databases', () => {
     )
   })
 
-  it.each([undefined, 'right'] as const)('takes Kysely beside a pool; last agent: %s', async (lastAgent) => {
+  it('takes Kysely beside a pool', async () => {
     const bank = await server.open()
     const { Kysely, PostgresDialect } = (await thirdPartyPackage('kysely')) as KyselyPackage
     const right = new Kysely({ dialect: new PostgresDialect({ pool: bank.right }) })
     const transactions = await connect({
-      log: bank.urls[lastAgent ?? 'left'],
+      log: bank.urls.left,
       databases: { left: bank.left, right },
-      lastAgent,
     })
     onTestFinished(() => transactions.close())
     await transactions.run(async (tx) => {

@@ -39,12 +39,11 @@ async function leaveSaga(transactions) {
   await transactions.close()
 }
 
-it('keeps every table in the schema, for a last agent, a saga, a key, an event and a handled message', async () => {
+it('keeps every table in the schema, for a saga, a key, an event and a handled message', async () => {
   const { shop, start, schemas, warnings } = await openShop()
   const [stock, topic] = [await openPgPool(), recordingTopic()]
   const transactions = await start('My-Shop', {
     databases: { shop, stock },
-    lastAgent: 'shop',
     keys: { database: shop },
     topics: [topic],
   })

@@ -10,17 +10,17 @@ export const TOPIC_CHECK: unique symbol = Symbol.for('fenbu.mq.topicCheck')
  */
 export const QUEUE_CHECK: unique symbol = Symbol.for('fenbu.mq.queueCheck')
 
-/** A send option that skips the schema, for an event that has passed `TopicCheck.bodyBytes`. Earlier releases ignore it. */
+/** A send option that skips the schema, for an event that has passed `TopicCheck.bodyBytes`. */
 export const IS_VALIDATED: unique symbol = Symbol.for('fenbu.mq.isValidated')
 
 /** Validates an event that is stored as JSON and published later. It needs no connection. */
 export interface TopicCheck {
-  /** Identifies the exchange, routing key and routing headers. Absent in a topic from an earlier release. */
-  readonly route?: string
-  /** False for a topic that publishes under its own name to a topic exchange, which is all that an earlier release can do. */
-  readonly hasCustomRoute?: boolean
-  /** The reason why the client's connection for publishing is down or blocked. Absent in a topic from an earlier release. */
-  connectionProblem?(): string | undefined
+  /** Identifies the exchange, routing key and routing headers, or the queue. */
+  readonly route: string
+  /** False for a topic that publishes under its own name to a topic exchange, and for a queue. */
+  readonly hasCustomRoute: boolean
+  /** The reason why the client's connection for publishing is down or blocked. */
+  connectionProblem(): string | undefined
   /**
    * Fails as `publish` would for the parsed text, and returns the size of the body in bytes. The result is a promise only if
    * the schema is asynchronous.

@@ -19,8 +19,8 @@ import {
 import type { NodeId, RequestId, WriteId } from '../../protocols/consensus/index.ts'
 import type { Waiter } from '../core/index.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'
-import type { CommitRecord, LastAgent } from '../log/last-agent.ts'
 import { Branch } from '../resource/branch.ts'
+import type { LastAgent } from '../resource/last-agent.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import type { TransactionWorld } from '../world.ts'
 import { DecisionWriter } from './decision-writer.ts'
@@ -180,7 +180,7 @@ export class TransactionCoordinator {
     return [...this.#branches(), ...this.#recovered.values()].filter(({ isStuck }) => isStuck)
   }
 
-  /** Transactions whose last agent commit has an unknown outcome, with the reason. The log is being polled. */
+  /** Transactions whose last agent commit has an unknown outcome, with the reason. Their databases are being polled. */
   get unanswered(): ReadonlyMap<TransactionId, unknown> {
     return this.#agentWriter.problems
   }
@@ -210,7 +210,7 @@ export class TransactionCoordinator {
   /** Starts the commit. If the log is failing, it aborts instead of holding prepared locks. */
   commit(id: TransactionId, pivot?: LastAgent): void {
     const open = this.#open.get(id)
-    if (open) open.agent = pivot ?? this.#lease.lastAgent
+    if (open) open.agent = pivot
 
     // The application has done the work of each branch already, so the protocol carries none.
     const nodes = [...(open?.branches.keys() ?? [])]
@@ -313,13 +313,13 @@ export class TransactionCoordinator {
     const record = write.records[0]!
 
     // An end record deletes the decision from the log. The decision of a pivot was never there.
-    if (record.type === 'end' && !this.#agentWriter.end(record.transaction)) return
+    if (record.type === 'end' && this.#agentWriter.end(record.transaction)) return
 
     if (record.type === 'commit') {
       // A last agent that has voted read-only is not among the participants, and its branch has ended.
       const agent = this.#open.get(record.transaction)?.agent
       if (agent && record.participants.includes(agent.database as NodeId)) {
-        this.#commitLastAgent(write.id, agent, record)
+        this.#commitLastAgent(write.id, agent, record.transaction)
         return
       }
     }
@@ -328,12 +328,11 @@ export class TransactionCoordinator {
   }
 
   /** Commits the last agent's branch together with the decision, and reports that as the result of the write `id`. */
-  #commitLastAgent(id: WriteId, agent: LastAgent, record: CommitRecord): void {
-    const branch = this.#branch(record.transaction, agent.database as NodeId)
-    void this.#agentWriter.write(agent, record, branch, (outcome) => {
-      if (outcome === 'superseded') this.#refused(id)
-      else this.#machine.step({ type: outcome === 'committed' ? 'written' : outcome, id }, this.#out)
-    })
+  #commitLastAgent(id: WriteId, agent: LastAgent, transaction: TransactionId): void {
+    const branch = this.#branch(transaction, agent.database as NodeId)
+    void this.#agentWriter.write(agent, transaction, branch, (outcome) =>
+      this.#machine.step({ type: outcome === 'committed' ? 'written' : outcome, id }, this.#out),
+    )
   }
 
   /** Tells the state machine that the log has refused a write, because another process has acquired the lease. */

@@ -45,7 +45,7 @@ export class DecisionWriter {
 
   write(write: CommitWrite<CoordinatorRecord>): void {
     this.#queue.push(write)
-    // Unforced records wait for the next forced write or flush. With a last agent there may be none, hence the limit.
+    // Unforced records wait for the next forced write or flush. During a recovery there may be none, hence the limit.
     if (write.forced || this.#queue.length >= QUEUED_MAX) void this.flush()
   }
 

@@ -1,7 +1,7 @@
 import { sleep, withTimeout } from '../../platform/base/index.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
-import type { AgentOutcome, CommitRecord, LastAgent } from '../log/last-agent.ts'
 import type { Branch } from '../resource/branch.ts'
+import type { AgentOutcome, LastAgent } from '../resource/last-agent.ts'
 import type { TransactionWorld } from '../world.ts'
 
 const RETRY_MS = 200
@@ -26,11 +26,9 @@ export class LastAgentWriter {
     this.#world = world
   }
 
-  /** Drops the decision of a transaction that is complete. False if the log has no record of it to delete. */
+  /** Drops the decision of a transaction that is complete. False if this writer does not have it. */
   end(transaction: TransactionId): boolean {
-    const isLogged = this.#written.get(transaction)?.writesToLog ?? true
-    this.#written.delete(transaction)
-    return isLogged
+    return this.#written.delete(transaction)
   }
 
   /**
@@ -38,15 +36,14 @@ export class LastAgentWriter {
    */
   async write(
     agent: LastAgent,
-    record: CommitRecord,
+    transaction: TransactionId,
     branch: Branch,
     report: (outcome: AgentOutcome) => void,
   ): Promise<void> {
-    const { transaction } = record
     const waiting: (() => void)[] = []
     this.#uncertain.set(transaction, waiting)
     const isCommitted = await branch.commitAsLastAgent((session) =>
-      withTimeout(this.#world.timers, this.#timeoutMs, agent.commit(session, record), () => {
+      withTimeout(this.#world.timers, this.#timeoutMs, agent.commit(session, transaction), () => {
         // Not one of fenbu's errors, which some dialects take for a refusal: the commit may still succeed.
         throw new Error(`no answer from ${branch.database} within ${this.#timeoutMs} ms`)
       }),
@@ -57,10 +54,8 @@ export class LastAgentWriter {
       : await this.#pollOutcome(agent, transaction, isCommitted === false ? branch.problem : undefined)
     this.problems.delete(transaction)
     if (outcome === undefined) return
-    if (outcome !== 'superseded' || isCommitted === false) this.#uncertain.delete(transaction)
-    // The constraint error with which the database rejects a fenced coordinator would only mislead the caller.
-    if (outcome === 'superseded' && isCommitted === false) branch.problem = undefined
-    if (outcome === 'rolled-back' && agent.explain) branch.problem = agent.explain(branch.problem)
+    this.#uncertain.delete(transaction)
+    if (outcome === 'rolled-back') branch.problem = agent.explain(branch.problem)
     if (outcome === 'committed') this.#written.set(transaction, agent)
     report(outcome)
     if (outcome === 'committed') for (const action of waiting) action()
@@ -97,9 +92,7 @@ export class LastAgentWriter {
   ): Promise<AgentOutcome | undefined> {
     while (!this.#isClosed) {
       try {
-        const outcome = await agent.outcome(transaction, refusal)
-        if (outcome !== undefined) return outcome
-        this.problems.set(transaction, `its branch in ${agent.database} is still open`)
+        return await agent.outcome(transaction, refusal)
       } catch (error) {
         this.problems.set(transaction, error)
       }

@@ -1,7 +1,8 @@
 import type { AsyncClosable } from '../../platform/base/index.ts'
 import type { CoordinatorRecord } from '../../protocols/atomic-commit/index.ts'
-import type { CommitRecord, LastAgent } from './last-agent.ts'
 import type { SagaLog } from './saga-log.ts'
+
+export type CommitRecord = Extract<CoordinatorRecord, { readonly type: 'commit' }>
 
 /**
  * The durable log of commit decisions and coordinator leases. A coordinator id outlives the process that leases it: the
@@ -53,8 +54,6 @@ export interface CoordinatorLease {
   readonly name: string
   /** The records of earlier owners. */
   readonly records: readonly CoordinatorRecord[]
-  /** Set if one of the databases commits together with the decision. */
-  readonly lastAgent?: LastAgent | undefined
   /** Set if the log is known, without a write, to be unable to store records. */
   readonly loss?: Error | undefined
   /** Writes all records or none. False if the lease is lost. Idempotent. */

@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto'
  * A transaction id has at most 51 characters: the name of a remote branch adds 13, and MariaDB allows 64. This length leaves 15
  * digits each for the epoch and the number.
  *
- * Ids of release 0.2.0 have 32 characters and no room for a time. Their epochs are still counted, and they are acquired only
+ * A log may also hold ids of 32 characters, which leave no room for a time. Their epochs are still counted, and they are acquired only
  * for recovery.
  */
 const ID_LENGTH = 16

@@ -8,7 +8,6 @@ import { openSqlite, SqliteFile } from '../resource/sqlite/sqlite-file.ts'
 import { checkLog, isMysqlClient } from './clients.ts'
 import type { DecisionLog, DecisionLogView } from './decision-log.ts'
 import type { PostgresLogSetup } from './postgres/decision-log.ts'
-import { noLastAgent } from './postgres/last-agent.ts'
 import { SqliteDecisionLog } from './sqlite/decision-log.ts'
 import { identityOfFile } from './sqlite/identity.ts'
 
@@ -26,7 +25,6 @@ export async function openDecisionLog(
   const tree = treeOf(log)
   const file = fileOf(log)
   const mysql = mysqlOf(log)
-  if (setup.lastAgent && (tree ?? file ?? mysql)) throw noLastAgent(setup.lastAgent.name)
 
   if (tree !== undefined) {
     const { ZooKeeperDecisionLog } = await import('./zookeeper/decision-log.ts')
@@ -64,10 +62,6 @@ export async function viewDecisionLog(
 export function isPostgresLog(given: GivenLog): boolean {
   const log = normalizeUrl<GivenLog>(given)
   return (treeOf(log) ?? fileOf(log) ?? mysqlOf(log)) === undefined
-}
-
-export function isMysqlLog(given: GivenLog): boolean {
-  return mysqlOf(normalizeUrl<GivenLog>(given)) !== undefined
 }
 
 /** An id that distinguishes a log from its copies. Undefined if the store offers none. */

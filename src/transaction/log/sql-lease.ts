@@ -1,7 +1,6 @@
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { CoordinatorRecord, TransactionId } from '../../protocols/atomic-commit/index.ts'
-import type { CoordinatorLease } from './decision-log.ts'
-import type { CommitRecord, LastAgent } from './last-agent.ts'
+import type { CommitRecord, CoordinatorLease } from './decision-log.ts'
 
 /** Number of completed decisions at which they are deleted. */
 const ENDED_MAX = 200
@@ -12,7 +11,6 @@ const REMOVED_MAX = 1_000
 export interface LeaseRows {
   readonly name: string
   readonly epoch: number
-  readonly lastAgent?: LastAgent | undefined
   /** Inserts the decisions durably. False if the lease is lost. A failed call is repeated before any other. */
   decide(commits: readonly CommitRecord[]): Promise<boolean>
   /** Deletes the decisions. False only if the lease is lost. */
@@ -26,7 +24,6 @@ export interface LeaseRows {
 export class SqlLease implements CoordinatorLease {
   readonly name: string
   readonly records: readonly CoordinatorRecord[]
-  readonly lastAgent: LastAgent | undefined
   readonly #rows: LeaseRows
   /** Completed transactions whose decisions are still in the table. They are deleted in batches. */
   readonly #ended: TransactionId[]
@@ -37,13 +34,12 @@ export class SqlLease implements CoordinatorLease {
 
   constructor(rows: LeaseRows, decided: readonly CommitRecord[]) {
     this.name = rows.name
-    this.lastAgent = rows.lastAgent
     // The state machine increments the epoch, which acquiring the lease has already done.
     this.records = [
       { type: 'epoch', epoch: rows.epoch - 1 },
       ...decided.filter(({ participants }) => participants.length > 0),
     ]
-    // Only the last agent had changes in these transactions, so they are complete.
+    // A stored decision may list no database: its only branch committed together with that row, so it is complete.
     this.#ended = decided
       .filter(({ participants }) => participants.length === 0)
       .map(({ transaction }) => transaction)

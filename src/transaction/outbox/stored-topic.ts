@@ -3,7 +3,7 @@
 
 import { type EventTopic, hasCustomRoute } from './event-topic.ts'
 
-/** Marks an event with headers, which a relay of 0.2.0 would drop. The later events of its key wait behind it. */
+/** Marks an event with headers. The later events of its key wait behind it. */
 const HEADERS_PREFIX = '#.headers.'
 /**
  * Marks an event of a topic with a custom route, with or without headers. A relay whose topic of that name has no custom route

@@ -2,7 +2,7 @@
 //
 // Any other place could make a publish fail that succeeds without a trace. Another table needs privileges that the role of the
 // request may lack, and PostgreSQL aborts the transaction when it refuses the insert. Another column needs an `alter table`, which
-// waits for prepared branches. Every JSON parser skips white space, so a relay of 0.2.0 publishes the event too.
+// waits for prepared branches. Every JSON parser skips white space, so the column remains valid JSON.
 
 /** A trace context as the application's propagator writes it, such as `{ traceparent }`. */
 export type TraceHeaders = Readonly<Record<string, string>>

@@ -304,5 +304,5 @@ export class TableRelay {
 }
 
 function connectionProblemOf(topic: EventTopic): string | undefined {
-  return topicCheckOf(topic)?.connectionProblem?.()
+  return topicCheckOf(topic)?.connectionProblem()
 }

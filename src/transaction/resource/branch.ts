@@ -4,10 +4,10 @@ import type { Session } from '../../platform/sql/internal.ts'
 import { isSingleDml, txError } from '../../platform/sql/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { TransactionId, Vote } from '../../protocols/atomic-commit/index.ts'
-import type { LastAgent } from '../log/last-agent.ts'
 import { callerOf } from '../remote/protocol.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers } from './commit-markers.ts'
+import type { LastAgent } from './last-agent.ts'
 import type { BranchChanges, BranchLimits, Dialect, ResourceManager } from './resource-manager.ts'
 
 /** The application's function, which uses the connections of a transaction. */

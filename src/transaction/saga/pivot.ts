@@ -12,10 +12,11 @@ import {
   withSession,
 } from '../../platform/sql/internal.ts'
 import { log } from '../../platform/telemetry/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { PIVOT_NUMBER, type SagaStep } from '../core/index.ts'
-import type { AgentOutcome, CommitRecord, LastAgent } from '../log/last-agent.ts'
 import type { Branch } from '../resource/branch.ts'
 import type { BranchId } from '../resource/branch-id.ts'
+import type { AgentOutcome, LastAgent } from '../resource/last-agent.ts'
 import type { BranchChanges, ResourceManager } from '../resource/resource-manager.ts'
 import type { TransactionWorld } from '../world.ts'
 import { BARRIER_TABLE, type Barrier } from './barrier.ts'
@@ -181,7 +182,6 @@ export class Pivots {
 /** The pivot of one transaction, as the last agent of its coordinator. */
 export class PivotAgent implements LastAgent {
   readonly database: string
-  readonly writesToLog = false
   hasDeclined = false
   /** The commit was sent. If the transaction is committed, that commit has decided it. */
   hasSent = false
@@ -205,7 +205,7 @@ export class PivotAgent implements LastAgent {
     return changes
   }
 
-  async commit(session: Session, { transaction }: CommitRecord): Promise<void> {
+  async commit(session: Session, transaction: TransactionId): Promise<void> {
     const { dialect } = this.#pivot.database
     const branchId = { transaction, database: this.database }
     this.hasSent = true

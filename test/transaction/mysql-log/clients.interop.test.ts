@@ -91,9 +91,6 @@ describe('a pool that is the log and one of the databases', () => {
     const transactions = await closing(connect({ log: orders, databases: { orders } }))
     expect(keepers).toBe(1)
 
-    await expect(connect({ log: orders, databases: { orders }, lastAgent: 'orders' })).rejects.toMatchObject(
-      INVALID,
-    )
     const swapped = connect({ log: orders, databases: { orders: other, stock: orders } })
     await expect(swapped).rejects.toMatchObject({ code: 'TX_WRONG_DATABASE' })
     expect(keepers).toBe(1)

@@ -127,16 +127,13 @@ describe('the log on MariaDB', () => {
     await expect.poll(balances).toEqual([90, 110])
   })
 
-  it('is refused as a copy under another name, and refuses a last agent', async () => {
+  it('is refused as a copy under another name', async () => {
     const [url, copy, { left }] = [await newUrl(), mysqlLogOf(await newUrl()), await openFileBank()]
     await closing(connect({ log: url, databases: { left } }))
     await (await openDecisionLog(copy.url, [], 1)).close()
     await copy.query(`insert into fenbu_coordinator select * from ${url.split('/').at(-1)}.fenbu_coordinator`)
     await expect(connect({ log: copy.url, databases: { left } })).rejects.toMatchObject({
       code: 'TX_LOG_COPIED',
-    })
-    await expect(connect({ log: url, databases: { left }, lastAgent: 'left' })).rejects.toMatchObject({
-      code: 'OPTION_INVALID',
     })
   })
 

@@ -6,16 +6,19 @@ import { checkSchemaOption, selectJson, txError } from '../../../platform/sql/in
 import type { TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
 import { selectOnPrimary } from '../../resource/postgres/primary.ts'
-import type { ResourceManager } from '../../resource/resource-manager.ts'
-import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
+import type {
+  CommitRecord,
+  CoordinatorInfo,
+  CoordinatorLease,
+  DecisionLog,
+  DecisionLogView,
+} from '../decision-log.ts'
 import { newCoordinatorId } from '../epochs.ts'
-import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { type Query, returningSagaTable } from '../saga-table.ts'
 import { type LeaseRows, SqlLease } from '../sql-lease.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
 import { ConnectionPool } from './connection-pool.ts'
-import { type AgentLocation, locateLastAgent, PostgresLastAgent } from './last-agent.ts'
 import {
   checkNoLogLeftBehind,
   inSchema,
@@ -28,7 +31,6 @@ import * as statements from './statements.ts'
 
 /** The options of `connect` that only a PostgreSQL log has. */
 export interface PostgresLogSetup {
-  readonly lastAgent?: ResourceManager | undefined
   readonly createTables?: boolean
   readonly schema?: string | undefined
 }
@@ -49,16 +51,13 @@ export class PostgresDecisionLog implements DecisionLog {
   readonly #sagaPool: ConnectionPool
   readonly #databases: readonly string[]
   readonly #leaseMs: number
-  readonly #agent: AgentLocation | undefined
 
   private constructor(
     engine: LogEngine,
     sagaPool: ConnectionPool,
     databases: readonly string[],
     leaseMs: number,
-    agent: AgentLocation | undefined,
   ) {
-    this.#agent = agent
     this.sagas = sagasOf(readingOnPrimary(sagaPool), leaseMs)
     const primary = readingOnPrimary(engine)
     const counted = <Rows>(rows: Rows): Rows => {
@@ -83,12 +82,11 @@ export class PostgresDecisionLog implements DecisionLog {
     leaseMs: number,
     setup: PostgresLogSetup = {},
   ): Promise<PostgresDecisionLog> {
-    const { lastAgent, schema } = setup
+    const { schema } = setup
     const engine = await openEngine(to, schema, databases)
     try {
       await createTables(engine, setup)
-      const agent = lastAgent && (await locateLastAgent(engine, lastAgent))
-      return new PostgresDecisionLog(engine, await ConnectionPool.open(to, schema), databases, leaseMs, agent)
+      return new PostgresDecisionLog(engine, await ConnectionPool.open(to, schema), databases, leaseMs)
     } catch (error) {
       await engine.close()
       throw error
@@ -140,9 +138,7 @@ export class PostgresDecisionLog implements DecisionLog {
   /** Reads the decisions after the lease is acquired, when the previous owner can add no more. */
   async #leaseOf({ name, epoch }: CoordinatorRow): Promise<CoordinatorLease> {
     const records = await new PostgresLogView(this.#engine).decided(name)
-    const rows = leaseRowsOf(this.#engine, name, Number(epoch), this.#leaseMs)
-    const lastAgent = this.#agent && new PostgresLastAgent(this.#engine, this.#agent, name, rows.epoch)
-    return new SqlLease({ ...rows, lastAgent }, records)
+    return new SqlLease(leaseRowsOf(this.#engine, name, Number(epoch), this.#leaseMs), records)
   }
 }
 

@@ -9,7 +9,10 @@ const UPGRADE = [
   'create unique index if not exists fenbu_coordinator_epoch on fenbu_coordinator (name, epoch)',
 ]
 
-/** A null `lease_ends` means released with nothing to recover. The unique index makes the epoch a key for row locks. */
+/**
+ * A null `lease_ends` means released with nothing to recover. The unique index makes the epoch a key for row locks: a process of
+ * 0.6.0 may insert a decision within a branch, and its `for key share` must then see a takeover that its snapshot does not show.
+ */
 export const LOG_TABLES: readonly TableDefinition[] = [
   {
     name: 'fenbu_coordinator',

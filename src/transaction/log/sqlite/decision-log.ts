@@ -4,9 +4,14 @@ import { NOW_MS } from '../../../platform/sql/index.ts'
 import type { CoordinatorRecord, TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
 import { openSqlite, type SqliteFile } from '../../resource/sqlite/sqlite-file.ts'
-import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
+import type {
+  CommitRecord,
+  CoordinatorInfo,
+  CoordinatorLease,
+  DecisionLog,
+  DecisionLogView,
+} from '../decision-log.ts'
 import { isReusableSql, newCoordinatorId, nextEpochSql } from '../epochs.ts'
-import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { returningSagaTable, SAGA_COLUMNS } from '../saga-table.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
@@ -230,7 +235,7 @@ function recordOf({ gid, databases }: DecisionRow): CommitRecord {
   return { type: 'commit', transaction: gid, participants: JSON.parse(databases) as NodeId[] }
 }
 
-/** Migrates a log of an earlier version, unless another process has done so. */
+/** Migrates a log with an earlier schema, unless another process has done so. */
 function addLeaseMs(connection: SqliteConnection): void {
   if (connection.query(HAS_LEASE_MS).rowCount === 0)
     connection.exec('alter table fenbu_coordinator add column lease_ms integer')

@@ -2,9 +2,14 @@ import { randomUUID } from 'node:crypto'
 import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { unlessCode } from '../../../platform/base/index.ts'
 import { txError } from '../../../platform/sql/internal.ts'
-import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
+import type {
+  CommitRecord,
+  CoordinatorInfo,
+  CoordinatorLease,
+  DecisionLog,
+  DecisionLogView,
+} from '../decision-log.ts'
 import { isReusable, newCoordinatorId, nextEpoch } from '../epochs.ts'
-import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { decidedIn, decisionPath, type LeaseData, ZooKeeperLease } from './lease.ts'
 import {

@@ -6,8 +6,7 @@ import {
   transactionId,
 } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
-import type { CoordinatorLease } from '../decision-log.ts'
-import type { CommitRecord } from '../last-agent.ts'
+import type { CommitRecord, CoordinatorLease } from '../decision-log.ts'
 import { CAS_FAILED, DECISIONS, encoded, HOLDERS, inBatches, type LogTree } from './log-tree.ts'
 
 /** The JSON data of a lease znode. The stored key `office` holds the coordinator id. */

@@ -254,7 +254,7 @@ function changesOf(row: unknown): PostgresChanges | undefined {
   }
 }
 
-export function endedWithin({ database }: BranchId): Error {
+function endedWithin({ database }: BranchId): Error {
   return txError(
     'TX_ENDED_WITHIN',
     `the transaction in ${database} was ended by a commit or rollback within it`,
