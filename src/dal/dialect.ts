@@ -38,8 +38,7 @@ export interface DalDialect extends Dialect {
 /**
  * A dialect for PostgreSQL, MySQL, MariaDB, SQLite or SQL Server, on which the same queries give the same values and errors.
  *
- * Support for SQL Server is frozen: it keeps working and wrong results are corrected, but it gets no new
- * cases or options.
+ * Support for SQL Server is experimental.
  *
  * ```ts
  * const db = new Kysely<Shop>({ dialect: dialect(process.env.DATABASE_URL) })
@@ -58,9 +57,6 @@ export function dialect(source: SourceOption | undefined, options: DialectOption
 /**
  * A dialect that spreads tables over several databases. A statement returns what one database would return, or is refused
  * with a `DAL_*` code. The one exception: a read of several sources has no common snapshot.
- *
- * Support for sharding and rebalancing SQLite files is frozen: it keeps working and wrong results are
- * corrected, but it gets no new cases or options. Prefer PostgreSQL, MySQL or MariaDB for shards.
  *
  * ```ts
  * const db = new Kysely<Shop>({

@@ -1,4 +1,4 @@
-import { endingOf, isActiveDevice, type Login, renewDevice } from './core/index.ts'
+import { isActiveDevice, type Login, renewDevice } from './core/index.ts'
 import { storeKey } from './keys.ts'
 import type { Records, Transition } from './records.ts'
 
@@ -19,15 +19,10 @@ export class Devices {
     this.#namespace = namespace
   }
 
-  /** Creates or extends the record for a session of the device. Returns false if another request has already done that. */
-  async renew(login: Login, handles: readonly string[], whenFull: 'force' | 'refuse'): Promise<boolean> {
-    let known: readonly string[] = []
-    const renew: Transition = (current, nowMs) => {
-      known = endingOf(current).handles ?? []
-      return renewDevice(current, login, handles, nowMs)
-    }
+  /** Creates or extends the record for a session of the device. */
+  async renew(login: Login, handles: readonly string[], whenFull: 'force' | 'refuse'): Promise<void> {
+    const renew: Transition = (current, nowMs) => renewDevice(current, login, handles, nowMs)
     await this.#records.change(this.#keyOf('device', login), renew, whenFull)
-    return handles.some((handle) => !known.includes(handle))
   }
 
   /** Lets the handle of a session that has no user yet name the device, so that `except` can spare it. */

@@ -157,8 +157,8 @@ export function affectsUser(patch: Patch, { userOf }: ResolvedSessionsOptions): 
 }
 
 /**
- * True if the data of a record may name a user who is not its owner. It may have been written with another `userOf`, or by
- * release 0.1.1, which did not know @fastify/passport.
+ * True if the data of a record may name a user who is not its owner. It may have been written with another `userOf`, or
+ * hold a user of @fastify/passport and no owner.
  */
 export function mayLackOwner({ owner, body }: SessionRecord, { userOf }: ResolvedSessionsOptions): boolean {
   return userOf !== SESSIONS_DEFAULTS.userOf || (owner === undefined && DEFAULT_USER_FIELD.test(body))

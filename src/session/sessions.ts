@@ -233,7 +233,7 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     return this.#run(async (repository) => {
       let view = isSessionId(id) ? await repository.load(id) : undefined
       const record = view?.stored.record
-      // A record of release 0.1.1 lacks the cookie's date.
+      // A stored record may lack the cookie's date.
       const isUndated = record !== undefined && record.cookieExpiresAtMs === undefined
       if (isUndated && record.createdAtMs + (cookie.maxAgeMs ?? Infinity) <= repository.nowMs())
         view = void (await repository.destroy(id!))

@@ -3,7 +3,6 @@ import {
   type Ending,
   endRecord,
   isLive,
-  isLoggedOut,
   type Login,
   loginOf,
   type SessionRecord,
@@ -27,12 +26,6 @@ export type EndingOf = (
 
 /** A full store still takes a logout, but not a regeneration. */
 export type Purpose = 'logout' | 'regeneration'
-
-interface Departure {
-  readonly login: Login
-  /** False if another request has renewed the device record for the same session before. */
-  readonly isFirst: boolean
-}
 
 export interface Ended {
   readonly replaced: SessionRecord | undefined
@@ -62,15 +55,12 @@ export class Writer {
     expected: Versioned | undefined,
     transition: PureTransition,
   ): Promise<Versioned | undefined> {
-    let first: Departure | undefined
     return this.#records.update(view.key, expected, (current, nowMs) => {
       const next = transition(current, nowMs)
-      if (next === undefined) return first && this.#markIfEnded(first, current)
-      if (hasSameLogin(current, next)) return next
+      if (next === undefined || hasSameLogin(current, next)) return next
 
       return this.#leave(view.key, current, next.owner ? 'regeneration' : 'logout').then((left) => {
-        first ??= left
-        if (left) view.logins = withLogin(view.logins, left.login)
+        if (left) view.logins = withLogin(view.logins, left)
         return this.#enter(view, current, next, nowMs)
       })
     })
@@ -82,13 +72,10 @@ export class Writer {
    */
   async end(key: string, purpose: Purpose, retainMs: number | undefined, ending: EndingOf): Promise<Ended> {
     let replaced: SessionRecord | undefined
-    let first: Departure | undefined
     const end = async (current: SessionRecord | undefined, nowMs: number): Promise<SessionRecord> => {
-      if (first) await this.#markIfEnded(first, current)
       replaced = current
       const left = await this.#leave(key, current, purpose)
-      first ??= left
-      const body = { device: left?.login.device, ...(await ending(current, left?.login, nowMs)) }
+      const body = { device: left?.device, ...(await ending(current, left, nowMs)) }
       return endRecord(current, nowMs + (retainMs ?? TOMBSTONE_MS), body)
     }
 
@@ -128,29 +115,19 @@ export class Writer {
     key: string,
     current: SessionRecord | undefined,
     purpose: Purpose,
-  ): Promise<Departure | undefined> {
+  ): Promise<Login | undefined> {
     const login = loginOf(key, current)
     if (!current || !login || !isLive(current, this.#records.environment.nowMs())) return undefined
 
     const handles = [key, this.#users.handleOf(key, current)]
     try {
-      const isFirst = await this.#devices.renew(login, handles, purpose === 'logout' ? 'force' : 'refuse')
-      return { login, isFirst }
+      await this.#devices.renew(login, handles, purpose === 'logout' ? 'force' : 'refuse')
     } catch (error) {
       // A full store must still end sessions. Without the record, the request merely cannot log in again.
       const isRefused = isFenbuError(error) && isFenbuError(error.cause) && isRefusal(error.cause)
       if (purpose !== 'logout' || !isRefused) throw error
-      return { login, isFirst: true }
     }
-  }
-
-  /**
-   * A request has renewed the device record, and then lost its write. If a revocation by release 0.2.0 has ended the session, which
-   * leaves neither a mark nor a device in the tombstone, that record came too late for it. A logout by this version leaves the same
-   * tombstone, but has renewed the record first.
-   */
-  async #markIfEnded({ login, isFirst }: Departure, current: SessionRecord | undefined): Promise<undefined> {
-    if (isFirst && (current === undefined || isLoggedOut(current))) await this.#devices.markRevoked(login)
+    return login
   }
 
   /** Gives the user of `next` a device: that of the request's earlier login, unless it was revoked, or else a new one. */

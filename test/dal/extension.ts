@@ -116,7 +116,7 @@ export function extension(engine) {
       await runSql(made, sources.ds0, 'drop table notes_202001', 'drop table events_202001')
       const fenbu = commandWith(made, until(5))
       expect((await fenbu(['extend', '--dry-run'])).stdout).toMatch(
-        /needs fenbu 0\.6\.0.*events until 2020-05-01: ds0.events_202003.*Nothing was changed/s,
+        /events until 2020-05-01: ds0.events_202003.*Nothing was changed/s,
       )
       expect(await tablesIn(made.plain(sources.ds0))).toEqual([])
 

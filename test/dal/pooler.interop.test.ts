@@ -38,7 +38,7 @@ describe('behind PgBouncer', () => {
       await sql`select pid from pg_locks where locktype = 'advisory'
         and database = (select oid from pg_database where datname = current_database())`.execute(admin)
     ).rows
-  const RELEASED_KEY = sql`hashtext('fenbu_dal.public')`
+  const MIGRATION_KEY = sql`hashtext('fenbu_dal.public')`
 
   for (const [name, open] of Object.entries(OPENERS)) {
     it(`${name}() runs a migration once among more migrators than server connections, and leaves no lock`, async () => {
@@ -101,18 +101,18 @@ describe('behind PgBouncer', () => {
     expect(await waiter).toEqual({ results: [] })
   })
 
-  it('the migration lock and the session lock of release 0.2.0 exclude each other', async () => {
+  it('the migration lock and a session lock with its key exclude each other', async () => {
     const { url, admin } = await database()
-    await admin.connection().execute(async (released) => {
-      await sql`select pg_advisory_lock(${RELEASED_KEY})`.execute(released)
+    await admin.connection().execute(async (holder) => {
+      await sql`select pg_advisory_lock(${MIGRATION_KEY})`.execute(holder)
       const { error } = await migrate(OPENERS.sharded(url, { lockTimeoutMs: 200 }), createOrders)
       expect(error).toMatchObject({ code: 'DAL_TIMEOUT' })
-      await sql`select pg_advisory_unlock(${RELEASED_KEY})`.execute(released)
+      await sql`select pg_advisory_unlock(${MIGRATION_KEY})`.execute(holder)
     })
     const { error } = await migrate(OPENERS.sharded(url), async (db) => {
       await createOrders(db)
       await sql`create index concurrently on kysely_migration (timestamp)`.execute(db)
-      const { rows } = await sql`select pg_try_advisory_lock(${RELEASED_KEY}) as taken`.execute(admin)
+      const { rows } = await sql`select pg_try_advisory_lock(${MIGRATION_KEY}) as taken`.execute(admin)
       expect(rows).toEqual([{ taken: false }])
     })
     expect(error).toBeUndefined()

@@ -142,7 +142,7 @@ describe('read/write splitting with a PostgreSQL streaming replica', () => {
     const { own, db } = open()
     await untilOnReplica(db)
     const readAfter = async (position) => (await read(db.withPlugin(route({ after: position })))).standby
-    // Release 0.2.0 writes and reads only these two parts.
+    // A stored position may have only these two parts.
     const [identity, lsn] = (await own.position()).split('@', 2)
     expect(lsn).toMatch(/^[\dA-F]+\/[\dA-F]+$/)
     await expect.poll(() => readAfter(`${identity}@${lsn}`)).toBe('on')

@@ -129,7 +129,7 @@ function setsClockDefault(node: Node): node is K.AlterColumnNode & { readonly se
   )
 }
 
-/** An equality also finds the spelling that was given, which a release or raw SQL may have stored. */
+/** An equality also finds the spelling that was given, which an unmarked column or raw SQL may have stored. */
 function comparison(node: K.BinaryOperationNode, uuidColumn: FindUuidColumn): Node {
   const operator = ast.operatorOf(node) ?? ''
   const isMirrored = is(ast.unwrapRaw(node.leftOperand), 'ValueNode')

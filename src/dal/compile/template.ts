@@ -27,7 +27,7 @@ export interface CompileOptions {
   readonly suffixed?: { readonly table: string; readonly nodes: readonly Node[] }
   /** A value that occurs twice gets one numbered placeholder, on engines that have those. */
   readonly sharesParameters?: boolean
-  /** Gives the text that release 0.1.1 gave, by which its entries in the journal of schema changes are recognised. */
+  /** Omits the translation of operators and time defaults. The journal of schema changes may hold entries in that form. */
   readonly asReleased?: boolean
   readonly queryId?: QueryId
 }

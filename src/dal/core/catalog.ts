@@ -20,7 +20,7 @@ export type ColumnKind =
 
 /**
  * The marks of a `uuid` column that is text to the engine: the end of its comment on MySQL, and the spelling of its type on
- * SQLite. Neither changes the type, so releases read the column as before.
+ * SQLite. Neither changes the type, so other readers of the column are not affected.
  */
 export const MYSQL_UUID_COMMENT = 'lower-case uuid'
 export const SQLITE_UUID_TYPE = 'Uuid'
@@ -38,7 +38,7 @@ export interface ColumnInfo {
   readonly isStoredInUtc?: boolean
   /** MySQL: outside strict mode, the engine cuts a text or clamps an integer that does not fit. */
   readonly cutsToFit?: boolean
-  /** Set for a `uuid` column that is text to the engine. One that a release created holds the spelling that it was given. */
+  /** Set for a `uuid` column that is text to the engine. One without the mark holds the spelling that it was given. */
   readonly uuid?: 'lower-case' | 'as-given' | undefined
   /** The default is a counter or a function call, and so differs between databases. */
   readonly hasVolatileDefault: boolean

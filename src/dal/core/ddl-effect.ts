@@ -132,7 +132,7 @@ export function replacementsOf(
 }
 
 /**
- * The same for a change without a snapshot, as release 0.1.1 stored it. `later` is the SQL of the later changes of its
+ * The same for a change that is stored without a snapshot. `later` is the SQL of the later changes of its
  * migration: one that names a missing part may have dropped or renamed it.
  */
 export function mayBeInEffect(targets: readonly Target[], later: readonly string[], now: Snapshot): boolean {

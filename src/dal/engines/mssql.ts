@@ -132,8 +132,7 @@ function resultOf({ rows, ...counts }: QueryResult<object>): RawResult {
 }
 
 /**
- * Support for SQL Server is frozen: it keeps working and wrong results are corrected, but it gets no new
- * cases or options.
+ * Support for SQL Server is experimental.
  */
 export const mssql: Engine = {
   name: 'mssql',

@@ -1,4 +1,4 @@
-// A position is `<system>.<database>@<LSN>@<timeline>`. Release 0.2.0 writes no timeline, and ignores it when it reads.
+// A position is `<system>.<database>@<LSN>@<timeline>`. One that an application has stored may lack the timeline.
 import { statementOf } from '../compile/template.ts'
 import type { ReplicationSupport } from './engine.ts'
 

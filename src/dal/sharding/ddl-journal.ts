@@ -51,7 +51,7 @@ export const EVERY_SOURCE = '*'
 export interface Change extends Pick<Template, 'sql' | 'holes'> {
   /** Undefined for a schema or type. */
   readonly table?: string | undefined
-  /** Release 0.3.0 finds the table of an index by this field. */
+  /** The name of the index, for a change of an index. */
   readonly index?: string | undefined
   readonly references: readonly string[]
   /** A column of a broadcast table whose generated values allow the change only while the table is empty. */
@@ -461,7 +461,7 @@ async function isApplied(session: Session, seq: number, change: Change, shard: S
   const state = await stateOfStep(session, stepOf(seq, shard))
   if (state === undefined || state === 'done') return state === 'done'
   const definition = await definitionOf(session, change, shard)
-  // Release 0.1.1 kept the step of a failed CREATE, and the table that was in its way may have been dropped since.
+  // A stored step may belong to a failed CREATE, and the table that was in its way may have been dropped since.
   return definition !== state && !(definition === 'absent' && change.sql.startsWith('create'))
 }
 

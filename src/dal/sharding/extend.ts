@@ -35,9 +35,6 @@ export interface ExtendResult {
   }[]
 }
 
-const NEEDS_UPGRADE =
-  'every process needs fenbu 0.6.0 or later: an older one fails all its statements with DAL_LAYOUT_MISMATCH until it is restarted with the new configuration'
-
 /** Creates the tables of the periods that the configuration adds, and records them. After a crash, the same call resumes. */
 export function extend(
   options: CommandOptions,
@@ -49,7 +46,6 @@ export function extend(
     for (const warning of lastPeriodWarnings(layout, sources.flavor, Date.now())) onWarning(warning)
     if (!dryRun) await discardExtension(sources, records[0])
     if (tables.length === 0) return { hasChanged: false, tables: [] }
-    onWarning(NEEDS_UPGRADE)
 
     const moves = tables.map((table) => new TableMove(sources, EXTENSION_STEPS, layout, table, records[0]))
     await plan(start, moves)

@@ -8,10 +8,10 @@ const { raw, value } = ast
 
 /** The version of a layout of `sharded()`. */
 export const VERSION = 1
-/** The version of a plain layout. Release 0.1.1 would look for tables with suffixes, and refuses this version. */
+/** The version of a plain layout, whose tables have no suffixes. */
 export const PLAIN_VERSION = 2
 /**
- * The stored version while a rebalance corrects a placement, which release 0.3.0 could neither resume nor abort. The version
+ * The stored version while a rebalance corrects a placement. The version
  * of the layout is then stored as `layoutVersion`. Only `readRecord` and `writeRecord` see that form.
  */
 const CORRECTING_VERSION = 3
@@ -29,8 +29,8 @@ export interface LayoutRecord {
   readonly sources: readonly string[]
   readonly tables: Readonly<Record<string, TableSpec>>
   /**
-   * The layout that a rebalance leads to. `run` is `backward` once an abort has begun. Release 0.1.1 does not write that
-   * field, and refuses to continue a rebalance that has it, whose fence it would leave in place.
+   * The layout that a rebalance leads to. `run` is `backward` once an abort has begun. A stored target without
+   * `run` belongs to a rebalance that has set no fence, and that created its tables by replaying schema changes.
    */
   readonly target?: (Target & { readonly run?: 'forward' | 'backward' }) | undefined
 }

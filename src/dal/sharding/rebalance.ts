@@ -202,7 +202,7 @@ class Rebalance {
     const unlock = await this.#excludeClients()
     try {
       if (state === 'cleaning') {
-        // Release 0.1.1 had no fence.
+        // A rebalance whose target has no `run` has set no fence.
         await this.#fence()
         await this.#plan(true)
       } else await this.#copy().catch((error) => this.#giveUp(error))

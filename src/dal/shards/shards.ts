@@ -34,9 +34,6 @@ import {
  * Opens a client of Prisma, Drizzle or TypeORM for each source, and routes keys to them. Each source is an ordinary database of
  * that ORM, migrated by its own tool. The first start records the layout, and a process with another one is refused.
  *
- * Support for sharding and rebalancing SQLite files is frozen: it keeps working and wrong results are
- * corrected, but it gets no new cases or options. Prefer PostgreSQL, MySQL or MariaDB for shards.
- *
  * ```ts
  * const db = await shards({
  *   sources: { ds0: 'postgres://a/shop', ds1: 'postgres://b/shop' },

@@ -156,7 +156,6 @@ function isNearDeliveryLimit({ message }: Delivery, queueArguments: FieldTable |
   if (typeof declared !== 'number') return typeof count === 'number' && count >= DELIVERY_LIMIT_DEFAULT / 2
   // A negative limit is none; with a dead-letter exchange the broker keeps the message.
   if (declared < 0 || queueArguments?.has('x-dead-letter-exchange')) return false
-  // A quorum queue omits a count of 0. A classic queue of an older fenbu server reports none.
-  if (typeof count !== 'number') return queueArguments?.get('x-queue-type') !== 'quorum'
-  return count > 0 && count >= Math.floor(declared / 2)
+  // A quorum queue omits a count of 0.
+  return typeof count === 'number' && count > 0 && count >= Math.floor(declared / 2)
 }

@@ -46,7 +46,7 @@ export type HandlerLimit = <Body>(handler: DeliveryHandler<Body>) => DeliveryHan
 const PERSISTENT = 2
 const TRANSIENT = 1
 const ISSUES_SHOWN = 5
-/** The form of the ids that `Stamp.nextMessageId` returns, in every release. */
+/** The form of the ids that `Stamp.nextMessageId` returns. Messages that wait in a broker have it, so it must not change. */
 const GENERATED_ID = /^[0-9a-z]{16,28}-\d+$/
 
 /** The message format of one queue or topic: validates, encodes and decodes bodies, and builds the properties. */
@@ -263,7 +263,7 @@ export class MessageFormat {
   }
 
   #undecodable({ body }: ReceivedMessage, cause: unknown): undefined {
-    // `meansUndefined` does not recognise a sender of 0.2.0 that chose its own message id.
+    // `meansUndefined` does not recognise a message without the header `NO_BODY` whose sender chose its id.
     if (body.length === 0) return undefined
     const what = `${this.#where}: the body cannot be decoded: ${shownError(cause)}`
     throw mqClientError('MQ_MESSAGE_REFUSED', what, { cause })
@@ -296,12 +296,12 @@ const EMPTY_BODY = new Uint8Array(0)
 /** Default options, recognised by identity so that the common case skips validation. */
 export const NO_OPTIONS: SendOptions = {}
 
-/** Every release of fenbu sets these properties, so a message without one of them is another program's. */
+/** fenbu always sets these properties, so a message without one of them is another program's. */
 function senderOf({ messageId, type, timestamp }: MessageProperties): JsonSender {
   return messageId === undefined || type === undefined || timestamp === undefined ? 'exact' : 'javascript'
 }
 
-/** For an empty body. Releases up to 0.2.0 send no header, and their empty bodies have always been read as `undefined`. */
+/** For an empty body. A stored message may lack the header. It then means `undefined` if fenbu generated its id. */
 function meansUndefined({ headers, messageId = '' }: MessageProperties): boolean {
   const header = headers?.get(HEADER.NO_BODY)
   return typeof header === 'boolean' ? header : GENERATED_ID.test(messageId)

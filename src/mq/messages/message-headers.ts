@@ -20,7 +20,7 @@ export const HEADER = {
   ERROR_CODE: 'fenbu-error-code',
   /** The message was republished to the tail of its queue to reset the broker's delivery count. */
   REQUEUED: 'fenbu-requeued',
-  /** Set by earlier releases on a retry that follows a crash. It is only removed. */
+  /** A retry that waits in a broker may have this header. It is only removed. */
   CRASHED: 'fenbu-crashed',
   /** Expiry in ms since 1970. AMQP's `expiration` is relative, and the broker removes it when it dead-letters a retry. */
   EXPIRES_AT: 'fenbu-expires-at',

@@ -2,7 +2,7 @@ import type { ClientCore, CoreConsumer } from '../client-core.ts'
 import type { Delivery } from '../consuming/delivery.ts'
 import { durableQueue } from '../topology/topology.ts'
 
-/** The start of the name of a reply queue, in every release. */
+/** The start of the name of a reply queue. */
 export const REPLIES_PREFIX = 'fenbu.replies.'
 /** `x-expires` of a reply queue: the broker deletes it this long after its client has gone, in ms. */
 const REPLIES_EXPIRE_MS = 600_000

@@ -117,7 +117,7 @@ function resolveBinding(where: string, binding: QueueBinding): Binding {
   if (args.size > 0 && type !== undefined && type !== 'headers')
     throw invalidOption(where, 'arguments', given, `none, because a ${type} exchange ignores them`)
 
-  // These only warn, because released programs may have them.
+  // These only warn, because such a binding is valid and may be intended.
   const mistake = mistakeOf(type, routingKey, args)
   if (mistake) warn(`${where}: ${mistake}`, { type: 'FenbuBinding' })
 

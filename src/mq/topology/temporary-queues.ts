@@ -28,8 +28,8 @@ export function temporaryRetryQueue(queue: string, delayMs: number, lifetime: Li
 }
 
 /**
- * The permanent queue may exist with other arguments, so the name must differ. With a leading zero, consumers of 0.2.0 still
- * recognise it in `x-death` as a retry queue.
+ * The permanent queue may exist with other arguments, so the name must differ. With a leading zero, it keeps the form by
+ * which a consumer recognises a retry queue in `x-death`.
  */
 export function temporaryRetryQueueName(queue: string, delayMs: number): string {
   return `${queue}.retry.0${delayMs}`

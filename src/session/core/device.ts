@@ -24,7 +24,7 @@ export function loginOf(key: string, record: SessionRecord | undefined): Login |
 }
 
 /**
- * Creates or extends a device record. It is a tombstone with an owner, so the user's index lists it and no release takes it
+ * Creates or extends a device record. It is a tombstone with an owner, so the user's index lists it and no reader takes it
  * for a session. A revocation ends it like a session, which removes the owner for good.
  */
 export function renewDevice(

@@ -161,7 +161,7 @@ export interface StoredError {
   /** For operators: all causes, if they say more than `cause`. A replay never sees it, and no limit counts it. */
   readonly causes?: string | undefined
   readonly data?: Encoded | undefined
-  /** True for the application's answer, such as an error of `defineError`. Release 0.3.0 did not store it. */
+  /** True for the application's answer, such as an error of `defineError`. A run of format 1 may lack it. */
   readonly isDeclared?: boolean | undefined
 }
 
@@ -272,7 +272,7 @@ function couldActOnWait(record: RunRecord, index: number): boolean {
   const isUndone = outcome.type === 'cancelled' || (outcome.type === 'failed' && later.length > 0)
   if (!isUndone) return true
 
-  // Release 0.3.0 shares the runs of format 1, and also counts a later sleep or wait.
+  // In format 1 a later sleep or wait also counts. The stored state of finished runs rests on that rule.
   if (!needsFormat2(record))
     return later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
   return later.some((entry) => mayHaveEffect(entry) || (entry.children && entry.state === 'completed'))

@@ -1,5 +1,5 @@
 // The permits of `perSecond`. Each such workflow has one row without a name, whose id is the workflow's name. Its state belongs to
-// no run, so no list, report or sweep of any release reads it.
+// no run, so no list, report or sweep reads it.
 import { randomUUID } from 'node:crypto'
 import { OVERDUE_MS, permitsAt, type Run } from '../core/index.ts'
 import type { WorkflowDatabase } from './database.ts'

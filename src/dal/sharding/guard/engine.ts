@@ -8,7 +8,7 @@ export interface Guard {
   readonly keys: KeySet
   /**
    * Texts that `fenbu_layout` contains while those keys belong to the table. Otherwise the guard accepts every key, because a
-   * rebalance of 0.5.0 leaves it in place and copies it to new tables.
+   * database may hold guards of an earlier layout, also as copies on new tables.
    */
   readonly recorded: readonly string[]
 }

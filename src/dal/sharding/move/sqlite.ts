@@ -35,10 +35,6 @@ where pk and not exists (select 1 from pragma_index_list(?) where origin = 'pk')
 
 const quote = (name: string): string => quoted('sqlite', name)
 
-/**
- * Support for sharding and rebalancing SQLite files is frozen: it keeps working and wrong results are
- * corrected, but it gets no new cases or options.
- */
 export const sqliteMoves: MoveEngine = {
   alwaysChecksForeignKeys: false,
   listsPreparedOfServer: false,

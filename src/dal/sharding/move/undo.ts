@@ -61,7 +61,7 @@ async function discardCopies(
       replayed.push(...changes.filter((step) => states.has(step)))
       if (!(await tableExists(session, actualName(table, shard)))) continue
 
-      // Release 0.1.1 created the tables by replaying their schema changes.
+      // A rebalance whose target has no `run` created the tables by replaying their schema changes.
       const isReplayed =
         !target.run && changes.some((step) => /^(?:done|absent)$/.test(states.get(step) ?? ''))
       if (isReplayed || states.has(steps.nameOf(table, 'create', shard)))
