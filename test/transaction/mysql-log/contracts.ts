@@ -62,8 +62,9 @@ export function itFinishesStepsOfAKilledWorker(newUrl: NewUrl, logFor?: LogFor):
 }
 
 /** On a server that is unfit for XA, a saga whose database cannot be the pivot fails instead of preparing it. */
-export async function expectNoFallbackToXa(newUrl: NewUrl): Promise<void> {
-  const shop = await openPivotShop(...openersOf(newUrl))
+export async function expectNoFallbackToXa(newUrl: NewUrl, openLog?: OpenLog): Promise<void> {
+  const [open, openMysqlLog] = openersOf(newUrl)
+  const shop = await openPivotShop(open, openLog ?? openMysqlLog)
   const { buy } = await shop.start()
   await expect(buy(() => shop.ask('drop table fenbu_barrier'))).rejects.toMatchObject({ code: 'TX_ABORTED' })
   await expect.poll(shop.sagas).toEqual([])

@@ -10,7 +10,7 @@ import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
 import { closing } from '../../platform/orm/databases.ts'
 import { commitOf, join, viewOf } from '../decisions-contract.ts'
 import { openFileBank } from '../file-bank.ts'
-import { COMMITTED, openPivotShop } from '../pivot-shop.ts'
+import { COMMITTED, openFile, openPivotShop } from '../pivot-shop.ts'
 import { mysqlLogOf, spyOnMysql } from '../test-log.ts'
 import { expectNoFallbackToXa, itIsALog, itRunsSagas, openersOf, stepOf } from './contracts.ts'
 
@@ -137,11 +137,17 @@ describe('the log on MariaDB', () => {
     })
   })
 
-  it('does not fall back from a pivot to XA on a server that is unfit for it', async () => {
-    const unfit = vi.spyOn(mysqlDialect, 'whyCannotPrepare').mockResolvedValue('it is version 8.0.33')
-    onTestFinished(() => unfit.mockRestore())
-    await expectNoFallbackToXa(newUrl)
-  })
+  it.each([
+    ['MySQL', undefined],
+    ['SQLite', openFile],
+  ])(
+    'does not fall back from a pivot to XA on a server that is unfit for it, with a log on %s',
+    async (_, openLog) => {
+      const unfit = vi.spyOn(mysqlDialect, 'whyCannotPrepare').mockResolvedValue('it is version 8.0.33')
+      onTestFinished(() => unfit.mockRestore())
+      await expectNoFallbackToXa(newUrl, openLog)
+    },
+  )
 
   it('falls back from a pivot to XA on a server that is fit for it', async () => {
     const shop = await openPivotShop(...openersOf(newUrl))
