@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import { globSync } from '../glob.js'
 import { cliPage } from './cli-page.js'
 import { errorsPage } from './errors-page.js'
+import { warningsPage } from './warnings-page.js'
 
 const API = 'docs/reference/api'
 
@@ -16,6 +17,7 @@ const { apiPages } = await import('./api-pages.js')
 
 const pages = new Map([
   ['docs/reference/errors.md', await errorsPage()],
+  ['docs/reference/warnings.md', warningsPage()],
   ['docs/reference/cli.md', await cliPage()],
   ...(await apiPages(API)),
 ])

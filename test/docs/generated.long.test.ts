@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { expect, it } from 'vitest'
 
-it('the API, configuration, command-line and error references match the source (npm run docs writes them)', () => {
+it('the API, configuration, command-line, error and warning references match the source (npm run docs writes them)', () => {
   const { status, stderr } = spawnSync(process.execPath, ['scripts/docs/main.js', '--check'], {
     encoding: 'utf8',
   })

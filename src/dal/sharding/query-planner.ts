@@ -1,6 +1,6 @@
 import type { InsertQueryNode } from 'kysely'
 import { invalidOption, isFenbuError } from '../../platform/base/index.ts'
-import { warnAtStart } from '../../platform/telemetry/index.ts'
+import { type WarningType, warnAtStart } from '../../platform/telemetry/index.ts'
 import { render, type Statement, type Template } from '../compile/template.ts'
 import {
   Analysis,
@@ -207,7 +207,7 @@ export class QueryPlanner {
     )
   }
 
-  #warnOnce(warning: string, type: string): void {
+  #warnOnce(warning: string, type: WarningType): void {
     if (this.#warned.has(warning)) return
     this.#warned.add(warning)
     warnAtStart(warning, type)

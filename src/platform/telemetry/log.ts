@@ -13,6 +13,7 @@ import {
 import { inspected } from './inspected.ts'
 import { LOG_EVENTS, type LogEvent, type LogLevel } from './log-events.ts'
 import { admitRecord } from './log-rate.ts'
+import type { WarningType } from './warning-types.ts'
 
 /** A record on the diagnostics channel `fenbu:log`. */
 export interface LogRecord {
@@ -26,7 +27,7 @@ export interface LogRecord {
 export type LogFields = Readonly<Record<string, unknown>> & { readonly error?: unknown }
 
 interface WarningOptions {
-  readonly type: string
+  readonly type: WarningType
   readonly detail?: string
 }
 
@@ -58,7 +59,7 @@ export function log(event: LogEvent, fields: LogFields): void {
 export function logOrWarn(
   event: LogEvent,
   fields: LogFields,
-  { problem, type }: { readonly problem: string; readonly type: string },
+  { problem, type }: { readonly problem: string; readonly type: WarningType },
 ): void {
   if (!isWithinRate(event, problem)) return
   if (hasWriter()) publish(event, fields)
@@ -84,7 +85,7 @@ export function warnUnlessLogging(problem: string, options: WarningOptions): voi
 }
 
 /** Like `warn`, but without the rate limit: these problems are found once, and the operator must see each. */
-export function warnAtStart(problem: string, type = 'FenbuServer'): void {
+export function warnAtStart(problem: string, type: WarningType = 'FenbuServer'): void {
   if (hasWriter()) publish('warning', { type, problem })
   warnUnlessLogging(problem, { type })
 }
@@ -95,7 +96,7 @@ export function warnAtStart(problem: string, type = 'FenbuServer'): void {
  */
 export function warnOfHook(
   hook: string,
-  type: string,
+  type: WarningType,
   describe: () => { readonly problem: string; readonly error?: unknown },
 ): void {
   if (!isWithinRate('warning', `${type} ${hook}`)) return
@@ -162,7 +163,7 @@ const UNLIMITED_WAIT_MS = 10_000
  * called it, because programs rely on that with `void app.close().then(exit)`. fenbu cannot tell such a callback
  * from one that awaits `close`, so it names this cause only when the time is over.
  */
-export function warnOfUnfinishedWork(problem: string, type = 'FenbuDrain'): void {
+export function warnOfUnfinishedWork(problem: string, type: WarningType = 'FenbuDrain'): void {
   const advice = 'If that code awaits the closing, it waits for itself: call close() there without await'
   warn(`${problem}. ${advice}`, { type })
 }

@@ -2,6 +2,7 @@ import { runDetached } from '../async-context/index.ts'
 import { describeError, isThenable } from '../base/index.ts'
 import { inspected } from './inspected.ts'
 import { warnOfHook } from './log.ts'
+import type { WarningType } from './warning-types.ts'
 
 /**
  * A place at which fenbu calls a function of the application, and does not await it. A throw or a rejection there
@@ -9,14 +10,14 @@ import { warnOfHook } from './log.ts'
  */
 export class UserHook {
   protected readonly name: string
-  protected readonly type: string
+  protected readonly type: WarningType
   /** The end of the warning of a failure. */
   protected readonly advice: string = ''
   /** The functions of which a promise has been reported. */
   readonly #asynchronous = new WeakSet<object>()
 
   /** `name` is the one in the manual. It must be a constant, because the rate of warnings is limited by it. */
-  constructor(name: string, type = 'FenbuHookFailure') {
+  constructor(name: string, type: WarningType = 'FenbuHookFailure') {
     this.name = name
     this.type = type
   }
@@ -85,7 +86,7 @@ export class LossListener extends UserHook {
 export class ObserverHook extends UserHook {
   #hasReported = false
 
-  constructor(name: string, type = 'FenbuObserverFailure') {
+  constructor(name: string, type: WarningType = 'FenbuObserverFailure') {
     super(name, type)
   }
 
