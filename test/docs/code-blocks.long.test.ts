@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type CodeBlock, codeBlocks, pages, withoutComments } from './markdown.ts'
+import { type CodeBlock, codeBlocks, outputOf, pages, withoutComments } from './markdown.ts'
 import { PROGRAMS_TIMEOUT_MS, runPrograms } from './run-programs.ts'
 
 // The examples in doc comments are fragments, not programs.
@@ -16,13 +16,6 @@ const samples = ['docs/guide/application.md', 'docs/operating/deploying.md', 'do
 /** A translated program is not run again: it has the same code as the original. */
 const isRepeated = (i: number): boolean =>
   programs.findIndex(({ code }) => withoutComments(code) === withoutComments(programs[i]!.code)) < i
-/** The expected output of a program: the `text` block that directly follows it. */
-const outputOf = (program: CodeBlock): string | undefined => {
-  const next = blocks[blocks.indexOf(program) + 1]
-  const isBehind =
-    next?.page === program.page && next.line === program.line + program.code.split('\n').length + 3
-  return isBehind && next.language === 'text' ? `${next.code}\n` : undefined
-}
 const name = ({ page, line }: CodeBlock): string => `${page}:${line}`
 
 // Inside the repository, so that `fenbu` resolves to the package as its users import it.
@@ -64,7 +57,7 @@ describe('every program in the documentation', () => {
     const problems = run.map(({ title }, at) => [title, outcomes[at]!.stderr] as const)
     expect(problems.filter(([, stderr]) => stderr !== '')).toEqual([])
     const printed = run.map(
-      ({ title, i }, at) => [title, outputOf(programs[i]!) ?? outcomes[at]!.stdout] as const,
+      ({ title, i }, at) => [title, outputOf(programs[i]!, blocks) ?? outcomes[at]!.stdout] as const,
     )
     expect(run.map(({ title }, at) => [title, outcomes[at]!.stdout])).toEqual(printed)
   })

@@ -22,9 +22,9 @@ export function pages(): readonly string[] {
   return [...top, ...below].sort()
 }
 
-export function codeBlocks(page: string): readonly CodeBlock[] {
+export function codeBlocks(page: string, text = readFileSync(page, 'utf8')): readonly CodeBlock[] {
   const blocks: CodeBlock[] = []
-  const lines = readFileSync(page, 'utf8').split('\n')
+  const lines = text.split('\n')
   for (let i = 0; i < lines.length; i++) {
     const language = /^```(\w*)/.exec(lines[i] ?? '')?.[1]
     if (language === undefined) continue
@@ -34,6 +34,14 @@ export function codeBlocks(page: string): readonly CodeBlock[] {
     i = end
   }
   return blocks
+}
+
+/** The documented output of a program: the `text` block that directly follows it in `blocks`. */
+export function outputOf(program: CodeBlock, blocks: readonly CodeBlock[]): string | undefined {
+  const next = blocks[blocks.indexOf(program) + 1]
+  const isBehind =
+    next?.page === program.page && next.line === program.line + program.code.split('\n').length + 3
+  return isBehind && next.language === 'text' ? `${next.code}\n` : undefined
 }
 
 /** A relative link. `file` is the page itself if the link has only an anchor. */

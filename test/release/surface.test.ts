@@ -17,9 +17,12 @@ describe('the public surface', () => {
     runtime = new Set(await runtimeSurface(CURRENT))
   })
 
-  it.each(OLDER_RELEASES)('has every export, member, option and allowed string that %s declared', (release) => {
-    expect(declared.missing(linesOf(reportsOf(release).declared))).toEqual([])
-  })
+  it.each(OLDER_RELEASES)(
+    'has every export, member, option and allowed string that %s declared',
+    (release) => {
+      expect(declared.missing(linesOf(reportsOf(release).declared))).toEqual([])
+    },
+  )
 
   it.each(OLDER_RELEASES)(
     'has every exported value, error code, command, flag, HTTP route and metric of %s',
