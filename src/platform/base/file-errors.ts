@@ -1,4 +1,4 @@
-import { type ErrorTable, errorFactory, type FenbuError } from './error.ts'
+import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from './error.ts'
 
 export type FileErrorCode =
   | 'FILE_NOT_FOUND'
@@ -51,5 +51,5 @@ export const FILE_ERRORS: ErrorTable<FileErrorCode> = {
 export const fileError: (
   code: FileErrorCode,
   message: string,
-  details?: { readonly cause?: unknown },
+  details?: ErrorDetails,
 ) => FenbuError<FileErrorCode> = errorFactory(FILE_ERRORS)

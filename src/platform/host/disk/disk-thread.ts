@@ -20,6 +20,7 @@ export class DiskThread {
   readonly #shared = new SharedWriteBuffer()
   readonly #waiting: Waiting[] = []
   #ended: FenbuError<FileErrorCode> | undefined
+  #isClosing = false
 
   constructor(isDurable: boolean) {
     const given: DiskThreadData = { memory: this.#shared.memory, isDurable }
@@ -35,6 +36,11 @@ export class DiskThread {
 
   get isIdle(): boolean {
     return this.#waiting.length === 0
+  }
+
+  /** Throws if the thread has ended. Node has then closed the descriptors that it opened. */
+  checkRunning(): void {
+    if (this.#ended) throw this.#ended
   }
 
   /**
@@ -56,35 +62,42 @@ export class DiskThread {
   writeDurably(descriptor: number, offset: number, bytes: Uint8Array): Promise<void> {
     // With other requests pending, only a message keeps the order.
     if (this.#waiting.length > 0 || !SharedWriteBuffer.fits(bytes.length))
-      return this.run('writeDurably', descriptor, offset, bytes.slice())
+      return this.run('writeDurably', descriptor, offset, new Uint8Array(bytes))
     return this.#ask(`writeDurably ${descriptor}`, () => this.#shared.put(descriptor, offset, bytes))
   }
 
   #ask<Result>(subject: string, send: () => void): Promise<Result> {
     return new Promise((resolve, reject) => {
-      if (this.#ended) return reject(this.#ended)
+      this.checkRunning()
+      // Answers are matched by order, so a request that cannot be sent must not wait for one.
+      send()
       if (this.#waiting.length === 0) this.#worker.ref()
       this.#waiting.push({ resolve: resolve as (result: unknown) => void, reject, subject })
-      send()
       this.#shared.call()
     })
   }
 
   /** Terminates the thread, and rejects its pending requests. */
   async close(): Promise<void> {
+    this.#isClosing = true
     await this.#worker.terminate()
   }
 
   #settle(answer: Answer): void {
     const waiting = this.#waiting.shift()
-    if (this.#waiting.length === 0) this.#worker.unref()
+    // Without the reference that `terminate` has added, the process could exit before `close` resolves.
+    if (this.#waiting.length === 0 && !this.#isClosing) this.#worker.unref()
     if ('failure' in answer) waiting?.reject(typedError(answer.failure, waiting.subject))
     else waiting?.resolve(answer.result)
   }
 
   #end(error: FenbuError<FileErrorCode>): void {
     this.#ended ??= error
-    for (const waiting of this.#waiting.splice(0)) waiting.reject(this.#ended)
+
+    // The thread may have executed a request without answering it.
+    const { code, message, cause } = this.#ended
+    for (const { reject, subject } of this.#waiting.splice(0))
+      reject(fileError(code, `${subject}: ${message}`, { cause, outcome: 'unknown' }))
   }
 }
 

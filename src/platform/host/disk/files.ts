@@ -51,7 +51,9 @@ export function nodeFiles(
     if (lifelines.delete(lifeline)) await lifeline.close()
   }
   const close = async (): Promise<void> => {
-    await Promise.all([general.close(), durable.close()])
+    // In this order: the end of `general` closes the files, and their descriptors may then be given to other files.
+    await durable.close()
+    await general.close()
     await Promise.all([...lifelines].map(closeLiveness))
   }
   return {
@@ -128,8 +130,9 @@ class NodeFile implements OpenFile {
   }
 
   async write(offset: number, bytes: Uint8Array): Promise<void> {
+    // The thread takes over the buffer of a copy. `slice` would not copy a `Buffer`.
     const isShared = bytes.buffer instanceof SharedArrayBuffer
-    await this.#general.run('write', this.#checked(), offset, isShared ? bytes : bytes.slice())
+    await this.#general.run('write', this.#checked(), offset, isShared ? bytes : new Uint8Array(bytes))
     await inNextTurn()
   }
 
@@ -163,6 +166,7 @@ class NodeFile implements OpenFile {
   /** Guards against use after close, when the descriptor may belong to another file. */
   #checked(): number {
     if (!this.#open) throw fileError('FILE_CLOSED', `${this.#path} was closed by this process`)
+    this.#general.checkRunning()
     return this.#descriptor
   }
 }

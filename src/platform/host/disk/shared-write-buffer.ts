@@ -4,12 +4,15 @@ import { assert } from '../../base/index.ts'
 const BYTES_MAX = 1 << 20
 const HEAD_BYTES = 32
 
-// Header layout: three 32-bit words for `Atomics`, then the file offset as a float.
+// Header layout: three 32-bit words, then the file offset as a float. New memory is zeroed, and all zeros mean "no write".
+// The constructor must not store anything: the thread runs it at any time, even between a `put` and its `call`.
+/** Wake-up counter. Only the caller writes it. It wraps around, and is only compared for equality. */
 const CALLS = 0
-const LENGTH = 1
+/** The length of the write plus one. The caller sets it after the other fields, and the thread resets it to `EMPTY`. */
+const PENDING = 1
 const DESCRIPTOR = 2
 const OFFSET = 2
-const EMPTY = -1
+const EMPTY = 0
 
 /** A durable write as the disk thread sees it; the bytes are shared until it is answered. */
 export interface SharedWrite {
@@ -34,7 +37,6 @@ export class SharedWriteBuffer {
     this.#words = new Int32Array(memory, 0, 4)
     this.#offset = new Float64Array(memory, 0, HEAD_BYTES / 8)
     this.#bytes = new Uint8Array(memory, HEAD_BYTES)
-    if (Atomics.load(this.#words, CALLS) === 0) Atomics.store(this.#words, LENGTH, EMPTY)
   }
 
   /** True if a write of this size fits. The buffer may be used only while the thread has no other request. */
@@ -44,11 +46,11 @@ export class SharedWriteBuffer {
 
   /** Copies a write into the buffer. `call` must follow. */
   put(descriptor: number, offset: number, bytes: Uint8Array): void {
-    assert(Atomics.load(this.#words, LENGTH) === EMPTY, 'the write before was taken')
+    assert(Atomics.load(this.#words, PENDING) === EMPTY, 'the write before was taken')
     this.#bytes.set(bytes)
     this.#words[DESCRIPTOR] = descriptor
     this.#offset[OFFSET] = offset
-    Atomics.store(this.#words, LENGTH, bytes.length)
+    Atomics.store(this.#words, PENDING, bytes.length + 1)
   }
 
   /** Wakes the thread: there is a write or a message. */
@@ -67,13 +69,13 @@ export class SharedWriteBuffer {
 
   /** Removes and returns the pending write. */
   take(): SharedWrite | undefined {
-    const length = Atomics.load(this.#words, LENGTH)
-    if (length === EMPTY) return undefined
-    Atomics.store(this.#words, LENGTH, EMPTY)
+    const pending = Atomics.load(this.#words, PENDING)
+    if (pending === EMPTY) return undefined
+    Atomics.store(this.#words, PENDING, EMPTY)
     return {
       descriptor: this.#words[DESCRIPTOR]!,
       offset: this.#offset[OFFSET]!,
-      bytes: this.#bytes.subarray(0, length),
+      bytes: this.#bytes.subarray(0, pending - 1),
     }
   }
 
