@@ -31,7 +31,7 @@ export async function run({ log, quick }) {
   let server
   try {
     server = await startServer(cli, folder, 'source')
-    const backUp = (name) => command('backup', `${name}.backup`, '--server', `127.0.0.1:${server.port}`)
+    const backUp = (name) => command('backup', `${name}.backup`, '--url', `127.0.0.1:${server.port}`)
     const idle = { backup: await backUp('empty'), restore: await restore('empty') }
     await fill(server, count)
     log(`${count} messages wait`)

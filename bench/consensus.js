@@ -176,7 +176,7 @@ async function leaderOf(addresses) {
     CLI,
     'cluster',
     'status',
-    '--server',
+    '--url',
     addresses[0],
     '--json',
   ])

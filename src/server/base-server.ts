@@ -29,7 +29,7 @@ import type { RemovedUsers } from './removed-users.ts'
 import type { FeatureState, ServerState } from './server-state.ts'
 import { alarmsOf, ServerWatch } from './server-watch.ts'
 import type { WriteAheadLog } from './storage/index.ts'
-import { warnOfDefinedUsers, warnOfUnknownUserKeys } from './user-report.ts'
+import { warnOfDefinedUsers } from './user-report.ts'
 
 const ON_DEATH = new LossListener('a listener of onDeath')
 
@@ -134,7 +134,6 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     const { resolveBrokerOptions } = await import('./broker/internal.ts')
     const { RemovedUsers } = await import('./removed-users.ts')
     const { users } = resolveBrokerOptions(mq)
-    warnOfUnknownUserKeys(users)
 
     const kept = new Set(users.map(({ name }) => name))
     const removed = (this.options.mq.users ?? []).map(({ name }) => name).filter((name) => !kept.has(name))
@@ -309,7 +308,6 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
 
   async #open(): Promise<void> {
     const { monitoringHost: host, monitoringPort: port } = this.options
-    warnOfUnknownUserKeys(this.options.mq.users)
     this.#warnOfCertificate()
     this.#warnOfSmallHeap()
     // First, so that probes are answered during recovery and while a member waits for its cluster.

@@ -1,31 +1,8 @@
-import { log, warn, warnAtStart } from '../platform/telemetry/index.ts'
-import type { UserDefinition } from './broker/index.ts'
+import { log, warnAtStart } from '../platform/telemetry/index.ts'
 import type { UserOverview } from './broker/internal.ts'
 
 /** Number of names in one warning. */
 const NAMES_MAX = 12
-
-const USER_KEYS: readonly string[] = [
-  'name',
-  'password',
-  'passwordHash',
-  'permissions',
-  'tags',
-  'isLocal',
-] satisfies (keyof UserDefinition)[]
-
-/** Earlier releases accepted unknown keys, so they are not refused. The users need not be validated yet. */
-export function warnOfUnknownUserKeys(users: unknown): void {
-  for (const user of Array.isArray(users) ? users : []) {
-    const keys = typeof user?.name === 'string' ? Object.keys(user) : []
-    for (const key of keys.filter((one) => !USER_KEYS.includes(one))) {
-      warn(
-        `mq.users (--amqp-users): the key ${JSON.stringify(key)} of user ${JSON.stringify(user.name)} is ignored; known keys are ${USER_KEYS.join(', ')}`,
-        { type: 'FenbuServer' },
-      )
-    }
-  }
-}
 
 /** Logs where the broker's users come from, and warns of those that the operator may not expect. */
 export function reportUsers({

@@ -44,7 +44,7 @@ it('doctor advises an account that may only read services', async () => {
   ])
 })
 
-it('doctor fails for a wrong password, except in a file of --config', async () => {
+it('doctor fails for a wrong password, also in a file of --config', async () => {
   recordWarnings()
   const wrong = server.url.replace(/:[^:@]*@/, ':hunter2@')
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-nacos-'))
@@ -54,7 +54,7 @@ it('doctor fails for a wrong password, except in a file of --config', async () =
   const stdout = expect.stringMatching(/^(?!.*hunter2).*rejects the user or the password/s)
   expect(await fenbu('doctor', wrong, ...SLOW)).toMatchObject({ exitCode: EXIT.FAILED, stdout })
   expect(await fenbu('doctor', '--config', join(folder, 'config.json'), ...SLOW)).toMatchObject({
-    exitCode: EXIT.OK,
+    exitCode: EXIT.FAILED,
     stdout,
   })
 })

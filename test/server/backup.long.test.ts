@@ -224,7 +224,7 @@ test('a backup has the AP writes of other members, and warns of a member that is
   await withClients([(await start('one')).address], (clients) => clients.expectRounds([0, 1, 2, 3]))
 
   const stranger = start('stranger', { port: ports[2], cluster: { members: [members[2]] } })
-  const moved = await fenbu('cluster', 'move', (await stranger).address, '--server', members[0])
+  const moved = await fenbu('cluster', 'move', (await stranger).address, '--url', members[0])
   expect(moved.stderr).toContain('start it with an empty directory')
 })
 
@@ -381,7 +381,7 @@ test('no server starts on an interrupted restore, and the restore can be repeate
 test('the commands print what they did, and how to start the restored servers', async () => {
   const { at, start } = await newSite()
   const file = at('backup')
-  const backup = await fenbu('backup', file, '--server', (await start('data')).url)
+  const backup = await fenbu('backup', file, '--url', (await start('data')).url)
   expect(backup.stdout).toMatch(/backup: 1 KiB, verified, taken at 2\S+ \(coordination, mq, data, data-ap\)/)
   expect(JSON.parse((await fenbu('backup', file, '--verify', '--json')).stdout)).toEqual(
     await verifyBackup(file),
@@ -448,7 +448,7 @@ test('a cluster with --cluster-certificate-name is backed up only with a certifi
   await start('data', { port, tls, cluster: { members: [address], certificateName: 'localhost' } })
   const backUpAs = (name) =>
     fenbu(
-      ...['backup', at('backup'), '--server', address, '--cluster-certificate-name', 'localhost'],
+      ...['backup', at('backup'), '--url', address, '--cluster-certificate-name', 'localhost'],
       ...[
         '--tls-ca',
         pathOf('ca.crt'),

@@ -52,7 +52,7 @@ it('a follower that is low on disk space blocks publishers, unless it is down', 
 })
 
 const command = (member, ...args) =>
-  fenbu('cluster', ...args, '--server', cluster.addresses[member], '--timeout-ms', `${PATIENT.timeout}`)
+  fenbu('cluster', ...args, '--url', cluster.addresses[member], '--timeout-ms', `${PATIENT.timeout}`)
 
 it('a restarted member is ready, and lets the next one stop, only when it has caught up in the broker', async () => {
   await cluster.stopMember(2)

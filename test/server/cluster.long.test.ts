@@ -82,7 +82,7 @@ describe('three servers of a cluster', () => {
   it('add a fourth with an empty directory, transfer the leadership to it, and remove another', async () => {
     const waiting = start(3)
     await expect.poll(() => told.join()).toContain(`fenbu cluster add ${addresses[3]}`)
-    const at = ['--server', addresses[0]!]
+    const at = ['--url', addresses[0]!]
     const added = await fenbu('cluster', 'add', addresses[3]!, ...at)
     expect(added.exitCode, added.stderr).toBe(0)
     servers.push(await waiting)
@@ -173,7 +173,7 @@ it('the copy of a member is restored as a cluster of its own, whose versions are
   expect((await tree.get('/kept')).data).toEqual(bytes('kept'))
   expect(await tree.exists('/lost')).toBeUndefined()
   expect((await tree.create('/later', bytes(''))).stat.czxid).toBeGreaterThan(lostStat.czxid)
-  const status = await fenbu('cluster', 'status', '--json', '--server', addresses[1]!)
+  const status = await fenbu('cluster', 'status', '--json', '--url', addresses[1]!)
   expect(JSON.parse(status.stdout).groups[0].epoch).toBeGreaterThan(2 ** 20)
 })
 

@@ -27,7 +27,7 @@ it('a member has brackets in its URL, status, log records and errors', async () 
   })
   onTestFinished(() => server.close())
   expect(server.url).toBe(`fenbu://${address}`)
-  const status = await fenbu('cluster', 'status', '--server', address, '--timeout-ms', '60000')
+  const status = await fenbu('cluster', 'status', '--url', address, '--timeout-ms', '60000')
   expect(status.stdout).toContain(`\t${address}\t`)
 
   const headers = { authorization: `Basic ${btoa('guest:guest')}`, connection: 'close' }

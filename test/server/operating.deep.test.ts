@@ -53,7 +53,7 @@ test('fenbu cluster add survives a copy of snapshots and pages that takes many e
   await once(proxy, 'listening')
   onTestFinished(() => void proxy.close())
   const joined = start(3, 'c', proxied)
-  const added = await fenbu('cluster', 'add', proxied, '--server', b)
+  const added = await fenbu('cluster', 'add', proxied, '--url', b)
   expect(added.exitCode, added.stderr).toBe(0)
   await joined
   const { groups } = await askServer(b, { ask: 'report' })

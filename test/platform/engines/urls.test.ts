@@ -51,7 +51,7 @@ describe.each(SPELLINGS)('a URL %s', (_how, spell) => {
       const transactions = closing(await connectTransactions({ log, databases: { own } }))
       expect(await transactions.run(async () => 1)).toBe(1)
     }
-    expect(await fenbu('zk', 'ls', '/', '--coordination', String(url))).toMatchObject({ exitCode: 0 })
+    expect(await fenbu('zk', 'ls', '/', '--url', String(url))).toMatchObject({ exitCode: 0 })
     expect(await fenbu('services', '--registry', String(url))).toMatchObject({ exitCode: 0 })
     expect(await fenbu('mq', 'purge', 'orders', '--url', String(url))).toMatchObject({ stdout: '2\n' })
     expect((await examine(String(url))).version).toBeDefined()
@@ -78,7 +78,7 @@ describe.each(['hunter/2', 'hunter#2', 'hunter?2', '12/hunter', 'hun@ter/2', 'hu
       // `pg` takes a stray % literally.
       ...(!password.endsWith('%') && { postgres: () => connectLocks(at('postgres')) }),
       management: async () => {
-        throw new Error((await fenbu('mq', 'queues', '--management', at('http'))).stderr)
+        throw new Error((await fenbu('mq', 'queues', '--url', at('http'))).stderr)
       },
     }
 

@@ -88,12 +88,7 @@ describe('the broker of a cluster', () => {
     await app.queue('jobs').send('first job')
     const url = ['--url', `fenbu://127.0.0.1:${port}`, '--timeout-ms', '60000']
     expect((await fenbu('mq', 'get', 'jobs', ...url)).stdout).toContain('first job')
-    const management = [
-      '--management',
-      `http://guest:guest@127.0.0.1:${managementPort}`,
-      '--timeout-ms',
-      '60000',
-    ]
+    const management = ['--url', `http://guest:guest@127.0.0.1:${managementPort}`, '--timeout-ms', '60000']
     expect(await fenbu('mq', 'queues', ...management)).toMatchObject({
       stderr: '',
       stdout: expect.stringContaining('jobs'),

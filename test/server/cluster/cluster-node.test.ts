@@ -72,7 +72,7 @@ const remove = ({ address }: Member, node: string): Promise<unknown> =>
   askServer(address, { ask: 'remove', node }, { timeoutMs: TIMEOUT_MS })
 
 const status = ({ address }: Member) =>
-  fenbu('cluster', 'status', '--server', address, '--timeout-ms', `${TIMEOUT_MS}`)
+  fenbu('cluster', 'status', '--url', address, '--timeout-ms', `${TIMEOUT_MS}`)
 
 test('a server that has not yet seen the newest member removes only the requested one', async () => {
   const others = [await started('b'), await started('c')]

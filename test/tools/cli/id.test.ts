@@ -17,7 +17,7 @@ describe('fenbu id', () => {
     ['objectid', /^[0-9a-f]{24}$/],
     ['snowflake', /^\d{17,19}$/],
   ])('generates ids of the scheme %s, which fenbu id inspect decodes', async (scheme, pattern) => {
-    const { stdout } = await fenbu('id', 'next', '--scheme', scheme, '--count', '3', '--engine', server.url)
+    const { stdout } = await fenbu('id', 'next', '--scheme', scheme, '--count', '3', '--url', server.url)
     const ids = stdout.trimEnd().split('\n')
     expect(new Set(ids).size).toBe(3)
     for (const id of ids) expect(id).toMatch(pattern)
@@ -26,7 +26,7 @@ describe('fenbu id', () => {
   })
 
   it('continues one sequence across commands that use the same engine', async () => {
-    const next = ['id', 'next', '--scheme', 'strict', '--name', 'bill', '--engine', server.url]
+    const next = ['id', 'next', '--scheme', 'strict', '--name', 'bill', '--url', server.url]
     expect((await fenbu(...next, '--count', '2')).stdout).toBe('1\n2\n')
     expect((await fenbu(...next)).stdout).toBe('3\n')
   })
@@ -40,7 +40,7 @@ describe('fenbu id', () => {
       'snowflake',
       '--name',
       'small',
-      '--engine',
+      '--url',
       server.url,
       ...layout,
     )
@@ -49,11 +49,11 @@ describe('fenbu id', () => {
     expect(Math.abs(timeMs - Date.now())).toBeLessThan(600_000)
   })
 
-  it('rejects --engine without --scheme instead of printing a UUID', async () => {
-    expect(await fenbu('id', 'next', '--name', 'order', '--engine', server.url)).toMatchObject({
+  it('rejects --url without --scheme instead of printing a UUID', async () => {
+    expect(await fenbu('id', 'next', '--name', 'order', '--url', server.url)).toMatchObject({
       exitCode: EXIT.USAGE,
       stdout: '',
-      stderr: expect.stringContaining('--engine needs --scheme'),
+      stderr: expect.stringContaining('--url needs --scheme'),
     })
   })
 

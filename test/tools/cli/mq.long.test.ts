@@ -353,20 +353,13 @@ describe('fenbu mq', () => {
     onTestFinished(() => server.close().closeAllConnections())
     await once(server, 'listening')
     const url = `http://127.0.0.1:${server.address().port}`
-    expect((await fenbu('mq', 'queues', '--management', url, '--timeout-ms', timeoutMs)).stderr).toContain(
-      advice,
-    )
+    expect((await fenbu('mq', 'queues', '--url', url, '--timeout-ms', timeoutMs)).stderr).toContain(advice)
   })
 
   it('says what to do where there is no management API', async () => {
-    const { exitCode, stderr } = await fenbu(
-      'mq',
-      'queues',
-      '--management',
-      `http://${await refusedAddress()}`,
-    )
+    const { exitCode, stderr } = await fenbu('mq', 'queues', '--url', `http://${await refusedAddress()}`)
     expect(exitCode).toBe(EXIT.FAILED)
     expect(stderr).toContain('rabbitmq-plugins enable rabbitmq_management')
-    expect(await fenbu('mq', 'queues', '--management', 'rabbit')).toMatchObject({ exitCode: EXIT.USAGE })
+    expect(await fenbu('mq', 'queues', '--url', 'rabbit')).toMatchObject({ exitCode: EXIT.USAGE })
   })
 })

@@ -9,7 +9,8 @@ export async function useMq(broker: {
 }): Promise<void> {
   const address = `amqp://guest:guest@127.0.0.1:${broker.port}`
   const url = ['--url', address]
-  const management = ['--management', `http://guest:guest@127.0.0.1:${broker.managementPort}`]
+  const api = `http://guest:guest@127.0.0.1:${broker.managementPort}`
+  const management = ['--url', api]
   const missing = await fenbu('mq', 'publish', 'orders', 'HHKB键盘', ...url)
   expect(missing).toMatchObject({ exitCode: EXIT.FAILED, stderr: expect.stringContaining('MQ_NO_ROUTE') })
 
@@ -50,7 +51,8 @@ export async function useMq(broker: {
       '--interval-ms',
       '200',
       ...url,
-      ...management,
+      '--management',
+      api,
     ]
     const rates = async () => {
       const { inPerSecond, outPerSecond } = JSON.parse((await fenbu(...watch)).stdout.split('\n')[1]!)

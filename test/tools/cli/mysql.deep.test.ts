@@ -10,7 +10,7 @@ it('fenbu tx list names a missing XA_RECOVER_ADMIN without a stack trace', async
   await fenbu('schema', 'migrate', url, '--for', 'log,transaction')
   const clerk = await accountUrl(url, ['all on *'])
 
-  const { exitCode, stderr } = await fenbu('tx', 'list', '--log', clerk, '--database', `orders=${clerk}`)
+  const { exitCode, stderr } = await fenbu('tx', 'list', '--url', clerk, '--database', `orders=${clerk}`)
   expect([exitCode, stderr]).toEqual([
     EXIT.FAILED,
     expect.stringMatching(/XA_RECOVER_ADMIN.*ENGINE_REFUSED/s),
@@ -18,7 +18,7 @@ it('fenbu tx list names a missing XA_RECOVER_ADMIN without a stack trace', async
   expect(stderr).not.toMatch(/^\s+at /m)
 })
 
-it('fenbu doctor advises on a primary without its semi-synchronous replica, and migrate accepts a read-only server', async () => {
+it('fenbu doctor advises on a primary without its semi-synchronous replica', async () => {
   const semiSync = ['--rpl-semi-sync-master-enabled=ON', '--rpl-semi-sync-master-timeout=1']
   const server = await startRealMariaDb('debian', ['--log-bin', '--sync-binlog=1', ...semiSync])
   onTestFinished(() => server.stop())
@@ -29,12 +29,5 @@ it('fenbu doctor advises on a primary without its semi-synchronous replica, and 
   expect(await fenbu('doctor', url)).toMatchObject({
     exitCode: EXIT.OK,
     stdout: expect.stringMatching(/advice +semi-synchronous replication has fallen back/),
-  })
-
-  const owner = await accountUrl(url, ['all on *'])
-  await runMysql(url, 'drop table fenbu_lock', 'set global read_only = 1')
-  expect(await fenbu('schema', 'migrate', owner)).toMatchObject({
-    exitCode: EXIT.OK,
-    stdout: expect.stringContaining('fenbu_lock\tmissing'),
   })
 })

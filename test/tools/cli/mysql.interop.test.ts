@@ -17,8 +17,6 @@ import { accountUrl, listedRights, runMysql } from '../mysql-accounts.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
 const XA_RIGHTS = isMySql ? ['xa_recover_admin on *.*'] : []
-/** The modules that had tables on MySQL in release 0.5.0, except the optional `workflow`. */
-const RELEASED_MODULES = 'outbox,inbox,transaction,fence,id,session,dal'
 const STACK_FRAME = /^\s+at /m
 
 async function migratedUrl(modules: string): Promise<string> {
@@ -34,30 +32,29 @@ function poolOf(url: string) {
 }
 
 describe('fenbu schema', () => {
-  it('requires the tables of locks, the registry and the log only if --for names them', async () => {
-    const url = await migratedUrl(RELEASED_MODULES)
+  it('requires the tables of all modules, unless --for names some', async () => {
+    const url = await migratedUrl('outbox,inbox,transaction,fence,id,session,dal')
     const restricted = await accountUrl(url, listedRights('transactions'))
 
     expect(await fenbu('schema', 'status', restricted)).toMatchObject({
-      exitCode: EXIT.OK,
+      exitCode: EXIT.FAILED,
       stdout: expect.stringContaining('fenbu_lock\tmissing'),
     })
-    expect(await fenbu('schema', 'migrate', restricted)).toMatchObject({
-      exitCode: EXIT.OK,
-      stdout: expect.stringContaining('Nothing was changed.'),
-      stderr: expect.stringMatching(/optional tables fenbu_coordinator.*fenbu_lock.*fenbu_registry/),
-    })
-    for (const module of ['lock', 'registry', 'log'])
-      for (const verb of ['status', 'migrate'])
+    expect((await fenbu('schema', 'migrate', restricted)).exitCode).toBe(EXIT.FAILED)
+    for (const verb of ['status', 'migrate']) {
+      expect((await fenbu('schema', verb, restricted, '--for', 'id,transaction')).exitCode).toBe(EXIT.OK)
+      for (const module of ['lock', 'registry', 'log'])
         expect((await fenbu('schema', verb, restricted, '--for', `id,${module}`)).exitCode).toBe(EXIT.FAILED)
+    }
 
     expect((await fenbu('schema', 'migrate', url)).stdout).toContain('fenbu_lock\tcreated')
     expect((await fenbu('schema', 'status', restricted, '--for', 'lock,registry,log')).exitCode).toBe(EXIT.OK)
 
-    // The locks share this table with the ids, which have always required it.
+    // The locks share this table with the ids, and it is named once.
     await runMysql(url, 'drop table fenbu_id')
-    expect((await fenbu('schema', 'status', restricted)).stderr).toContain('missing or outdated: fenbu_id\n')
-    expect((await fenbu('schema', 'migrate', restricted)).exitCode).toBe(EXIT.FAILED)
+    expect((await fenbu('schema', 'status', restricted, '--for', 'lock,id')).stderr).toContain(
+      'missing or outdated: fenbu_id\n',
+    )
   })
 
   it.each(['lock,id', 'id,lock'])('prints a shared table once for %s', async (modules) => {
@@ -118,7 +115,7 @@ it('each module works with createTables on and only its listed privileges, and a
   const operator = await accountUrl(url, listedRights('operators'))
   const given = async (name: string, adminUrl: string) =>
     `--database=${name}=${await accountUrl(adminUrl, [...listedRights('operators'), ...XA_RIGHTS])}`
-  const targets = ['--log', operator, await given('orders', ordersUrl), await given('stock', stockUrl)]
+  const targets = ['--url', operator, await given('orders', ordersUrl), await given('stock', stockUrl)]
   expect((await fenbu('locks', '--url', operator)).stdout).toContain(
     `job\tlock\tholds\texclusive\t${token.value}`,
   )
@@ -142,7 +139,7 @@ it('the commands explain a database without tables, and create none', async () =
   expect(await fenbu('locks', '--url', url, '--json')).toMatchObject({ exitCode: EXIT.OK, stdout: '[]\n' })
   expect(await fenbu('services', '--url', url)).toMatchObject(failure(/schema migrate URL --for registry/))
   for (const words of [['list'], ['show', 'a/1/1'], ['resolve', '--roll-back-unknown']]) {
-    const ended = await fenbu('tx', ...words, '--log', url, '--database', `left=sqlite:${left.path}`)
+    const ended = await fenbu('tx', ...words, '--url', url, '--database', `left=sqlite:${left.path}`)
     expect(ended).toMatchObject(failure(/^fenbu: mysql:.* lacks the tables of a decision log.*--for log/))
     expect(ended.stderr).not.toMatch(STACK_FRAME)
   }
@@ -156,7 +153,7 @@ it('fenbu tx shows and recovers the transaction of a coordinator that died after
   const child = spawn(process.execPath, ['test/tools/console/dying-coordinator.js', log, ...files])
   expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
   const tx = (...words: string[]) =>
-    fenbu('tx', ...words, '--log', log, '--database', `orders=${files[0]}`, '--database', `stock=${files[1]}`)
+    fenbu('tx', ...words, '--url', log, '--database', `orders=${files[0]}`, '--database', `stock=${files[1]}`)
 
   const [{ gid, state }] = JSON.parse((await tx('list', '--json')).stdout)
   expect(state).toBe('committed')
@@ -177,7 +174,7 @@ it('fenbu tx records that steps were resolved manually, and that a database was 
   )
   const replacement = (await openFileBank()).right
   const databases = [`--database=left=sqlite:${left.path}`, `--database=right=sqlite:${replacement.path}`]
-  const tx = (...words: string[]) => fenbu('tx', ...words, '--log', log, ...databases)
+  const tx = (...words: string[]) => fenbu('tx', ...words, '--url', log, ...databases)
 
   expect((await tx('list')).stderr).toContain('TX_WRONG_DATABASE')
   expect((await tx('resolve', '--replaced', 'right')).exitCode).toBe(EXIT.OK)
@@ -189,7 +186,7 @@ it('fenbu tx records that steps were resolved manually, and that a database was 
 it('fenbu tx reports the refusal of a database without a stack trace', async () => {
   const [log, stock] = [await migratedUrl('log'), await migratedUrl('transaction')]
   const url = await accountUrl(stock, ['insert on *'])
-  const { exitCode, stderr } = await fenbu('tx', 'list', '--log', log, '--database', `stock=${url}`)
+  const { exitCode, stderr } = await fenbu('tx', 'list', '--url', log, '--database', `stock=${url}`)
   expect([exitCode, stderr]).toEqual([EXIT.FAILED, expect.stringMatching(/denied|XA_RECOVER_ADMIN/)])
   expect(stderr).not.toMatch(STACK_FRAME)
 })

@@ -19,9 +19,9 @@ async function open() {
 it('escapes a name in tables, JSON and errors', async () => {
   const { app, url, management } = await open()
   await app.queue(NAME).send(1)
-  const table = await fenbu('mq', 'queues', '--management', management)
+  const table = await fenbu('mq', 'queues', '--url', management)
   expect(table.stdout).toContain(`\n${ESCAPED}\t1\t`)
-  const json = await fenbu('mq', 'queues', '--json', '--management', management)
+  const json = await fenbu('mq', 'queues', '--json', '--url', management)
   expect(JSON.parse(json.stdout).map(({ name }) => name)).toContain(NAME)
   const failure = await fenbu('mq', 'purge', `${NAME}!`, '--url', url)
   expect(failure.stderr).toContain('\\u001b[2J')
@@ -45,14 +45,14 @@ it('writes stored data unchanged to a pipe, and escaped to a terminal', async ()
     [true, 'a\\u001b[2J\nb\n'],
   ]) {
     process.stdout.isTTY = terminal
-    expect(await fenbu('zk', 'get', '/data', '--coordination', url)).toMatchObject({ stdout })
+    expect(await fenbu('zk', 'get', '/data', '--url', url)).toMatchObject({ stdout })
   }
 })
 
 it.each([
   ['services', '--registry', 'fenbu://a', '--registy=fenbu://shop:hunter2@a'],
   ['postgres://shop:hunter2@db'],
-  ['mq', 'queues', '--management', 'redis://shop:hunter2@cache'],
+  ['mq', 'queues', '--url', 'redis://shop:hunter2@cache'],
   ['services', '--registry', 'mssql://db/shop?password=hunter2'],
 ])('does not repeat the password of a wrong command line: %s %s %s', async (...args) => {
   const { exitCode, stderr } = await fenbu(...args)

@@ -22,7 +22,7 @@ describe('fenbu rules', () => {
   /** Runs `fenbu rules` under a fresh root znode. */
   const freshRoot = (): ((verb: string, ...args: string[]) => Promise<Ended>) => {
     const root = `root${++serial}`
-    return (verb, ...args) => fenbu('rules', verb, ...args, '--coordination', server.url, '--root', root)
+    return (verb, ...args) => fenbu('rules', verb, ...args, '--url', server.url, '--root', root)
   }
   const fileOf = async (...rules: object[]): Promise<string> => {
     const file = join(folder, `rules${++serial}.json`)

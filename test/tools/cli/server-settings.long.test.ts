@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
-import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { existsSync, readFileSync } from 'node:fs'
+import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { connect as connectTls } from 'node:tls'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -185,16 +185,22 @@ describe('a server takes its options', () => {
     expect(stderr).toMatch(/--amqp-users \S+server\.json: .*permissions of clerk/)
   })
 
-  it('and warns of an unknown key in the users file', async () => {
+  it('and refuses an unknown key in the users file', async () => {
     const { folder, file } = await settingsFile([{ name: 'clerk', pasword: 'secret', permissions: {} }])
-    const flags = ['--port', '0', '--data', `${folder}/data`, '--amqp-users', file, '--log-format', 'json']
-    const server = spawn(process.execPath, ['dist/cli/main.js', 'server', ...flags])
+    const { stderr } = await fenbu('server', '--port', '0', '--data', `${folder}/data`, '--amqp-users', file)
+    expect(stderr).toMatch(/clerk: there is no option .pasword/)
+  })
+
+  it('and refuses a path with ~ that also exists as written, instead of starting empty in the home directory', async () => {
+    const { folder } = await settingsFile({})
+    await mkdir(`${folder}/~/data`, { recursive: true })
+    const args = [resolve('dist/cli/main.js'), 'server', '--port', '0', '--data', '~/data']
+    const server = spawn(process.execPath, args, { cwd: folder, env: { ...process.env, HOME: folder } })
     onTestFinished(() => void server.kill('SIGKILL'))
-    const [[warning]] = await Promise.all([
-      once(createInterface(server.stderr), 'line'),
-      once(server.stdout, 'data'),
-    ])
-    expect(JSON.parse(warning).problem).toContain('the key "pasword" of user "clerk" is ignored')
+    const [stderr, [exitCode]] = await Promise.all([server.stderr.toArray(), once(server, 'exit')])
+    expect(exitCode).toBe(EXIT.USAGE)
+    expect(stderr.join('')).toContain('rename the directory named ~')
+    expect(existsSync(`${folder}/data`)).toBe(false)
   })
 
   it('and refuses a file that does not exist', async () => {

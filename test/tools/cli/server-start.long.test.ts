@@ -81,7 +81,7 @@ it('prints addresses that are URLs, and a command without a handler ends itself 
   expect(urls.map((url) => url.replace(/:\d+$/, ''))).toEqual(
     ['fenbu', 'zookeeper', 'amqp'].map((scheme) => `${scheme}://${inUrl}`),
   )
-  const watch = fenbu(['zk', 'watch', '/', '--coordination', urls[0]], AS_PROCESS_1)
+  const watch = fenbu(['zk', 'watch', '/', '--url', urls[0]], AS_PROCESS_1)
   await expect.poll(() => watch.stderr).toContain('watching')
   watch.child.kill('SIGTERM')
   expect(await watch.closed).toEqual([143, null])

@@ -82,7 +82,7 @@ describe('fenbu tx', () => {
       throw new Error('sold out')
     })
     await expect(run).rejects.toThrow('sold out')
-    const options = ['--log', urls.left, '--database', `left=${urls.left}`]
+    const options = ['--url', urls.left, '--database', `left=${urls.left}`]
     const line = `^${gid}\tcharge\t\\S+\trolled back.*the bank has closed`
     expect((await fenbu('tx', 'list', ...options)).stdout).toMatch(new RegExp(line, 'm'))
     const shown = await fenbu('tx', 'show', gid, ...options)
@@ -93,7 +93,7 @@ describe('fenbu tx', () => {
       exitCode: EXIT.OK,
       stdout: '0 finished\n',
     })
-    const done = await fenbu('tx', 'resolve', '--steps-done', gid, ...options)
+    const done = await fenbu('tx', 'resolve', '--steps-resolved', gid, ...options)
     expect(done).toMatchObject({ exitCode: EXIT.OK, stdout: '1 finished\n' })
     expect((await fenbu('tx', 'show', gid, ...options)).stdout).toContain('is not in doubt')
   })
@@ -182,7 +182,7 @@ describe('fenbu tx', () => {
 
   it('says how to name a database', async () => {
     expect(
-      await fenbu('tx', 'list', '--log', 'postgres://localhost/a', '--database', 'orders'),
+      await fenbu('tx', 'list', '--url', 'postgres://localhost/a', '--database', 'orders'),
     ).toMatchObject({
       exitCode: EXIT.USAGE,
       stderr: expect.stringContaining('NAME=postgres://'),
@@ -204,5 +204,5 @@ async function prepare(bank: Bank, gid: string): Promise<void> {
 
 /** The log and both databases, as the command line names them. */
 function optionsOf({ left, right }: { readonly left: string; readonly right: string }): readonly string[] {
-  return ['--log', left, '--database', `left=${left}`, '--database', `right=${right}`]
+  return ['--url', left, '--database', `left=${left}`, '--database', `right=${right}`]
 }

@@ -9,7 +9,7 @@ import { GID, openTrade } from '../../transaction/services-contract.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
 describe('fenbu tx', () => {
-  const list = ['tx', 'list', '--log', 'postgres://localhost/orders']
+  const list = ['tx', 'list', '--url', 'postgres://localhost/orders']
 
   it('requires --database instead of printing an empty list', async () => {
     expect(await fenbu(...list)).toMatchObject({
@@ -32,15 +32,15 @@ describe('fenbu tx', () => {
     expect(stderr).not.toContain('secret')
   })
 
-  it('rejects an invalid --log instead of connecting to a default PostgreSQL', async () => {
+  it('rejects an invalid --url instead of connecting to a default PostgreSQL', async () => {
     const { left } = await openFileBank()
-    const ended = await fenbu('tx', 'list', '--log', 'decisions.db', '--database', `left=sqlite:${left.path}`)
+    const ended = await fenbu('tx', 'list', '--url', 'decisions.db', '--database', `left=sqlite:${left.path}`)
     expect(ended).toMatchObject({ exitCode: EXIT.USAGE, stderr: expect.stringContaining('sqlite:FILE') })
   })
 
   it('rejects an application database as the log', async () => {
     const { left, right } = await openFileBank()
-    const where = ['--log', `sqlite:${left.path}`, '--database', `right=sqlite:${right.path}`]
+    const where = ['--url', `sqlite:${left.path}`, '--database', `right=sqlite:${right.path}`]
     expect(await fenbu('tx', 'resolve', ...where, '--roll-back-unknown')).toMatchObject({
       exitCode: EXIT.USAGE,
       stderr: expect.stringContaining('has the table account and no decisions'),
@@ -50,37 +50,33 @@ describe('fenbu tx', () => {
   it('warns of databases in the log that were not given', async () => {
     const { left, right, log, start } = await openFileBank()
     await start()
-    const given = ['--log', log, '--database', `left=sqlite:${left.path}`, '--database']
+    const given = ['--url', log, '--database', `left=sqlite:${left.path}`, '--database']
     const warning = async (name: string) =>
       (await fenbu('tx', 'list', ...given, `${name}=sqlite:${right.path}`)).stderr
     expect(await warning('rihgt')).toContain('the log also refers to right:')
     expect(await warning('right')).toBe('')
   })
 
-  it.each(['--steps-resolved', '--steps-done'])('rejects %s together with another repair', async (flag) => {
+  it('rejects --steps-resolved together with another repair', async () => {
     const { right, log, start } = await openFileBank()
     await start()
-    const where = ['--log', log, '--database', `stock=sqlite:${right.path}`]
-    const { stderr } = await fenbu('tx', 'resolve', ...where, flag, GID, '--repaired', GID)
+    const where = ['--url', log, '--database', `stock=sqlite:${right.path}`]
+    const { stderr } = await fenbu('tx', 'resolve', ...where, '--steps-resolved', GID, '--repaired', GID)
     expect(stderr).toContain('give only one of')
   })
 
   it.each([
     ['--commit-branch', 90],
     ['--roll-back-branch', 100],
-    ['--commit-part', 90],
-    ['--roll-back-part', 100],
   ])('shows a remote branch, and ends it only with %s', async (flag, balance) => {
     const { right } = await openFileBank()
     const { part, targets, books } = await openTrade(right)
     await part.take(10)
     const tx = (...words: string[]) =>
-      fenbu('tx', ...words, '--log', targets.log, '--database', `stock=sqlite:${right.path}`)
+      fenbu('tx', ...words, '--url', targets.log, '--database', `stock=sqlite:${right.path}`)
     expect((await tx('resolve', '--roll-back-unknown')).stdout).toBe('0 finished\n')
     const { stdout } = await tx('show', GID)
-    expect(stdout).toMatch(
-      new RegExp(`the calling transaction ${GID}.*rows of account.*${flag.replace('part', 'branch')}`, 's'),
-    )
+    expect(stdout).toMatch(new RegExp(`the calling transaction ${GID}.*rows of account.*${flag}`, 's'))
     expect((await tx('resolve', flag, stdout.split(/\s+/)[1]!)).stdout).toBe('1 finished\n')
     expect(await books()).toEqual([100, balance, 0])
   })
@@ -136,7 +132,7 @@ describe('fenbu tx', () => {
     const { right } = await openFileBank()
     const { part, targets } = await openTrade(right)
     await part.take(10)
-    const where = ['--log', targets.log, '--database', `stock=sqlite:${right.path}`]
+    const where = ['--url', targets.log, '--database', `stock=sqlite:${right.path}`]
     const page = async (n: string) =>
       JSON.parse((await fenbu('tx', 'list', ...where, '--json', '--page', n)).stdout)
     expect(await page('1')).toHaveLength(1)
@@ -154,11 +150,11 @@ describe('fenbu tx', () => {
     onTestFinished(() => client.close())
     await (await start({ log: client, databases: { left } })).close()
     const flags = ['--database', `left=sqlite:${left.path}`, '--tls-ca', pathOf('ca.crt')]
-    expect(await fenbu('tx', 'resolve', '--log', server.url, ...flags)).toMatchObject({
+    expect(await fenbu('tx', 'resolve', '--url', server.url, ...flags)).toMatchObject({
       exitCode: EXIT.OK,
       stdout: '0 finished\n',
     })
-    expect((await fenbu('tx', 'list', '--log', log, ...flags)).stderr).toContain(
+    expect((await fenbu('tx', 'list', '--url', log, ...flags)).stderr).toContain(
       'it is a file; leave the flags out',
     )
   })
@@ -169,7 +165,7 @@ describe('fenbu tx', () => {
     const file = await openSqlite(log)
     await file.query('update fenbu_coordinator set lease_ends_ms = 0')
     await file.close()
-    const resolve = ['tx', 'resolve', '--log', log, '--database', `left=sqlite:${right.path}`]
+    const resolve = ['tx', 'resolve', '--url', log, '--database', `left=sqlite:${right.path}`]
     expect((await fenbu(...resolve)).stderr).toContain('TX_WRONG_DATABASE')
     expect(await fenbu(...resolve, '--replaced', 'left')).toMatchObject({ exitCode: EXIT.OK })
   })

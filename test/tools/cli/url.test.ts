@@ -25,15 +25,6 @@ const WITHOUT_SERVER = [
   'restore',
   ...['add', 'password', 'remove', 'list'].map((name) => `user ${name}`),
 ]
-const ALIASES = [
-  '--registry',
-  '--coordination',
-  '--engine',
-  '--log',
-  '--server',
-  '--database',
-  '--management',
-]
 
 const pathOf = (name) => `test/platform/host/certificates/${name}`
 const pem = (name) => readFileSync(pathOf(name))
@@ -63,10 +54,10 @@ describe('--url', () => {
     expect(lacking.map(({ path }) => path.join(' ')).sort()).toEqual(WITHOUT_SERVER.toSorted())
   })
 
-  it('is refused beside an alias with another value, without showing either', async () => {
+  it('has no alias but --registry, and is refused beside that with another value, without showing either', async () => {
     const found = new Set()
     for (const { command, path } of commands)
-      for (const { long } of command.options.filter(({ long, hidden }) => hidden && ALIASES.includes(long))) {
+      for (const { long } of command.options.filter(({ hidden }) => hidden)) {
         found.add(long)
         const required = [
           ...command.registeredArguments.filter(({ required }) => required).map(() => '1'),
@@ -79,7 +70,7 @@ describe('--url', () => {
         })
         expect(ended.stderr).not.toContain('hunter2')
       }
-    expect([...found].sort()).toEqual(ALIASES.toSorted())
+    expect([...found].sort()).toEqual(['--registry'])
     expect((await fenbu('schema', 'status', 'sqlite:a', '--url', 'sqlite:b')).stderr).toContain(
       'both name the server',
     )

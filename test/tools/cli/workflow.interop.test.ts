@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
-import { closing, openDatabase, restrictedUrl } from '../../platform/orm/databases.ts'
+import { closing, restrictedUrl } from '../../platform/orm/databases.ts'
 import { openDriver, openFailures, openPrivateDatabase, openRuns, readerUrl } from '../workflow-runs.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
@@ -231,13 +231,6 @@ it.each([
     expect(await commandsOn(url, ...flags).json('show', '1')).toMatchObject({ result: 42 })
   },
 )
-
-it('fenbu schema status succeeds for a deployment without workflows', async () => {
-  const { url, query } = await openDatabase('sqlite')
-  await fenbu('schema', 'migrate', url)
-  await query('drop table fenbu_workflow')
-  expect(await fenbu('schema', 'status', url)).toMatchObject(success('fenbu_workflow\tmissing'))
-})
 
 it('escapes the text of the application, and prints commands that a shell passes on unchanged', async () => {
   const { url, label, work } = await openRuns('sqlite')

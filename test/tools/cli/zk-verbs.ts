@@ -29,7 +29,7 @@ export function describeZkVerbs(
     const fresh = async (): Promise<(verb: string, ...args: string[]) => Promise<Ended>> => {
       const root = `/zk-${++serial}`
       await client.create(root, new Uint8Array())
-      return (verb, ...args) => fenbu('zk', verb, ...args, '--coordination', engine.url + root)
+      return (verb, ...args) => fenbu('zk', verb, ...args, '--url', engine.url + root)
     }
     const done = (stdout: string, stderr = ''): Ended => ({ exitCode: EXIT.OK, stdout, stderr })
     const printed = (stream: 'stdout' | 'stderr'): string =>
@@ -107,7 +107,7 @@ export function describeZkVerbs(
       onTestFinished(() => void vi.unstubAllEnvs())
       expect(await zk('get', '/mine')).toEqual(done('x'))
       const gone = `zookeeper://bob:s3cret@${await refusedAddress()}`
-      const unreachable = await fenbu('zk', 'ls', '--coordination', gone, '--timeout-ms', '50')
+      const unreachable = await fenbu('zk', 'ls', '--url', gone, '--timeout-ms', '50')
       expect(unreachable.exitCode).toBe(EXIT.FAILED)
       expect(unreachable.stderr).not.toContain('s3cret')
     })

@@ -12,7 +12,7 @@ describeZkVerbs('fenbu', () => startEmbedded())
 it('fenbu zk watch exits quietly when its stdout is closed', async () => {
   const engine = await startEmbedded()
   const client = connect(engine.url)
-  const args = ['dist/cli/main.js', 'zk', 'watch', '/', '--recursive', '--coordination', engine.url]
+  const args = ['dist/cli/main.js', 'zk', 'watch', '/', '--recursive', '--url', engine.url]
   const child = spawn(process.execPath, args)
   onTestFinished(async () => {
     child.kill('SIGKILL')

@@ -191,7 +191,8 @@ it("reaches RabbitMQ's management API under a path prefix, and reports an unknow
     (
       await inspectorOf({ urls: { management: [`http://guest:guest@127.0.0.1:${management}`], mq: [mq] } })
     ).queues()
-  for (const management of [`${proxy.address().port}/rabbit/`, `${port}/api/queues`, `${port}/no-prefix`])
+  for (const management of [`${proxy.address().port}/rabbit/`, `${port}/api/queues`])
     expect(await queuesOf(management)).toBeInstanceOf(Array)
+  await expect(queuesOf(`${port}/no-prefix`)).rejects.toMatchObject({ code: 'CLI_MANAGEMENT_FAILED' })
   await expect(queuesOf(port, `${url}/misspelt`)).rejects.toThrow(/misspelt.*404/)
 })

@@ -107,9 +107,19 @@ function usersOption(users: unknown): readonly UserDefinition[] {
   return users
 }
 
+const USER_KEYS: readonly (keyof UserDefinition)[] = [
+  'name',
+  'password',
+  'passwordHash',
+  'permissions',
+  'tags',
+  'isLocal',
+]
+
 function checkUser(user: Partial<UserDefinition> | null): void {
   const { name, password, permissions } = user ?? {}
   if (typeof name !== 'string' || name === '') throw invalidOption(WHERE, 'users: name', name, 'a name')
+  checkKnownOptions(`${WHERE}: users: ${name}`, user!, USER_KEYS)
   if (password !== undefined && (typeof password !== 'string' || password === ''))
     throw invalidOption(
       WHERE,

@@ -1,9 +1,7 @@
 import { existsSync } from 'node:fs'
 import { isFenbuError, shownError, withoutCredentials } from '../../../platform/base/index.ts'
 import {
-  classifySqlError,
   engineError,
-  isDeniedObject,
   isSocketError,
   mysqlRows,
   mysqlStatement,
@@ -34,41 +32,29 @@ const APPLY_MS = 60_000
 /** A database whose tables `fenbu schema` checks and creates. */
 export class SchemaDatabase {
   readonly #connection: Connection
-  readonly #dialect: SqlDialect
   readonly #url: string
 
-  private constructor(connection: Connection, dialect: SqlDialect, url: string) {
-    this.#dialect = dialect
+  private constructor(connection: Connection, url: string) {
     this.#connection = connection
     this.#url = withoutCredentials(url)
   }
 
   static async open(dialect: SqlDialect, url: string, schema: string | undefined): Promise<SchemaDatabase> {
-    return new SchemaDatabase(await { postgres, mysql, sqlite }[dialect](url, schema), dialect, url)
+    return new SchemaDatabase(await { postgres, mysql, sqlite }[dialect](url, schema), url)
   }
 
   async statusOf(table: TableDefinition): Promise<TableStatus> {
     return { table: table.name, state: (await this.#plan(table)).state }
   }
 
-  /**
-   * Leaves a current table alone: even `if not exists` would wait for its locks. With `mayBeMissing`, a table stays missing if the
-   * user may not create it or the server is read-only.
-   */
-  async migrate(table: TableDefinition, mayBeMissing: boolean): Promise<TableStatus> {
+  /** Leaves a current table alone: even `if not exists` would wait for its locks. */
+  async migrate(table: TableDefinition): Promise<TableStatus> {
     const { state, statements } = await this.#plan(table)
     if (state === 'current') return { table: table.name, state }
     const holder = 'another transaction that holds the creation lock, or uses the table'
-    try {
-      await this.#explained(
-        warningOfWait(this.#connection.apply(statements), `the migration of ${table.name}`, holder),
-      )
-    } catch (error) {
-      const { cause } = Object(error)
-      const isForbidden = isDeniedObject(cause) || classifySqlError(this.#dialect, cause) === 'read-only'
-      if (mayBeMissing && state === 'missing' && isForbidden) return { table: table.name, state }
-      throw error
-    }
+    await this.#explained(
+      warningOfWait(this.#connection.apply(statements), `the migration of ${table.name}`, holder),
+    )
     return { table: table.name, state: state === 'missing' ? 'created' : 'upgraded' }
   }
 

@@ -3,7 +3,7 @@ import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { readFlagFile, readTls, type TlsFlags, withTlsFlags } from '../input/tls.ts'
-import { withUrlFlag } from '../input/url-flag.ts'
+import { type UrlFlag, withUrlFlag } from '../input/url-flag.ts'
 
 export interface AccessFlags extends TlsFlags {
   readonly credentialsFile?: string
@@ -23,9 +23,9 @@ const CREDENTIALS_VARIABLE = 'FENBU_CREDENTIALS'
 export function withCoordinationFlags(
   verb: Command,
   about = 'servers that store the znodes, such as fenbu://localhost or zookeeper://zk1,zk2/shop',
-  aliases: readonly string[] = ['coordination'],
+  { isRegistry = false }: Pick<UrlFlag, 'isRegistry'> = {},
 ): Command {
-  withUrlFlag(verb, { about, aliases, isOptional: true }).option(
+  withUrlFlag(verb, { about, isRegistry, isOptional: true }).option(
     '--timeout-ms <ms>',
     'timeout for the servers',
     wholeNumber(1, 600_000),

@@ -11,7 +11,7 @@ const REGISTRY_VARIABLES = ['FENBU_URL', 'FENBU_REGISTRY_URL', 'FENBU_COORDINATI
 /** Adds the flags that name a registry and its certificates. */
 export function withRegistryFlags(verb: Command): Command {
   const about = 'registry URL; default: the local server, unless a variable such as FENBU_URL is set'
-  withUrlFlag(verb, { about, aliases: ['registry'], fallback: localServer })
+  withUrlFlag(verb, { about, isRegistry: true, fallback: localServer })
   return withTlsFlags(verb, 'verifies the registry and enables TLS')
 }
 

@@ -14,7 +14,7 @@ export interface RulesFlags extends CoordinationFlags {
 export function withRulesFlags(verb: Command): Command {
   const about =
     'servers that store the rules: fenbu://, zookeeper://, redis://, etcd://, consul:// or nacos://; of a list, the first'
-  return withCoordinationFlags(verb, about, ['coordination', 'registry']).option(
+  return withCoordinationFlags(verb, about, { isRegistry: true }).option(
     '--root <name>',
     'name of the root znode, or first part of the keys (default: fenbu)',
   )

@@ -4,8 +4,8 @@ import { cliError } from '../errors.ts'
 export interface UrlFlag {
   /** Help text: the role of the server, with an example. */
   readonly about: string
-  /** Older flags with the same meaning, without dashes. If several are given, the first one counts. */
-  readonly aliases: readonly string[]
+  /** True if `--registry` is accepted in place of `--url`. */
+  readonly isRegistry?: boolean
   /** True if the command can run without an address. */
   readonly isOptional?: boolean
   /** Returns the URL to use if none is given, or undefined if the flag is required now. */
@@ -14,25 +14,19 @@ export interface UrlFlag {
   readonly repeated?: boolean
 }
 
-/** Adds `--url`, by which every command names its server. The action finds the value of an alias in `url` too. */
+/** Adds `--url`, by which every command names its server. The action finds the value of `--registry` in `url` too. */
 export function withUrlFlag(verb: Command, flag: UrlFlag): Command {
-  const { about, aliases, isOptional, fallback, repeated } = flag
-  const option = (name: string, description?: string): Option => {
-    const made = new Option(`--${name} <url>`, description)
-    return repeated ? made.argParser((value, before: readonly string[] = []) => [...before, value]) : made
-  }
-  const also = aliases.map((alias) => `--${alias}`).join(' or ')
-  verb.addOption(option('url', `${about} (alias: ${also})`))
-  for (const alias of aliases) verb.addOption(option(alias).hideHelp())
+  const { about, isRegistry, isOptional, fallback, repeated } = flag
+  const option = new Option('--url <url>', isRegistry ? `${about} (alias: --registry)` : about)
+  if (repeated) option.argParser((value, before: readonly string[] = []) => [...before, value])
+  verb.addOption(option)
+  if (isRegistry) verb.addOption(new Option('--registry <url>').hideHelp())
+
   return verb.hook('preAction', () => {
-    const given: unknown = verb.getOptionValue('url')
-    const named = aliases
-      .map((alias) => oneUrl(given, `--${alias}`, verb.getOptionValue(alias)))
-      .find((value) => value !== undefined)
-    const url = named ?? fallback?.()
-    if (url === undefined && !isOptional)
-      verb.error(`error: required option '--url <url>' (or ${also}) not specified`)
-    verb.setOptionValue('url', url)
+    const given: unknown = oneUrl(verb.getOptionValue('url'), '--registry', verb.getOptionValue('registry'))
+    const url = given ?? fallback?.()
+    if (url === undefined && !isOptional) verb.error("error: required option '--url <url>' not specified")
+    verb.setOptionValueWithSource('url', url, given === undefined ? 'default' : 'cli')
   })
 }
 

@@ -62,7 +62,7 @@ export function backupCommand(): Command {
       ),
     )
   const about = `the server, or several members as fenbu://a,b (default: ${URL_DEFAULT})`
-  withUrlFlag(verb, { about, aliases: ['server'], isOptional: true })
+  withUrlFlag(verb, { about, isOptional: true })
   return withCredentialFlags(verb).addHelpText('after', EXAMPLES).action(backUp)
 }
 

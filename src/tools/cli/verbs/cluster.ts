@@ -143,7 +143,7 @@ function requestCommand(name: string, description: string, timeoutMs: number): C
     .description(description)
     .option('--timeout-ms <ms>', 'request timeout', wholeNumber(1, 86_400_000), timeoutMs)
     .option('--json', 'print JSON')
-  withUrlFlag(verb, { about: 'any cluster member, or several as fenbu://a,b', aliases: ['server'] })
+  withUrlFlag(verb, { about: 'any cluster member, or several as fenbu://a,b' })
   return withCredentialFlags(verb)
 }
 
@@ -199,7 +199,7 @@ function show(report: NodeReport, members: readonly MemberHealth[]): void {
     printMessage(`${report.address} (node ${report.nodeId}) is not a member of a cluster yet`)
     return
   }
-  printMessage(`cluster ${report.clusterId}, consensus ${report.consensus ?? 'raft'}`)
+  printMessage(`cluster ${report.clusterId}, consensus ${report.consensus}`)
   // A server lists its groups in the order in which they started.
   const groups = Object.keys(members[0]?.groups ?? {}).sort()
   const rows = members.map((member) => [

@@ -99,10 +99,7 @@ export function dalCommand(): Command {
         .action(removeGuards),
     )
     .addCommand(
-      subcommand(
-        'extend',
-        'Add the periods of a later interval.to while the application runs. Every process needs fenbu 0.6.0 or later.',
-      )
+      subcommand('extend', 'Add the periods of a later interval.to while the application runs.')
         .option('--dry-run', 'only run the checks and list the new tables')
         .addOption(timeout())
         .action(extendIntervals),

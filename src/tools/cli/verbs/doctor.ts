@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import { normalizeUrl } from '../../../platform/base/index.ts'
-import { type Finding, isNacos } from '../../../platform/engines/index.ts'
+import type { Finding } from '../../../platform/engines/index.ts'
 import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
 import type { Diagnosis } from '../diagnosis/diagnosis.ts'
 import { cliError } from '../errors.ts'
@@ -68,8 +68,7 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     flags.config === undefined
       ? []
       : textsIn(await readJsonFile('--config', flags.config)).filter(isExaminable)
-  const given = [...urls, ...(flags.url ?? [])]
-  const all = [...new Set([...given, ...named])]
+  const all = [...new Set([...urls, ...(flags.url ?? []), ...named])]
   if (all.length === 0)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
@@ -78,11 +77,7 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
   if (flags.management !== undefined && !all.some((url) => AMQP.test(url)))
     throw cliError('CLI_ARGUMENT_INVALID', '--management needs the URL of its broker, such as amqp://rabbit')
   const examined = await Promise.all(
-    all.map(async (url) => {
-      const diagnosis = await withPolicies(url, await examineOne(url, flags), flags)
-      // Up to 0.5.0, `--config` skipped Nacos, and a file that passed then must still pass.
-      return isNacos(url) && !given.includes(url) ? asAdvice(diagnosis) : diagnosis
-    }),
+    all.map(async (url) => withPolicies(url, await examineOne(url, flags), flags)),
   )
   if (flags.json) printJson(examined)
   else print(...examined.flatMap(described))
@@ -113,10 +108,6 @@ async function examineOne(url: string, flags: Flags): Promise<Diagnosis> {
     todo: 'if it should use TLS, correct the flags or the server; TLS parameters in its URL are never dropped',
   }
   return { ...plain, findings: [...plain.findings, unverified] }
-}
-
-function asAdvice(diagnosis: Diagnosis): Diagnosis {
-  return { ...diagnosis, findings: diagnosis.findings.map((finding) => ({ ...finding, severity: 'advice' })) }
 }
 
 /** AMQP does not reveal policies, and a fenbu broker has none. */

@@ -23,7 +23,7 @@ interface NextFlags extends TlsFlags, LayoutFlags {
 const WITHOUT_ENGINE = ['uuidv7', 'uuidv4', 'objectid']
 const WITH_ENGINE = ['snowflake', 'segment', 'strict']
 /** Options of numeric ids. Giving one without `--scheme` is a mistake, because the default scheme is a UUID. */
-const NUMERIC_OPTIONS = ['engine', 'url', 'name', 'form', 'layout']
+const NUMERIC_OPTIONS = ['url', 'name', 'form', 'layout']
 
 const EXAMPLES = `
 Examples:
@@ -57,7 +57,7 @@ function nextCommand(): Command {
     .option('--count <n>', 'number of ids', wholeNumber(1, 1_000_000), 1)
     .option('--timeout-ms <ms>', 'timeout for the engine', wholeNumber(1, 600_000), 5_000)
   const about = `engine that allocates worker ids or ranges; required for ${WITH_ENGINE.join(', ')}`
-  withUrlFlag(verb, { about, aliases: ['engine'], isOptional: true })
+  withUrlFlag(verb, { about, isOptional: true })
   return withTlsFlags(verb, 'verifies the engine').action(printNext)
 }
 

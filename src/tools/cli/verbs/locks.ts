@@ -27,9 +27,7 @@ export function locksCommand(): Command {
     .option('--json', 'print JSON')
   const about =
     'lock engine: fenbu://, zookeeper://, etcd://, postgres://, mysql:// or redis://; default: as for fenbu console'
-  return withCoordinationFlags(withPageFlags(verb), about, ['lock'])
-    .addHelpText('after', EXAMPLES)
-    .action(list)
+  return withCoordinationFlags(withPageFlags(verb), about).addHelpText('after', EXAMPLES).action(list)
 }
 
 async function list(text: string | undefined, flags: LocksFlags): Promise<void> {

@@ -70,7 +70,7 @@ export function mqListCommands(): readonly Command[] {
       .option('--vhost <name>', 'list only this virtual host')
       .option('--json', 'print JSON')
       .option('--timeout-ms <ms>', 'timeout for the broker', wholeNumber(1, 600_000), 30_000)
-    withUrlFlag(verb, { about: URL_HELP, aliases: ['management'], isOptional: true })
+    withUrlFlag(verb, { about: URL_HELP, isOptional: true })
     return withTlsFlags(verb, 'verifies the broker and enables TLS').action((flags: ListFlags) =>
       show(name, columns, flags),
     )

@@ -75,7 +75,7 @@ function subcommand(name: string, description: string): Command {
     .addHelpText('after', EXAMPLES)
   const about =
     'a PostgreSQL, MySQL, MariaDB or SQLite database with an outbox, optionally after NAME=; repeat for several'
-  withUrlFlag(verb, { about, aliases: ['database'], repeated: true })
+  withUrlFlag(verb, { about, repeated: true })
   return withTlsFlags(verb, 'verifies the databases and enables TLS')
 }
 

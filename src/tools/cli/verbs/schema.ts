@@ -8,7 +8,7 @@ import type { SchemaDatabase, TableStatus } from '../clients/schema-database.ts'
 import { cliError } from '../errors.ts'
 import { type TlsFlags, withTlsFlags } from '../input/tls.ts'
 import { oneUrl } from '../input/url-flag.ts'
-import { print, printJson, printMessage, printTable, printText } from '../output/output.ts'
+import { print, printJson, printTable, printText } from '../output/output.ts'
 
 interface Flags extends TlsFlags {
   readonly url?: string
@@ -50,7 +50,7 @@ Examples:
   fenbu schema migrate postgres://owner@localhost/shop --for transaction,log
   fenbu schema status mysql://localhost/shop --for outbox     the exit code is 1 if a table is missing or outdated
 
-Without --for, an optional table may be missing: status accepts that, and so does migrate if it may not create the table.
+Without --for, the commands cover the tables of all modules.
 After migrate, start the application with createTables: false.`
 
 export function schemaCommand(): Command {
@@ -97,35 +97,17 @@ async function printSql(target: string, flags: Flags): Promise<void> {
 }
 
 async function showStatus(url: string | undefined, flags: Flags): Promise<void> {
-  const lacking: string[] = []
-  const found = await forEachTable(url, flags, async (database, table) => {
-    const status = await database.statusOf(table)
-    const isUnused = mayBeMissing(table, flags) && status.state === 'missing'
-    if (status.state !== 'current' && !isUnused) lacking.push(table.name)
-    return status
-  })
+  const found = await forEachTable(url, flags, (database, table) => database.statusOf(table))
   show(found, flags)
+
+  const lacking = found.filter(({ state }) => state !== 'current').map(({ table }) => table)
   if (lacking.length > 0) throw cliError('CLI_SCHEMA_OUTDATED', `missing or outdated: ${lacking.join(', ')}`)
 }
 
 async function migrate(url: string | undefined, flags: Flags): Promise<void> {
-  const found = await forEachTable(url, flags, (database, table) =>
-    database.migrate(table, mayBeMissing(table, flags)),
-  )
+  const found = await forEachTable(url, flags, (database, table) => database.migrate(table))
   show(found, flags)
-
-  const skipped = found.filter(({ state }) => state === 'missing').map(({ table }) => table)
-  const isUnchanged = found.every(({ state }) => state === 'current' || state === 'missing')
-  if (!flags.json && isUnchanged) print('Nothing was changed.')
-  if (skipped.length > 0)
-    printMessage(
-      `this user may not create the optional tables ${skipped.join(', ')} here; if you need them, run the command on the primary as a user that may`,
-    )
-}
-
-/** A command that has succeeded with an earlier release must not fail for a table that the application does not use. */
-function mayBeMissing({ isOptional }: TableDefinition, flags: Flags): boolean {
-  return isOptional === true && flags.for === undefined
+  if (!flags.json && found.every(({ state }) => state === 'current')) print('Nothing was changed.')
 }
 
 function show(found: readonly TableStatus[], { json }: Flags): void {
@@ -182,7 +164,7 @@ function dialectOf(target: string, { schema }: Flags): SqlDialect {
   return dialect
 }
 
-/** Modules share some tables. Each is listed once, and is optional only if it is so in all of them. */
+/** Modules share some tables. Each is listed once. */
 async function tablesOf(dialect: SqlDialect, flags: Flags): Promise<readonly TableDefinition[]> {
   const tables = new Map<string, TableDefinition>()
   for (const name of flags.for?.split(',').map((each) => each.trim()) ?? Object.keys(MODULES)) {
@@ -197,8 +179,7 @@ async function tablesOf(dialect: SqlDialect, flags: Flags): Promise<readonly Tab
         'CLI_ARGUMENT_INVALID',
         `--for names ${name}, which does not run on ${dialect}; leave it out`,
       )
-    for (const table of own ?? [])
-      if (!tables.has(table.name) || !table.isOptional) tables.set(table.name, table)
+    for (const table of own ?? []) tables.set(table.name, table)
   }
   return [...tables.values()]
 }

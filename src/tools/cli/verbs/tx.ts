@@ -1,4 +1,4 @@
-import { Command, Option } from 'commander'
+import { Command } from 'commander'
 import { normalizeUrl } from '../../../platform/base/index.ts'
 import type { InDoubt } from '../../../transaction/index.ts'
 import {
@@ -41,13 +41,6 @@ interface ResolveFlags extends Flags {
   readonly replaced?: string
   readonly repaired?: string
   readonly stepsResolved?: string
-}
-
-/** Hidden aliases: the released spellings of three flags. */
-interface AliasFlags {
-  readonly commitPart?: string
-  readonly rollBackPart?: string
-  readonly stepsDone?: string
 }
 
 const COLUMNS = ['TRANSACTION', 'WAITING', 'SINCE', 'STATE'] as const
@@ -136,30 +129,13 @@ export function txCommand(): Command {
           '--steps-resolved <transaction>',
           'record that you have manually confirmed or compensated the pending saga or TCC steps',
         )
-        .addOption(new Option('--commit-part <transaction>').hideHelp())
-        .addOption(new Option('--roll-back-part <transaction>').hideHelp())
-        .addOption(new Option('--steps-done <transaction>').hideHelp())
-        .action((flags: ResolveFlags) => withPools(flags, (targets) => resolve(targets, withAliases(flags)))),
+        .action((flags: ResolveFlags) => withPools(flags, (targets) => resolve(targets, flags))),
     )
-}
-
-function withAliases({
-  commitPart,
-  rollBackPart,
-  stepsDone,
-  ...flags
-}: ResolveFlags & AliasFlags): ResolveFlags {
-  return {
-    ...(commitPart !== undefined && { commitBranch: commitPart }),
-    ...(rollBackPart !== undefined && { rollBackBranch: rollBackPart }),
-    ...(stepsDone !== undefined && { stepsResolved: stepsDone }),
-    ...flags,
-  }
 }
 
 function withTargets(verb: Command): Command {
   const about = 'decision log: a database URL, fenbu:// or zookeeper://; the --tls-… flags apply only to it'
-  withUrlFlag(verb, { about, aliases: ['log'] })
+  withUrlFlag(verb, { about })
     .requiredOption('--database <name=url>', 'a participating database; repeat for each one', collect)
     .option(
       '--schema <name>',

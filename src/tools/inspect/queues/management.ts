@@ -23,7 +23,7 @@ export interface ManagementOptions {
   readonly timeoutMs: number
   readonly tls?: Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>> | undefined
   readonly signal?: AbortSignal | undefined
-  /** The HTTP statuses that are no failure. Default: 200. The reply to a 400 or 404 is undefined. */
+  /** The HTTP statuses that are no failure. Default: 200. */
   readonly statuses?: readonly number[]
 }
 
@@ -42,9 +42,6 @@ interface ListResponse {
   readonly status: number
   readonly body: Promise<string>
 }
-
-/** RabbitMQ answers an unknown path that contains `%2F` with 400. */
-const NO_SUCH_PATH = [400, 404]
 
 /** RabbitMQ's management port with its default user, and the default server of the other `fenbu mq` commands. */
 export const DEFAULT_URLS = {
@@ -65,19 +62,8 @@ export async function fetchManagement<Reply>(
   const { origins, login, prefix } = endpointOf(urlOption('the management API', given), options)
   const request = { login, what, query, options }
   // Only an HTTP URL has a prefix, which may be empty.
-  if (prefix === undefined) return await replyOf<Reply>(await firstResponse(origins, request), request)
-
-  if (prefix) {
-    // Releases ignored the path, so a URL with another path than the broker's prefix still has to work.
-    const statuses = [...(options.statuses ?? [200]), ...NO_SUCH_PATH]
-    const response = await send(origins[0] + prefix, request)
-    const reply = await replyOf<Reply | undefined>(response, {
-      ...request,
-      options: { ...options, statuses },
-    })
-    if (reply !== undefined) return reply
-  }
-  return await replyOf<Reply>(await send(origins[0]!, request), request)
+  const response = prefix === undefined ? firstResponse(origins, request) : send(origins[0] + prefix, request)
+  return await replyOf<Reply>(await response, request)
 }
 
 /**
@@ -163,7 +149,6 @@ async function replyOf<Reply>(response: ListResponse, request: ListRequest): Pro
   const { statuses = [200] } = request.options
   const body = await response.body
   if (!statuses.includes(status)) throw failure(origin, request, `${status} ${body.slice(0, 200)}`)
-  if (NO_SUCH_PATH.includes(status)) return undefined as Reply
   try {
     return parseExactJson(body, 'javascript') as Reply
   } catch (cause) {
