@@ -9,9 +9,4 @@ export const mapProtocol: PrefacedProtocol = prefacedProtocol(
 )
 
 /** The protocol between clients and servers of data sets. Its frames are in `protocols/data-sets/data-frames.ts`. */
-export const dataProtocol: PrefacedProtocol = prefacedProtocol(
-  'data set',
-  'FNBDATA',
-  1,
-  'fenbu servers of release 0.1.1 or later',
-)
+export const dataProtocol: PrefacedProtocol = prefacedProtocol('data set', 'FNBDATA', 1, 'fenbu servers')

@@ -26,10 +26,7 @@ export interface ClusterOptions {
   readonly members: readonly string[]
   /**
    * The consensus protocol, the same on all members and at every start. Default `raft`, the only one that can change
-   * its members.
-   *
-   * Support for clusters on `zab` and `paxos` is frozen: it keeps working and wrong results are corrected,
-   * but it gets no new cases or options. Prefer `raft`.
+   * its members. Clusters on `zab` and `paxos` are experimental.
    */
   readonly consensus?: ConsensusName
   /** Address at which the other members reach this server. Default: the `host:port` that it listens on. */

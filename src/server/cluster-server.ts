@@ -20,7 +20,7 @@ import {
 import type { LogOptions, Members, NodeId } from '../protocols/consensus/index.ts'
 import { type ManagementRequest, type ManagementResponse, refusedManagementRequest } from './admin/index.ts'
 import { BaseServer } from './base-server.ts'
-import { BROKER_CAPABILITIES, MQ_STREAM } from './broker/internal.ts'
+import { MQ_STREAM } from './broker/internal.ts'
 import { ClusterNode, membersOf } from './cluster/peers/index.ts'
 import type { ResolvedClusterOptions } from './cluster-options.ts'
 import { CONSENSUS_PROTOCOLS } from './consensus-protocols.ts'
@@ -328,7 +328,6 @@ export class ClusterServer extends BaseServer {
         ],
         files: this.folder.files,
       },
-      capabilities: { supported: BROKER_CAPABILITIES, inUse: () => this.#mq?.broker.capabilitiesInUse ?? [] },
       written: () => log.status().batches,
       pendingSyncMs: () => log.pendingSyncMs,
       onGroup: (name, replica) => this.#catchUp.add(name, replica),

@@ -35,10 +35,7 @@ export interface ConsensusProtocol {
   stateAfter(entry: Entry, members: Members): Uint8Array
 }
 
-/**
- * Support for clusters on ZAB and Multi-Paxos is frozen: it keeps working and wrong results are corrected,
- * but it gets no new cases or options.
- */
+/** The protocols that a cluster can run. Clusters on ZAB and Multi-Paxos are experimental. */
 export const CONSENSUS_PROTOCOLS: Readonly<Record<ConsensusName, ConsensusProtocol>> = {
   raft: {
     hasFixedMembers: false,

@@ -16,12 +16,10 @@ export type ServerErrorCode =
   | 'SERVER_FEATURE_UNAVAILABLE'
   | 'SERVER_START_FAILED'
   | 'SERVER_DIED'
-
-/** The code of `fenbu/testing` is not in the released union, which programs may enumerate. */
-type AnyCode = ServerErrorCode | 'SERVER_NOT_SETTLED'
+  | 'SERVER_NOT_SETTLED'
 
 /** Errors of starting and running a fenbu server. */
-export const SERVER_ERRORS: ErrorTable<AnyCode> = {
+export const SERVER_ERRORS: ErrorTable<ServerErrorCode> = {
   SERVER_DATA_IN_USE: {
     outcome: 'not-executed',
     meaning: 'Another server, in this or another process, has locked the data folder.',
@@ -111,5 +109,8 @@ export const SERVER_ERRORS: ErrorTable<AnyCode> = {
   },
 }
 
-export const serverError: (code: AnyCode, message: string, details?: ErrorDetails) => FenbuError<AnyCode> =
-  errorFactory(SERVER_ERRORS)
+export const serverError: (
+  code: ServerErrorCode,
+  message: string,
+  details?: ErrorDetails,
+) => FenbuError<ServerErrorCode> = errorFactory(SERVER_ERRORS)

@@ -32,7 +32,7 @@ export interface InitialMember {
 
 const FILE = 'identity.json'
 const TEMPORARY = pendingNameOf(FILE)
-/** Format 2 adds `consensus` and `restoreId`. Other identities keep format 1, so that the first release can read them. */
+/** Format 2 has `consensus` and `restoreId`, for ZAB and Multi-Paxos. All other identities have format 1. */
 const FORMAT = { RAFT: 1, WITH_CONSENSUS: 2 } as const
 const FOREIGN_FILES_SHOWN = 3
 const FILE_BYTES_MAX = 64 * 1024

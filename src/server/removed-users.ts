@@ -92,10 +92,9 @@ function deletionRequest(removedUsers: readonly string[]): ManagementRequest {
 
 function checkDeleted({ status, body }: ManagementResponse, names: readonly string[]): void {
   if (status < 300) return
-  // Release 0.3.0 does not know `removedUsers`, and sees a request without credentials.
   const reason =
     status === 401
-      ? 'it runs an older release, or has no users; upgrade it, and give it the users file'
+      ? 'it has no users; give it the users file'
       : (JSON.parse(body) as { readonly reason: string }).reason
   throw new Error(`the broker's leader has not deleted ${JSON.stringify(names)}: ${reason}`)
 }

@@ -1,15 +1,12 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { startServer } from '../../src/server/index.ts'
-import { logged } from './logged.ts'
 
-it('warns of an unknown key in mq.users, at the start and at a reload', async () => {
-  const warnings = logged('warning')
+it('refuses an unknown key in mq.users, at the start and at a reload', async () => {
   const mqWith = (key) => ({ users: [{ name: 'clerk', password: 'secret', permissions: {}, [key]: true }] })
-  const server = await startServer({ temporary: true, port: 0, mq: mqWith('local') })
-  onTestFinished(() => server.close())
-  await server.reloadUsers({ mq: mqWith('isLocal') })
-  await server.reloadUsers({ mq: mqWith('admin') })
+  const refusal = { code: 'OPTION_UNKNOWN', message: expect.stringContaining('clerk: there is no option') }
+  await expect(startServer({ temporary: true, port: 0, mq: mqWith('local') })).rejects.toMatchObject(refusal)
 
-  const keys = warnings.flatMap(({ problem }) => /the key "(\w+)" of user "clerk"/.exec(problem)?.[1] ?? [])
-  expect(keys).toEqual(['local', 'admin'])
+  const server = await startServer({ temporary: true, port: 0, mq: mqWith('isLocal') })
+  onTestFinished(() => server.close())
+  await expect(server.reloadUsers({ mq: mqWith('admin') })).rejects.toMatchObject(refusal)
 })

@@ -44,7 +44,7 @@ const DATA_REQUESTS: RequestProtocol<DataFrame> = {
  * effect, are retried on a new connection until the call's timeout.
  */
 export class DataClient {
-  /** The id that a server has reported last. Servers of 0.2.0 report none. */
+  /** The id that a server has reported last. */
   clusterId: string | undefined
   readonly #connections: ServerConnections<DataFrame>
 

@@ -65,10 +65,7 @@ const RETRY_MS = 25
  * Creates a client of a cluster's replicated map of bytes. It does no I/O; the first call connects. On a standalone server,
  * calls fail with `KV_REFUSED`.
  *
- * The byte map is frozen: it keeps working and wrong results are corrected, but it gets no new cases or
- * options.
- *
- * @deprecated Use `connectDataSets` or `app.kv`, which work on every server. They do not see the keys of this map.
+ * Data sets (`connectDataSets` or `app.kv`) suit most uses, and work on every server. They do not see the keys of this map.
  */
 export function connect(url: string | URL, options: KvClientOptions = {}): KvClient {
   return new KvClient(parseKvUrl(url), resolveKvClientOptions(options))
@@ -77,9 +74,6 @@ export function connect(url: string | URL, options: KvClientOptions = {}): KvCli
 /**
  * A client of the replicated map. Reads, and writes that certainly had no effect, are retried on the next server until
  * the call's timeout. A write that may have been applied is never retried.
- *
- * The byte map is frozen: it keeps working and wrong results are corrected, but it gets no new cases or
- * options. Prefer the data sets of `connectDataSets`.
  */
 export class KvClient implements AsyncClosable {
   readonly #connections: ServerConnections<MapFrame>

@@ -97,7 +97,7 @@ export abstract class ApDataSet {
       call,
     )
     const lagging = members
-      .filter(({ lagMs, hasConverged = true }) => !hasConverged || lagMs > this.#target.convergeMs)
+      .filter(({ lagMs, hasConverged }) => !hasConverged || lagMs > this.#target.convergeMs)
       .map(({ id, address, lagMs }) => ({ id, address, lagMs }))
     return { converged: lagging.length === 0, lagging, discardedWrites, tombstones }
   }

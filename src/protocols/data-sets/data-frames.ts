@@ -101,8 +101,8 @@ export interface ApReport {
     readonly id: string
     readonly address: string
     readonly lagMs: number
-    /** False until the first complete exchange since this server started. Release 0.1.1 omits it. */
-    readonly hasConverged?: boolean
+    /** False until the first complete exchange since this server started. */
+    readonly hasConverged: boolean
   }[]
 }
 

@@ -17,7 +17,6 @@ import {
 } from '../broker/core/index.ts'
 import { hostChanges, permissionRecords, userChanges } from './account-routes.ts'
 import { type Call, type ManagementResponse, NO_CONTENT, ok, type Route, ServerCall } from './call.ts'
-import { capabilityProblem } from './capabilities.ts'
 import {
   checkNewQueue,
   importedDefaultQueueType,
@@ -143,10 +142,8 @@ export function importDefinitions(call: Call): Promise<ManagementResponse> {
 async function beginImport(call: Call): Promise<ImportPlan> {
   const budget = new HeapBudget(call.server)
   const document = call.fields(budget)
-  const topicProblem = await whyTopicPermissionsAreIgnored(call, document['topic_permissions'])
-  const queueTypeProblem = await whyQuorumDefaultIsIgnored(call, document['vhosts'])
   return await call.change((track) => {
-    const checked = new ImportPlan(call, budget, document, topicProblem, queueTypeProblem)
+    const checked = new ImportPlan(call, budget, document)
     for (const change of checked.accounts.splice(0)) call.broker.changes.changeAccount(change, track())
     return checked
   })
@@ -161,17 +158,6 @@ async function runImport(call: Call): Promise<ManagementResponse> {
   const logged = call instanceof ServerCall ? [] : warnings.slice(0, LOGGED_WARNINGS_MAX)
   for (const warning of logged) call.server.warn(`Import of definitions: ${warning}`)
   return warnings.length === 0 ? NO_CONTENT : ok({ warnings })
-}
-
-async function whyTopicPermissionsAreIgnored(call: Call, entries: unknown): Promise<string | undefined> {
-  if (!Array.isArray(entries) || entries.length === 0) return undefined
-  if (call.path.vhost === undefined) return await capabilityProblem(call, 'topic-permissions')
-  return 'an import into one virtual host sets no permissions; use POST /api/definitions'
-}
-
-async function whyQuorumDefaultIsIgnored(call: Call, hosts: unknown): Promise<string | undefined> {
-  const isWanted = Array.isArray(hosts) && hosts.some((host) => importedDefaultQueueType(host) === 'quorum')
-  return isWanted ? await capabilityProblem(call, 'default-queue-type') : undefined
 }
 
 interface PlannedBinding {
@@ -211,24 +197,17 @@ class ImportPlan {
   /** The `keyOf` each skipped entry. */
   readonly #skipped = new Set<string>()
 
-  constructor(
-    call: Call,
-    budget: HeapBudget,
-    document: Fields,
-    topicProblem: string | undefined,
-    queueTypeProblem: string | undefined,
-  ) {
+  constructor(call: Call, budget: HeapBudget, document: Fields) {
     this.#call = call
     this.#budget = budget
     const each = (section: string, read: (entry: Fields, label: string) => unknown): void =>
       this.#each(section, document[section] ?? [], read)
     for (const host of call.hosts()) this.#addHost(host.name, host)
     if (call.path.vhost === undefined) {
-      each('vhosts', (entry, label) => this.#host(entry, label, queueTypeProblem))
+      each('vhosts', (entry, label) => this.#host(entry, label))
       each('users', (entry, label) => this.#user(withHashingAlgorithm(entry, document), label))
       // The restrictions come first, so that an interrupted import grants no access without them.
-      if (topicProblem === undefined)
-        each('topic_permissions', (entry, label) => this.#topicPermissions(entry, label))
+      each('topic_permissions', (entry, label) => this.#topicPermissions(entry, label))
       each('permissions', (entry, label) => this.#permissions(entry, label))
     }
     each('exchanges', (entry, label) => this.#exchange(entry, label))
@@ -249,8 +228,12 @@ class ImportPlan {
         )
     }
     for (const section of UNSUPPORTED) ignore(section)
-    if (topicProblem !== undefined)
-      ignore('topic_permissions', ', so their users can use every routing key', `; ${topicProblem}`)
+    if (call.path.vhost !== undefined && Array.isArray(document['topic_permissions']))
+      ignore(
+        'topic_permissions',
+        ', so their users can use every routing key',
+        '; an import into one virtual host sets no permissions; use POST /api/definitions',
+      )
   }
 
   /** Clients may have changed the topology since the check, so this and `bind` look each name up again. */
@@ -337,7 +320,7 @@ class ImportPlan {
       )
   }
 
-  #host(entry: Fields, label: string, quorumProblem: string | undefined): void {
+  #host(entry: Fields, label: string): void {
     const host = nameIn(entry, 'name')
     if (this.#hosts.has(host)) this.#changeAccounts({ type: 'put-host', host })
     else {
@@ -349,9 +332,8 @@ class ImportPlan {
     const plan = this.#hosts.get(host)!
     const queueType = importedDefaultQueueType(entry) ?? plan.defaultQueueType
     if (queueType === plan.defaultQueueType) return
-    const ignored = `${label}: the default queue type ${queueType} was ignored`
-    if (queueType === 'stream') this.#warn(`${ignored}; streams are not supported`)
-    else if (queueType === 'quorum' && quorumProblem) this.#warn(`${ignored}; ${quorumProblem}`)
+    if (queueType === 'stream')
+      this.#warn(`${label}: the default queue type stream was ignored; streams are not supported`)
     else {
       plan.defaultQueueType = queueType
       this.#changeAccounts({ type: 'put-default-queue-type', host, queueType })
@@ -409,7 +391,7 @@ class ImportPlan {
         throw this.#missing('user', undefined, user)
       this.#changeAccounts({ type: 'put-topic-permissions', ...permissions })
     } catch (error) {
-      // Earlier releases accepted any entry here, and a server must still start with the same definitions.
+      // Such an entry restricts nobody, so it is skipped with a warning and does not fail the import.
       throw isFenbuError(error) ? unsupported(error.message) : error
     }
   }

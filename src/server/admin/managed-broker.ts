@@ -1,10 +1,4 @@
-import type {
-  AmqpConnection,
-  Broker,
-  BrokerCapability,
-  MessageCounters,
-  PasswordHash,
-} from '../broker/core/index.ts'
+import type { AmqpConnection, Broker, MessageCounters, PasswordHash } from '../broker/core/index.ts'
 
 /** The serving broker, as the management API needs it. */
 export interface ManagedBroker {
@@ -19,8 +13,6 @@ export interface ManagedBroker {
   }
   /** Measures free disk space now, and raises or clears the alarm. */
   measureDisk(): Promise<void>
-  /** Resolves with the addresses of the members that are not known to have a capability. */
-  membersWithout(capability: BrokerCapability): Promise<readonly string[]>
   hashPassword(password: string): PasswordHash
   /** Writes a warning to the server's log. */
   warn(message: string): void

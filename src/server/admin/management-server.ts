@@ -97,7 +97,7 @@ async function respond(
   }
   if (head.authorization === '') return refused(401, 'not_authorised', 'Login failed')
   if (!hasBody(request)) return await options.answer({ ...head, method, url, body: '' })
-  // The credentials are checked before the body is read, by a request that the leader of any version answers.
+  // The credentials are checked before the body is read.
   const login = await options.answer({ ...head, method: 'GET', url: '/api/whoami', body: '' })
   if (login.status !== 200) return login
   const body = await readBody(request, receiving)

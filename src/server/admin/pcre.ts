@@ -1,5 +1,5 @@
 // RabbitMQ's permissions are PCRE patterns, and the broker matches with JavaScript's. A pattern is translated once, before it is
-// stored, so that members of every release read it alike. The result is also valid PCRE, so an export still suits RabbitMQ.
+// stored, so that all members read it alike. The result is also valid PCRE, so an export still suits RabbitMQ.
 import { compilePattern } from '../broker/core/index.ts'
 import { invalid, unsupported } from './json.ts'
 
@@ -32,7 +32,7 @@ export function translatePcre(pattern: string): string {
   try {
     translated = new Translation(pattern).run()
   } catch (error) {
-    // A pattern that only JavaScript can read, such as `[^]`, must not fail definitions that an earlier release imported.
+    // A pattern that only JavaScript can read, such as `[^]`, grants nothing and does not fail the import.
     throw isJavaScriptPattern(pattern) ? unsupported((error as Error).message) : error
   }
   if (!isJavaScriptPattern(translated)) throw unsupported('it has syntax that JavaScript lacks')

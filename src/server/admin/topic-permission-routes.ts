@@ -1,7 +1,6 @@
 // Topic permissions, which restrict the routing keys of a user on a topic exchange.
 import type { TopicPermissions } from '../broker/core/index.ts'
 import { type Call, CREATED, found, type ManagementResponse, NO_CONTENT, ok, type Route } from './call.ts'
-import { capabilityProblem } from './capabilities.ts'
 import { readTopicPermissions } from './entries.ts'
 import { type Fields, invalid } from './json.ts'
 import { list } from './listing.ts'
@@ -41,9 +40,6 @@ function recordOf({ user, host, exchange, given }: TopicPermissions): Fields {
 
 async function putEntry(call: Call): Promise<ManagementResponse> {
   const entry = readTopicPermissions(call.fields())
-  const problem = await capabilityProblem(call, 'topic-permissions')
-  if (problem !== undefined) throw invalid(problem)
-
   const { users, state, changes } = call.broker
   return await call.change((track) => {
     if (!users.has(entry.user) || !state.hosts.has(entry.host)) throw invalid('vhost_or_user_not_found')

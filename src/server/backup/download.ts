@@ -92,7 +92,7 @@ async function reportStored(
   try {
     await ask(session, address, REQUEST.STORED, createdAt)
   } catch (error) {
-    // The backup is good. A server of release 0.1.1 has no such metric; on any other it stays old, and alerts.
+    // The backup is good. The metric stays old, so its alert reports the failure.
     if (!isFenbuError(error)) throw error
   } finally {
     removeListener()

@@ -5,7 +5,6 @@ import { log } from '../../platform/telemetry/index.ts'
 import { mqError } from '../../protocols/amqp/index.ts'
 import { type BrokerStatistics, brokerStatistics } from './broker-statistics.ts'
 import { ClientConnection, type ConnectionListing } from './client-connection.ts'
-import type { BrokerCapability } from './core/index.ts'
 import {
   Broker,
   BrokerMachine,
@@ -39,8 +38,6 @@ export class BrokerInstance {
   readonly rates: MessageRates
   /** Measures free disk space now, and raises or clears the alarm. */
   measureDisk: () => Promise<void> = async () => undefined
-  /** Resolves with the addresses of the members that are not known to have a capability. */
-  membersWithout: (capability: BrokerCapability) => Promise<readonly string[]> = async () => []
   readonly warn: (message: string) => void
   readonly hashPassword: (password: string) => PasswordHash = hashPassword
   readonly heapBytes: number = oldSpaceBytes()

@@ -87,7 +87,8 @@ export const CLUSTER_ERRORS: ErrorTable<ClusterErrorCode> = {
   CLUSTER_VERSION_MISMATCH: {
     outcome: 'not-executed',
     meaning: 'Two nodes have no version of the peer protocol in common.',
-    remedy: 'Upgrade the older node. Members may be at most one version apart.',
+    remedy:
+      'Run the same version of fenbu on both. Only consecutive releases work together; an upgrade from an older one needs a stop.',
   },
   CLUSTER_UNAUTHENTICATED: {
     outcome: 'not-executed',

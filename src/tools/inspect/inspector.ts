@@ -420,7 +420,7 @@ export class Inspector {
       const cause = (error as Error).cause as NodeJS.ErrnoException | undefined
       if (!url.startsWith('fenbu:') || cause?.code !== 'ECONNRESET') throw error
       const advice =
-        'If the server runs, its main port does not serve the management API, as in earlier releases: start it with --management PORT, and the console with --management http://USER:PASSWORD@HOST:PORT'
+        'If the server runs, its main port does not serve the management API: start it with --management PORT, and the console with --management http://USER:PASSWORD@HOST:PORT'
       throw cliError('CLI_MANAGEMENT_FAILED', `${failureOf(error).message}. ${advice}`, { cause })
     }
   }

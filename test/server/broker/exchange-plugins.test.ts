@@ -93,21 +93,29 @@ describe('x-delayed-message', () => {
     ).rejects.toThrow(/406.*x-delayed-type/)
   })
 
-  it('writes and reads log format 2 and snapshot format 3, and writes snapshot format 2 if that suffices', async () => {
+  it('writes and reads log format 2 and snapshot format 4, and reads snapshot format 3', async () => {
     const snapshotOf = ({ broker }) => Buffer.from(new BrokerMachine(broker).snapshot().next(2 ** 20))
-    expect(snapshotOf(new MemoryBroker())[1]).toBe(2)
     const { broker, publish } = await start()
     publish('a', 10)
     broker.broker.changes.changeAccount({ type: 'put-host', host: 'shop' }, () => undefined)
     broker.run()
     expect(snapshotOf(broker).toString('base64')).toMatchInlineSnapshot(
-      `"AQMDAQkCC2RlbGV0ZS11c2VyBWd1ZXN0CQIIcHV0LWhvc3QEc2hvcAkFCHB1dC11c2VyBWd1ZXN0B2luaXRpYWwADWFkbWluaXN0cmF0b3IJBg9wdXQtcGVybWlzc2lvbnMFZ3Vlc3QBLwIuKgIuKgIuKgIBLwF4EXgtZGVsYXllZC1tZXNzYWdlAQAAABoOeC1kZWxheWVkLXR5cGVTAAAABmRpcmVjdAoBLwF4AQMBLwIBcQEAAAAABAEvAXgAAXEBawAAAAAFAQACAAAGAQABAQDKhD0AAUUAAABFAAAAAAAPQkoBeAFrzgIAAAAAACMAPAAAAAAAAAAAAAEgAAAAABEHeC1kZWxheWwAAAAAAAAACs4DAAAAAAABYc4HCw=="`,
+      `"AQQDAQkCC2RlbGV0ZS11c2VyBWd1ZXN0CQIIcHV0LWhvc3QEc2hvcAkFCHB1dC11c2VyBWd1ZXN0B2luaXRpYWwADWFkbWluaXN0cmF0b3IJBg9wdXQtcGVybWlzc2lvbnMFZ3Vlc3QBLwIuKgIuKgIuKgIBLwF4EXgtZGVsYXllZC1tZXNzYWdlAQAAABoOeC1kZWxheWVkLXR5cGVTAAAABmRpcmVjdAoBLwF4AQMBLwIBcQEAAAAABAEvAXgAAXEBawAAAAAFAQACAAAGAQABAQDKhD0AAUUAAABFAAAAAAAPQkoBeAFrzgIAAAAAACMAPAAAAAAAAAAAAAEgAAAAABEHeC1kZWxheWwAAAAAAAAACs4DAAAAAAABYc4HCw=="`,
     )
     const entries = broker.log.entries.map(({ data }) => Buffer.from(data).toString('base64'))
     expect(entries.join(' ')).toMatchInlineSnapshot(
       `"BgEvAXgReC1kZWxheWVkLW1lc3NhZ2UBAAAAGg54LWRlbGF5ZWQtdHlwZVMAAAAGZGlyZWN0 BAEvAXEBAAAAAA== CAEvAXgAAXEBawAAAAA= AQEBAAAARQAAAAAAAAAAAXgBa84CAAAAAAAjADwAAAAAAAAAAAABIAAAAAARB3gtZGVsYXlsAAAAAAAAAArOAwAAAAAAAWHO DgIIcHV0LWhvc3QEc2hvcA=="`,
     )
-    expect(new PageReferences().find(snapshotOf(broker))).toEqual([])
+
+    // For this state, format 3 differs only in the version byte.
+    const format3 = snapshotOf(broker).fill(3, 1, 2)
+    expect(new PageReferences().find(format3)).toEqual([])
+    const machine = new BrokerMachine(new MemoryBroker().broker)
+    const loader = machine.restore()
+    loader.add(new Uint8Array(format3))
+    loader.finish()
+    expect(machine.digest()).toBe(new BrokerMachine(broker.broker).digest())
+
     const next = broker.restoreFromSnapshot()
     next.pass(10)
     expect(next.broker.state.hosts.has('shop')).toBe(true)

@@ -19,6 +19,7 @@ function report(seed: string, fields: Partial<NodeReport> = {}): NodeReport {
     address: seed,
     seats: SEEDS,
     founders: [],
+    consensus: 'raft',
     groups: [],
     peers: [],
     ...fields,
@@ -143,7 +144,6 @@ describe('a new server on ZAB', () => {
 
   test.each([
     ['runs Paxos', undefined, { consensus: 'paxos' }, 'CLUSTER_CONSENSUS_DIFFERS'],
-    ['is of the first release', undefined, {}, 'CLUSTER_CONSENSUS_DIFFERS'],
     ['is empty although this server is restored', 'r1', { consensus: 'zab' }, 'CLUSTER_MISCONFIGURED'],
     ['comes from another restore', 'r1', { consensus: 'zab', restoreId: 'r2' }, 'CLUSTER_MISCONFIGURED'],
     [

@@ -1,8 +1,5 @@
 import { expect, test } from 'vitest'
-import { below, seededRandom, VirtualTime } from '../../../sim/simulator/index.ts'
-import { ByteWriter } from '../../../src/platform/bytes/index.ts'
-import { PacedWriter } from '../../../src/server/cluster/peers/connection/paced-writer.ts'
-import { readPeerFrame } from '../../../src/server/cluster/peers/connection/peer-frames.ts'
+import { below, seededRandom } from '../../../sim/simulator/index.ts'
 import { firstSeed } from '../../effort.ts'
 import { bytes, PeerNode } from './peer-node.ts'
 
@@ -63,25 +60,4 @@ test('a fragmented frame above the limit is refused', async () => {
     await new Promise((answered) => group.request(to, new Uint8Array(17 * MIB), answered)),
   ).toBeUndefined()
   expect([...b.peers.refused]).toEqual([['CLUSTER_PROTOCOL_VIOLATION', 1]])
-})
-
-test('a peer of version 1 gets whole frames, one large one at a time', () => {
-  const writer = new ByteWriter()
-  const paced = new PacedWriter({
-    connection: { writer },
-    clock: new VirtualTime().clock,
-    mayFragment: false,
-    writePing() {},
-  })
-  const frame = { type: 'message', group: 'data', payload: new Uint8Array(MIB) }
-  paced.write(frame)
-  paced.write(frame)
-
-  for (let count = 0; count < 2; count++) {
-    const { type, payload } = readPeerFrame(writer.view(), 0, writer.length)
-    expect([type, payload.length]).toEqual(['message', MIB])
-    writer.reset()
-    paced.pongReceived()
-  }
-  expect(paced.waitingBytes).toBe(0)
 })

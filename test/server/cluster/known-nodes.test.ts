@@ -13,7 +13,7 @@ const CLOSED = {
 
 function hello(bootId: string, written: number, kind = 0): PeerFrameOf<'hello'> {
   const who = { clusterId: 'c', nodeId: 'a', incarnation: '1', address: 'a:1' }
-  const versions = { versionMin: 1, versionMax: 1 }
+  const versions = { versionMin: 2, versionMax: 2 }
   return { type: 'hello', ...versions, ...who, kind, bootId, written, nonce: new Uint8Array(0) }
 }
 

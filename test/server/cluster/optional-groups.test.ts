@@ -19,7 +19,7 @@ async function newFolder() {
   return folder
 }
 
-/** Servers that reach each other by function calls. A member without a server is one of the first release. */
+/** Servers that reach each other by function calls. A member without a server announces no optional groups. */
 function clusterOf(...ids) {
   const cluster = {
     ids,

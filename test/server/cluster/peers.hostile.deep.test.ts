@@ -20,8 +20,8 @@ import { bytes, CLUSTER_ID, PeerNode } from './peer-node.ts'
 
 const HELLO: PeerFrame = {
   type: 'hello',
-  versionMin: 1,
-  versionMax: 1,
+  versionMin: 2,
+  versionMax: 2,
   kind: 2,
   clusterId: CLUSTER_ID,
   nodeId: 'attacker',
@@ -119,7 +119,8 @@ it('a hello that would fill the memory is refused before it is remembered', asyn
 
 it.each([
   ['another cluster', { kind: 0, clusterId: 'other' }, 'CLUSTER_FOREIGN'],
-  ['an older format', { versionMin: 0, versionMax: 0 }, 'CLUSTER_VERSION_MISMATCH'],
+  ['an older format', { versionMin: 1, versionMax: 1 }, 'CLUSTER_VERSION_MISMATCH'],
+  ['a newer format', { versionMin: 3, versionMax: 3 }, 'CLUSTER_VERSION_MISMATCH'],
 ])('a node of %s is refused and counted', async (_, fields, code) => {
   const { listener, peers } = await PeerNode.open('attacked')
   const socket = connect(listener.address.port)

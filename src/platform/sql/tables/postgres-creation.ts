@@ -5,7 +5,7 @@ import { warningOfWait } from '../lock-wait.ts'
 import type { Session } from '../session.ts'
 import { missingTable, type TableDefinition } from './definitions.ts'
 
-/** The call that serialises creators until the end of the transaction. Released versions take the same keys, so a name never changes. */
+/** The call that serialises creators until the end of the transaction. All processes of a rolling deploy must take the same keys, so a name never changes. */
 export function creationLock(name: string): string {
   return `pg_advisory_xact_lock(hashtext('${name}'))`
 }

@@ -116,7 +116,6 @@ export class ClusterBroker {
         ...this.#setup,
         network: node.peers,
         agreement: agreementOf(firstMembers, LOG_OPTIONS),
-        membersWithout: (capability) => node.membersWithout(capability),
         onTick: () => this.#routeAll(),
       })
       this.#member.store.setUsers(this.#options)
@@ -161,11 +160,6 @@ export class ClusterBroker {
 
   get diskShortage(): DiskShortage | undefined {
     return this.#member?.diskShortage
-  }
-
-  /** The capabilities without which a member cannot apply the broker's log. */
-  get capabilitiesInUse(): readonly string[] {
-    return [...(this.#member?.store.current.broker.state.accounts.usedCapabilities ?? [])]
   }
 
   /** The stored state, for a backup. Undefined until the group is open. */

@@ -62,10 +62,6 @@ export type AccountChange =
 
 export type QueueType = 'classic' | 'quorum'
 
-/** What a member must support to read the account changes that release 0.3.0 lacks. The names are wire format. */
-export const BROKER_CAPABILITIES = ['topic-permissions', 'default-queue-type'] as const
-export type BrokerCapability = (typeof BROKER_CAPABILITIES)[number]
-
 /** The users, permissions and virtual hosts in the broker's log. `UserTable` combines them with the configured ones. */
 export class Accounts {
   readonly users: Map<string, StoredUser> = new Map([[INITIAL_USER.name, INITIAL_USER]])
@@ -73,8 +69,6 @@ export class Accounts {
   readonly permissions: Map<string, Map<string, Permissions>> = new Map([
     [INITIAL_USER.name, new Map([['/', ALL_PERMISSIONS]])],
   ])
-  /** A capability stays here when its changes are undone, because the log may still have their entries. */
-  readonly usedCapabilities: Set<BrokerCapability> = new Set()
   /** By user, then by virtual host, then by exchange. */
   readonly #topics = new Map<string, Map<string, Map<string, TopicPermissions>>>()
   readonly #hosts = new Set<string>()
@@ -100,7 +94,6 @@ export class Accounts {
     else if (change.type === 'put-default-queue-type') {
       if (change.queueType === 'quorum') this.#quorumHosts.add(change.host)
       else this.#quorumHosts.delete(change.host)
-      this.usedCapabilities.add('default-queue-type')
     } else {
       this.#hosts.delete(change.host)
       this.#quorumHosts.delete(change.host)
@@ -145,7 +138,6 @@ export class Accounts {
     const ofHost = ofUser.get(host) ?? new Map<string, TopicPermissions>()
     ofHost.set(exchange, { user, host, exchange, given, patterns })
     this.#topics.set(user, ofUser.set(host, ofHost))
-    this.usedCapabilities.add('topic-permissions')
   }
 }
 

@@ -1,8 +1,6 @@
 export {
   type AccountChange,
   ALL_PERMISSIONS,
-  BROKER_CAPABILITIES,
-  type BrokerCapability,
   INITIAL_USER,
   type PasswordHash,
   type Permissions,

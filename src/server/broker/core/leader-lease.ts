@@ -1,4 +1,4 @@
-/** Time for which a new leader waits before it serves. Released versions wait as long, so no lease may be longer. */
+/** Time for which a new leader waits before it serves. All members of a rolling deploy must agree on it: no lease may be longer. */
 export const LEASE_MS = 400
 /** Time for which a confirmed leadership allows deliveries. The successor's clock may run a tenth faster. */
 const HOLD_MS = 0.9 * LEASE_MS

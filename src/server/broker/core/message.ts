@@ -21,7 +21,7 @@ const TIME_AT = 6
 
 export const MESSAGE_FLAG = {
   PERSISTENT: 1,
-  /** The broker wrote the message's `x-death` header. Releases up to 0.2.0 neither set nor read this flag. */
+  /** The broker wrote the message's `x-death` header. Stored messages may have such a header without this flag. */
   DEAD_LETTERED: 2,
 } as const
 

@@ -23,8 +23,8 @@ export interface NodeReport {
   readonly seats: readonly string[]
   /** The initial members of the cluster. Empty if the server has not joined one or was added later. */
   readonly founders: readonly NodeName[]
-  /** The consensus protocol. Absent in the report of the first release, which runs Raft. */
-  readonly consensus?: string
+  /** The consensus protocol. */
+  readonly consensus: string
   /** Id of the restore that the server's data begins with, if all members were restored together. */
   readonly restoreId?: string
   readonly groups: readonly GroupReport[]
@@ -32,13 +32,13 @@ export interface NodeReport {
   /** Number of peer connections refused since the server started, by error code. */
   readonly refused?: Readonly<Record<string, number>>
   readonly optionalGroups?: OptionalGroupsReport
-  /** The additions to the groups' logs that this server can apply. Absent up to release 0.3.0. */
+  /** The additions to the groups' logs that this server can apply. Only members of 0.6.0 read them. */
   readonly capabilities?: readonly string[]
   /** Age of the pending sync of the server's log. Present only while its disk counts as hung. */
   readonly diskHungMs?: number
 }
 
-/** The optional groups of one server, as its report announces them. Absent in the report of the first release. */
+/** The optional groups of one server, as its report announces them. */
 export interface OptionalGroupsReport {
   /** Names of the groups that this server can run. */
   readonly supported: readonly string[]
@@ -84,9 +84,6 @@ type AdminResponse =
   | { readonly report: NodeReport }
   | { readonly failed: { readonly code: string; readonly message: string; readonly outcome: string } }
 
-/** Version of the sender of a request. The first release sends none, and assumes that every server runs Raft. */
-const ADMIN_VERSION = 2
-
 /** Sends one admin request over a new connection. Rejects with `HOST_…` or `CLUSTER_…`. */
 export async function askServer(
   address: string,
@@ -103,19 +100,19 @@ export function openPeerSession(address: string, options: AdminOptions): Promise
 }
 
 export async function askInSession(session: AdminSession, request: AdminRequest): Promise<NodeReport> {
-  const payload = new TextEncoder().encode(JSON.stringify({ ...request, version: ADMIN_VERSION }))
+  // A ZAB or Paxos server of 0.6.0 refuses a request without `version`.
+  const payload = new TextEncoder().encode(JSON.stringify({ ...request, version: 2 }))
   return decodeReport(await session.request(payload))
 }
 
 /** Decodes an admin request, runs `serve`, and answers with its report or its error. */
 export function handleAdminRequest(
   payload: Uint8Array,
-  serve: (request: AdminRequest, assumesRaft: boolean) => Promise<NodeReport>,
+  serve: (request: AdminRequest) => Promise<NodeReport>,
   answer: (payload: Uint8Array) => void,
 ): void {
   const reply = (value: AdminResponse): void => answer(new TextEncoder().encode(JSON.stringify(value)))
-  const fields = decodeObject(payload)
-  serve(decodeRequest(fields), fields['version'] === undefined).then(
+  serve(decodeRequest(decodeObject(payload))).then(
     (report) => reply({ report }),
     (error: unknown) => {
       const { code, message, outcome }: FenbuError = isFenbuError(error)

@@ -39,11 +39,10 @@ export function checkConsensus(
   peer: string,
   report: NodeReport,
 ): void {
-  const theirs = report.consensus ?? RAFT.name
-  if (theirs !== name)
+  if (report.consensus !== name)
     throw clusterError(
       'CLUSTER_CONSENSUS_DIFFERS',
-      `${peer} runs --consensus ${theirs}, but ${address} runs --consensus ${name}; start all members with the same protocol`,
+      `${peer} runs --consensus ${report.consensus}, but ${address} runs --consensus ${name}; start all members with the same protocol`,
     )
 }
 

@@ -17,7 +17,6 @@ import {
   askServer,
   type GroupReport,
   handleAdminRequest,
-  membersOf,
   type NodeName,
   type NodeReport,
 } from './admin.ts'
@@ -62,10 +61,10 @@ export interface ClusterNodeSetup {
   readonly peers?: PeerOptions
   /** The optional groups that this server can run, and the data directory that records which of them exist. */
   readonly optionalGroups?: { readonly supported: readonly string[]; readonly files: Files }
-  /** The additions to the groups' logs that this server can apply, and those that the logs already contain. */
-  readonly capabilities?: { readonly supported: readonly string[]; inUse(): readonly string[] }
 }
 
+/** Constant, but required: a member of 0.6.0 stores no such account change while another member's report lacks its name. */
+const CAPABILITIES = ['topic-permissions', 'default-queue-type']
 /** Delay between two polls of the seeds. */
 const RETRY_MS = 250
 const REPORT_TIMEOUT_MS = 2_000
@@ -115,7 +114,7 @@ export class ClusterNode implements AsyncClosable {
     this.peers.group(ADMIN_GROUP, {
       message: () => undefined,
       request: (_from, payload, answer) =>
-        handleAdminRequest(payload, (request, assumesRaft) => this.#serve(request, assumesRaft), answer),
+        handleAdminRequest(payload, (request) => this.#serve(request), answer),
     })
   }
 
@@ -177,21 +176,6 @@ export class ClusterNode implements AsyncClosable {
     return this.#optional?.awaited(name) ?? []
   }
 
-  /** Resolves with the addresses of the members that keep a capability from its first use: they do not respond, or lack it. */
-  async membersWithout(capability: string): Promise<string[]> {
-    // All members had it at its first use, and `#checkNewcomer` has refused other servers since.
-    if (this.#setup.capabilities?.inUse().includes(capability)) return []
-
-    const members = [...this.#groups.values()].flatMap((replica) => membersOf(replica.status().members))
-    const others = new Map(members.map(({ id, address }) => [id, address]))
-    others.delete(this.peers.identity.nodeId)
-    const lacking = [...others].map(async ([id, address]) => {
-      const report = await this.#reportOf({ id, address })
-      return report?.capabilities?.includes(capability) ? [] : [address]
-    })
-    return (await Promise.all(lacking)).flat()
-  }
-
   /** Opens the optional groups that exist by now. */
   async refreshGroups(): Promise<void> {
     await this.#optional?.refresh()
@@ -228,7 +212,7 @@ export class ClusterNode implements AsyncClosable {
       peers: this.peers.status(),
       refused: Object.fromEntries(this.peers.refused),
       ...(this.#optional && { optionalGroups: this.#optional.report() }),
-      ...(this.#setup.capabilities && { capabilities: this.#setup.capabilities.supported }),
+      capabilities: CAPABILITIES,
       ...(diskHungMs !== undefined && { diskHungMs }),
     }
   }
@@ -312,14 +296,8 @@ export class ClusterNode implements AsyncClosable {
     return answer instanceof Error || answer.nodeId !== id ? undefined : answer
   }
 
-  async #serve(request: AdminRequest, assumesRaft: boolean): Promise<NodeReport> {
-    const { name, hasFixedMembers } = this.consensus
-    // Given a report, a server of the first release would found a Raft cluster with this one.
-    if (assumesRaft && name !== RAFT.name)
-      throw clusterError(
-        'CLUSTER_CONSENSUS_DIFFERS',
-        `${this.#setup.address} runs --consensus ${name}, and this version of fenbu knows only Raft; upgrade it`,
-      )
+  async #serve(request: AdminRequest): Promise<NodeReport> {
+    const { hasFixedMembers } = this.consensus
     if (request.ask === 'add' && hasFixedMembers)
       throw membersFixed(`${request.address} cannot be added`, this.consensus)
     if (request.ask === 'move' && hasFixedMembers)
@@ -366,14 +344,6 @@ export class ClusterNode implements AsyncClosable {
       throw clusterError(
         'CLUSTER_REJECTED',
         `${address} cannot run the cluster's group ${lacking}; start it with the version and features of the other members`,
-      )
-    const unsupported = this.#setup.capabilities
-      ?.inUse()
-      .find((name) => !newcomer.capabilities?.includes(name))
-    if (unsupported !== undefined)
-      throw clusterError(
-        'CLUSTER_REJECTED',
-        `${address} does not support ${unsupported}, which the cluster uses; start it with the version of the other members`,
       )
   }
 

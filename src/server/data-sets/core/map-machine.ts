@@ -23,12 +23,7 @@ const SNAPSHOT_VERSION = 1
 /** The bits of a safe integer that remain beside a 31-bit epoch. */
 const VERSIONS_PER_EPOCH = 2 ** 22
 
-/**
- * The state machine of the replicated map. Every node applies the same commands in log order.
- *
- * The byte map is frozen: it keeps working and wrong results are corrected, but it gets no new cases or
- * options.
- */
+/** The state machine of the replicated map. Every node applies the same commands in log order. */
 export class MapMachine implements ReplicatedStateMachine<MapOutput> {
   readonly level = 1
   #map = new VersionedMap()

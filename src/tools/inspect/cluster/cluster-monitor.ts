@@ -67,7 +67,7 @@ export class ClusterMonitor {
     const lastBackupMs = Math.max(0, ...members.map((member) => member.lastBackupMs ?? 0))
     return {
       kind: 'cluster',
-      consensus: [...reports.values()][0]!.consensus ?? 'raft',
+      consensus: [...reports.values()][0]!.consensus,
       members,
       groups: groups.map((group) => groupOf(group, reports)),
       ...(lastBackupMs > 0 && { lastBackupMs }),

@@ -192,8 +192,7 @@ export const ENGLISH = {
     notKnown: 'Unknown: no instance has reported its calls.',
     unread: (count: number) => `The calls of ${some(count, 'instance')} are unknown`,
     reasons: {
-      unsupported:
-        'The provider does not report calls. It runs an earlier release of fenbu, or has `reflection: false`.',
+      unsupported: 'The provider does not report calls. It has `reflection: false`.',
       foreign: 'The provider speaks another protocol, as a Dubbo or Spring Cloud provider does.',
       refused:
         'The provider refuses the console. Check `--provider-credentials-file`, `--tls-providers`, and that `authorize` allows `fenbu.Statistics`.',

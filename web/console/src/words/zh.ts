@@ -163,7 +163,7 @@ export const CHINESE: Words = {
     notKnown: '未知：没有实例上报调用统计。',
     unread: (count) => `${count} 个实例的调用情况未知`,
     reasons: {
-      unsupported: '提供者不上报调用统计：它运行的是较早版本的 fenbu，或设置了 `reflection: false`。',
+      unsupported: '提供者不上报调用统计：它设置了 `reflection: false`。',
       foreign: '提供者使用其他协议，例如 Dubbo 或 Spring Cloud。',
       refused:
         '提供者拒绝了控制台。请检查 `--provider-credentials-file`、`--tls-providers`，以及 `authorize` 是否允许 `fenbu.Statistics`。',

@@ -37,7 +37,7 @@ export const RAFT_MESSAGES = {
   },
   /**
    * Response to AppendEntries while the entries are not durable yet. `leaseGrantMs` is always 0 and is
-   * ignored, here and in AppendEntriesAck; released versions expect the field.
+   * ignored, here and in AppendEntriesAck; the field is part of the wire format.
    */
   HeartbeatAck: { code: 7, fields: { term: 'counter', round: 'counter', leaseGrantMs: 'counter' } },
   /** Successful response to AppendEntries: the log matches the leader's up to `matchIndex`, durably. */

@@ -11,7 +11,7 @@ import { topic } from './topic.ts'
 export const DELAYED_TYPE = 'x-delayed-message'
 
 /** The types of AMQP 0-9-1, by name. */
-export const STANDARD_TYPES: ReadonlyMap<string, ExchangeType> = new Map(
+const STANDARD_TYPES: ReadonlyMap<string, ExchangeType> = new Map(
   [direct, fanout, topic, headers].map((type) => [type.name, type]),
 )
 

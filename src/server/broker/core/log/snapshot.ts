@@ -1,11 +1,10 @@
 import { ByteReader, ByteWriter } from '../../../../platform/bytes/index.ts'
 import { mqError, writeShortString } from '../../../../protocols/amqp/index.ts'
 import type { SnapshotCursor, SnapshotLoader } from '../../../../protocols/consensus/index.ts'
-import { type AccountChange, readAccountChange, writeAccountChange } from '../accounts.ts'
+import { readAccountChange, writeAccountChange } from '../accounts.ts'
 import type { BacklogImage } from '../backlog/backlog.ts'
 import { type PageImage, UNKNOWN_EXPIRY_MS } from '../backlog/page.ts'
 import type { PageLocation } from '../backlog/page-store.ts'
-import { STANDARD_TYPES } from '../exchange-types/index.ts'
 import { DelayStore } from '../queue/delay-store.ts'
 import { Queue } from '../queue/queue.ts'
 import type { QueueContext } from '../queue/queue-context.ts'
@@ -36,8 +35,8 @@ import {
 //   end       number of records before it
 //
 // Pages that share their content have the same share number, from 1; other pages have 0. Version 1 lacks expires and share.
-// Version 3 adds account, delays, and the exchange types beyond AMQP's. A state that uses none of them is written as version 2.
-// Version 4 adds topic permissions and default queue types, and is written only for a state that has some.
+// Version 3 adds account, delays, and the exchange types beyond AMQP's.
+// Version 4 adds topic permissions and default queue types.
 
 export const RECORD = {
   START: 1,
@@ -63,15 +62,14 @@ export class SnapshotWriter implements SnapshotCursor {
 
   constructor(state: BrokerState) {
     const writer = this.#record(RECORD.START)
-    const accounts = state.accounts.asChanges()
-    writer.uint8(oldestVersionFor(accounts, [...state.hosts.values()]))
+    writer.uint8(SNAPSHOT_VERSION)
     writer.varint(state.nextQueueId)
     writer.varint(state.partsEpoch)
     for (const part of state.parts) {
       this.#record(RECORD.PART).varint(part.length)
       writer.bytes(part)
     }
-    for (const change of accounts) writeAccountChange(this.#record(RECORD.ACCOUNT), change)
+    for (const change of state.accounts.asChanges()) writeAccountChange(this.#record(RECORD.ACCOUNT), change)
     for (const host of state.hosts.values()) this.#host(host)
     for (const queue of state.logged.values())
       for (const [level, image] of queue.levels.images()) this.#backlog(queue.id, level, image)
@@ -312,13 +310,4 @@ function writeNumbers(writer: ByteWriter, numbers: readonly number[]): void {
 
 export function readNumbers(reader: ByteReader): number[] {
   return Array.from({ length: reader.varint() }, () => reader.varint())
-}
-
-/** Members of an older release can load a snapshot that uses nothing newer. */
-function oldestVersionFor(accounts: readonly AccountChange[], hosts: readonly VirtualHost[]): number {
-  if (accounts.some(({ type }) => type === 'put-topic-permissions' || type === 'put-default-queue-type'))
-    return 4
-  const isExtended = ({ exchanges }: VirtualHost): boolean =>
-    [...exchanges.values()].some(({ isDurable, type }) => isDurable && !STANDARD_TYPES.has(type))
-  return accounts.length > 0 || hosts.some(isExtended) ? 3 : 2
 }

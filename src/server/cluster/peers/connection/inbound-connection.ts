@@ -90,11 +90,11 @@ export class InboundConnection implements ConnectionHandler {
 
   #onHello(hello: PeerFrameOf<'hello'>): void {
     const { versionMin, versionMax, kind } = hello
-    if (versionMin > PEER_VERSION.MAX || versionMax < PEER_VERSION.MIN)
+    if (versionMin > PEER_VERSION || versionMax < PEER_VERSION)
       throw clusterError(
         'CLUSTER_VERSION_MISMATCH',
-        `the peer supports versions ${versionMin} to ${versionMax} of the peer protocol, this node ${PEER_VERSION.MIN} to ${PEER_VERSION.MAX}; ` +
-          'upgrade the older one, one version at a time',
+        `the peer supports versions ${versionMin} to ${versionMax} of the peer protocol, this node only ${PEER_VERSION}; ` +
+          'run the same version of fenbu on both',
       )
     if (CONNECTION_KINDS[kind] === undefined)
       throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `unknown connection kind ${kind}`)
@@ -105,12 +105,7 @@ export class InboundConnection implements ConnectionHandler {
       )
     const { credentials, random } = this.#self
     const { clusterId, nodeId } = this.#self.identity()
-    const welcome = {
-      version: Math.min(versionMax, PEER_VERSION.MAX),
-      clusterId,
-      nodeId,
-      nonce: newNonce(random),
-    }
+    const welcome = { version: PEER_VERSION, clusterId, nodeId, nonce: newNonce(random) }
     // The nonce is copied because it shares the connection's read buffer.
     this.#hello = { ...hello, nonce: copyOf(hello.nonce) }
     const transcript = transcriptOf(this.#hello, welcome)

@@ -63,8 +63,8 @@ export class OutboundConnection implements ConnectionHandler {
     const { identity, address, bootId, random } = local
     this.#hello = {
       type: 'hello',
-      versionMin: PEER_VERSION.MIN,
-      versionMax: PEER_VERSION.MAX,
+      versionMin: PEER_VERSION,
+      versionMax: PEER_VERSION,
       kind: CONNECTION_KINDS.indexOf(kind),
       ...identity(),
       bootId,
@@ -86,7 +86,6 @@ export class OutboundConnection implements ConnectionHandler {
     this.#paced = new PacedWriter({
       connection: this.#connection,
       clock,
-      mayFragment: this.#peer!.version >= PEER_VERSION.FRAGMENTS,
       writePing: () => this.#writePing(),
     })
     // The first round trip is measured before any data can delay it.

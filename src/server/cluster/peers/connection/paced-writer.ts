@@ -10,8 +10,6 @@ const HEADER_BYTES = 32
 export interface PacedWriterSetup {
   readonly connection: Pick<Connection, 'writer'>
   readonly clock: Clock
-  /** False for a peer of version 1, which must get every frame whole. */
-  readonly mayFragment: boolean
   /** Writes a ping frame. */
   writePing(): void
 }
@@ -79,9 +77,9 @@ export class PacedWriter {
 
   /** Writes the oldest waiting frame, or its next fragment. */
   #writeNext(): void {
-    const { connection, mayFragment } = this.#setup
+    const { connection } = this.#setup
     const frame = this.#waiting[0]!
-    const bytes = mayFragment ? frame.subarray(this.#offset, this.#offset + this.#window.bytesPerPing) : frame
+    const bytes = frame.subarray(this.#offset, this.#offset + this.#window.bytesPerPing)
     const isLast = this.#offset + bytes.length === frame.length
 
     if (bytes.length === frame.length) connection.writer.bytes(frame)

@@ -24,8 +24,8 @@ export const peerProtocol: PrefacedProtocol = prefacedProtocol(
 export const CONNECTION_KINDS = ['log', 'bulk', 'admin'] as const
 export type ConnectionKind = (typeof CONNECTION_KINDS)[number]
 
-/** Range of frame versions that this node supports, and the first version with the frame `fragment`. */
-export const PEER_VERSION = { MIN: 1, MAX: 2, FRAGMENTS: 2 } as const
+/** Version of the frames. A hello names a range of versions, which must include this one. */
+export const PEER_VERSION = 2
 
 /**
  * The frames of the peer protocol. The connecting side sends hello, proof, message, request, fragment and ping. The accepting

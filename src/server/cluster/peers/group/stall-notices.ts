@@ -8,8 +8,8 @@ const VALID_MS = 1_000
 const NOTICE = new Uint8Array(0)
 
 /**
- * The notices of one group's members that a sync of their disk has not returned. They use a group name of their own,
- * because a member of an earlier release ignores an unknown name, but closes the connection on an unknown frame.
+ * The notices of one group's members that a sync of their disk has not returned. They are sent as empty messages under
+ * a group name of their own.
  */
 export class StallNotices {
   readonly #clock: Clock

@@ -11,7 +11,7 @@ import {
 import { type ApEntry, readEntry, writeEntry } from './entry.ts'
 
 interface FromReplica {
-  /** The id of the sender's run. Release 0.1.1 sends its node id. */
+  /** The id of the sender's run. */
   readonly replica: string
   /** The sender's durable vector; in a delta, the one at the start of the transfer. */
   readonly vector: VersionVector
