@@ -125,6 +125,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     why: 'A decision that the standby lacks would be taken for an abort.',
     tests: FAILOVER,
     title: 'concludes nothing from a standby',
+    hangs: true,
   },
   {
     id: 'prepared branches are listed on a read-only server',
