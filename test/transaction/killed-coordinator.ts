@@ -35,7 +35,7 @@ export interface CrashPoint {
 export const DECIDE = 'insert into fenbu_decision'
 /** The statements that each database receives, in its dialect. */
 const PREPARE = { left: 'prepare transaction.*left', right: 'prepare transaction.*right|^xa prepare' }
-export const COMMIT = {
+const COMMIT = {
   left: '^commit prepared.*left',
   right: '^commit prepared.*right|^xa commit (?!.*one phase)',
 }
