@@ -129,7 +129,7 @@ async function responseOf(call: Promise<unknown>): Promise<Response> {
     const init = { status: Math.min(status, 599), headers }
     return withExactJson(new Response(WITHOUT_BODY.includes(status) ? null : body, init))
   }
-  // The substitute of a fallback, a mock or the failsafe mode.
+  // The substitute of a fallback or a mock.
   if (answer instanceof Response) return answer.clone()
   return answer === undefined ? new Response(null, { status: 204 }) : Response.json(answer)
 }

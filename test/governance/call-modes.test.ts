@@ -2,14 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   Broadcast,
-  FAILBACK_DELAY_MS,
-  FAILBACK_RETRIES,
-  FAILBACK_WAITING_MAX,
-  failbackStep,
-  failfastStep,
   failoverStep,
-  failsafeStep,
-  forkingWidth,
   HEDGE_CALLS_MIN,
   hedgeDelayMs,
   LatencyHistogram,
@@ -56,46 +49,13 @@ describe('failover', () => {
   })
 })
 
-describe('the modes without a second attempt', () => {
-  it('failfast fails, failsafe answers with nothing', () => {
-    expect(failfastStep()).toEqual({ type: 'fail' })
-    expect(failsafeStep()).toEqual({ type: 'ignore' })
-  })
-})
-
-describe('failback', () => {
-  it.each`
-    what                                   | attempt                 | surelyNotRun | idempotent | waiting                 | pushBackMs   | expected
-    ${'is retried in the background'}      | ${1}                    | ${true}      | ${false}   | ${0}                    | ${undefined} | ${FAILBACK_DELAY_MS}
-    ${'is retried if it is idempotent'}    | ${FAILBACK_RETRIES}     | ${false}     | ${true}    | ${0}                    | ${undefined} | ${FAILBACK_DELAY_MS}
-    ${'is not retried if it may have run'} | ${1}                    | ${false}     | ${false}   | ${0}                    | ${undefined} | ${undefined}
-    ${'is given up after its attempts'}    | ${FAILBACK_RETRIES + 1} | ${true}      | ${true}    | ${0}                    | ${undefined} | ${undefined}
-    ${'is given up if too many wait'}      | ${1}                    | ${true}      | ${true}    | ${FAILBACK_WAITING_MAX} | ${undefined} | ${undefined}
-    ${'waits for the retry-after'}         | ${1}                    | ${true}      | ${true}    | ${0}                    | ${20_000}    | ${20_000}
-    ${'is given up on push-back'}          | ${1}                    | ${true}      | ${true}    | ${0}                    | ${NEVER}     | ${undefined}
-  `('$what', ({ attempt, surelyNotRun, idempotent, waiting, pushBackMs, expected }) => {
-    const step = failbackStep({ attempt, surelyNotRun, pushBackMs }, idempotent, waiting)
-    expect(step).toEqual(expected === undefined ? { type: 'ignore' } : { type: 'later', afterMs: expected })
-  })
-})
-
-describe('forking', () => {
-  it.each([
-    [2, 5, true, 2],
-    [4, 3, true, 3],
-    [100, 100, true, 10],
-    [2, 5, false, 1],
-    [2, 0, true, 1],
-  ])('of %d among %d instances, idempotent %s: %d at once', (forks, instances, idempotent, width) => {
-    expect(forkingWidth(forks, instances, idempotent)).toBe(width)
-  })
-
+describe('a race of attempts', () => {
   it('takes the first answer, and fails when no attempt is left', () => {
     fc.assert(
       fc.property(fc.array(fc.boolean(), { minLength: 1, maxLength: 5 }), (answers) => {
         const race = new Race()
         for (const _ of answers) race.onStart()
-        const ends = answers.map((answered) => (answered ? race.onAnswer() : race.onFailure().type))
+        const ends = answers.map((answered) => (answered ? race.onAnswer() : race.onFailure() && 'fail'))
         expect(ends.filter((end) => end === true)).toHaveLength(answers.includes(true) ? 1 : 0)
         expect(ends.filter((end) => end === 'fail')).toHaveLength(answers.includes(true) ? 0 : 1)
         expect(race.running).toBe(0)

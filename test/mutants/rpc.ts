@@ -20,13 +20,13 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     title: 'is never the result of another user of the same gateway',
   },
   {
-    id: 'fork that may have run reported as not executed',
+    id: 'hedged attempt that may have run reported as not executed',
     file: 'src/rpc/client/call/attempts.ts',
     find: 'this.#endedMayHaveRun ||= attempt.mayHaveRun',
     replace: "this.#endedMayHaveRun ||= attempt.mayHaveRun && outcome !== 'withdrawn'",
     why: 'A caller would repeat what another instance has done.',
     tests: ['test/rpc/governance.long.test.ts'],
-    title: 'forking never says not-executed',
+    title: 'never says not-executed while another attempt',
   },
   {
     id: 'one key uses up the limit of all',

@@ -46,7 +46,7 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
     replace: ' }',
     why: 'Stock would be taken for a caller that was told there is none.',
     tests,
-    title: 'a failsafe result replaces',
+    title: 'a fallback replaces',
   },
   {
     id: 'across services: fallback passes for a service that has received the decision',

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { channel } from 'node:diagnostics_channel'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { CALL_TRACE_CHANNEL, type CallTrace, JOURNEY_CHANNEL } from '../../src/rpc/index.ts'
+import { CALL_TRACE_CHANNEL, type CallTrace } from '../../src/rpc/index.ts'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
 import { VirtualPair } from './virtual-pair.ts'
 
@@ -121,23 +121,10 @@ describe("a subscriber of the channel runs in the caller's async context", () =>
     await pair.soon(user.run('ann', () => pair.client.invoke('s', 'a')))
     expect(await seen).toBe('ann')
   })
-
-  it('if it subscribes between a call and its retry in the background', async () => {
-    const pair = new VirtualPair([], { client: { onCallTrace: undefined } })
-    const service = pair.client.service('s', { mode: 'failback' })
-    await pair.soon(user.run('ann', () => service.a()))
-    expect(await pair.soon(userAtNextTrace())).toBe('ann')
-  })
 })
 
-describe('the deprecated names', () => {
-  it('still deliver traces', async () => {
-    const registry = new MemoryRegistry()
-    const server = await serve(registry)
-    await server.provide('echo', { ping: () => 'pong' })
-    const results: string[] = []
-    await callFrom(registry, { onJourney: ({ result }) => results.push(result) }).invoke('echo', 'ping')
-    expect(results).toEqual(['ok'])
-    expect(JOURNEY_CHANNEL).toBe(CALL_TRACE_CHANNEL)
-  })
+it('refuses onJourney, which is not an option', () => {
+  expect(() => callFrom(new MemoryRegistry(), { onJourney: () => {} })).toThrow(
+    expect.objectContaining({ code: 'OPTION_UNKNOWN', message: expect.stringContaining('onCallTrace') }),
+  )
 })

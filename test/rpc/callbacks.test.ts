@@ -9,6 +9,7 @@ import {
   type RpcServerOptions,
 } from '../../src/rpc/index.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
+import { VirtualPair } from './virtual-pair.ts'
 
 type OnPrice = (price: number) => Promise<void> | void
 
@@ -421,24 +422,22 @@ describe('a call that brings functions', () => {
     expect([heard, attempts]).toEqual([['from the first', 'from the second'], 2])
   })
 
-  it('is not made twice at once, where its service forks or hedges its calls', async () => {
-    const registry = new MemoryRegistry()
+  it('is not made twice at once, where its service hedges its calls', async () => {
     let ran = 0
-    for (const server of [await serve(registry), await serve(registry)])
-      await server.provide('s', {
-        async watch(tell?: () => Promise<void>) {
-          ran++
-          await tell?.()
-        },
-      })
-    const client = callFrom(registry, { timeoutMs: 10_000 })
-    const remote = client.service<{ watch(tell?: () => void): Promise<void> }>('s', {
-      mode: 'forking',
-      forks: 2,
-      idempotent: ['watch'],
-    })
-    await remote.watch(() => {})
+    const slow = {
+      watch() {
+        ran++
+        return new Promise((done) => pair.time.after(100, done))
+      },
+    }
+    const pair = new VirtualPair([slow, slow])
+    const remote = pair.client.service('s', { hedge: { delayMs: 1 }, idempotent: ['watch'] })
+    await pair.soon(remote.watch(() => {}))
     expect(ran).toBe(1)
+
+    // Without a function argument, the same call is hedged.
+    await pair.soon(remote.watch())
+    expect(ran).toBe(3)
   })
 
   it('works the same from a handler to a service of its own process', async () => {

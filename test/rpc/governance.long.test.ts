@@ -579,50 +579,37 @@ describe('call modes', () => {
     expect(traces.every(({ attempts }) => attempts.length === 1)).toBe(true)
   })
 
-  it('failsafe gives nothing instead of a failure', async () => {
-    const service = callFrom(new MemoryRegistry()).service<Shelf>('shelf', { mode: 'failsafe' })
-    expect(await service.look('x')).toBeUndefined()
+  it.each([
+    ['failsafe', 'set fallback'],
+    ['failback', 'publish it to a queue'],
+    ['forking', 'set hedge'],
+  ])('%s is refused before any call, with its alternative', (mode, alternative) => {
+    const client = callFrom(new MemoryRegistry())
+    const refusal = expect.objectContaining({ code: 'OPTION_INVALID', message: expect.stringContaining(alternative) })
+    expect(() => client.service('shelf', { mode })).toThrow(refusal)
+    expect(() => client.service('shelf', { methods: { look: { mode } } })).toThrow(refusal)
+    expect(() => client.invoke('shelf', 'look', [], { mode })).toThrow(refusal)
   })
 
-  it('failback gives nothing now, and makes the call again in the background', async () => {
-    const registry = new MemoryRegistry()
-    const traces: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
-    const service = client.service<Shelf>('shelf', { mode: 'failback' })
-    expect(await service.look('x')).toBeUndefined()
-    expect(client.governance[0]!.failback).toBe(1)
-    const late = await shelf(registry, 'late')
-    await expect.poll(() => late.calls).toBe(1)
-    await expect.poll(() => traces.map(({ result }) => result)).toEqual(['RPC_NO_INSTANCE', 'ok'])
+  it('the fallback that the refusal of failsafe names gives an empty result', async () => {
+    const fallback = { type: 'value', value: undefined } as const
+    expect(await callFrom(new MemoryRegistry()).service<Shelf>('shelf', { fallback }).look('x')).toBeUndefined()
   })
+})
 
-  it('forking asks several at once, takes the first answer and cancels the others', async () => {
-    const registry = new MemoryRegistry()
-    const { aborted } = await stuckAndFast(registry)
-    const traces: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
-    const service = client.service<Shelf>('shelf', { mode: 'forking', idempotent: ['look'] })
-    expect(await service.look('x')).toBe('fast')
-    await aborted
-    expect(traces[0]!.attempts.map(({ result }) => result).sort()).toEqual(['ok', 'withdrawn'])
-  })
+describe('a hedge', () => {
+  const HEDGED = { hedge: { delayMs: 1 }, idempotent: ['look'] } as const
 
-  it('forking goes on at the others where one instance cannot take the call', async () => {
+  it('goes on at the other instance where one cannot take the call', async () => {
     const registry = new MemoryRegistry()
-    const [asked, answer] = [gate(), gate<string>()]
+    const answer = gate<string>()
     const wide = await serve(registry)
-    await wide.provide('shelf', {
-      look() {
-        asked.open()
-        return answer.opened
-      },
-    })
+    await wide.provide('shelf', { look: () => answer.opened }, { weight: 10_000 })
     const narrow = await serve(registry, { maxFrameBytes: 1024 })
     await narrow.provide('shelf', { look: () => 'narrow' })
-    const client = callFrom(registry)
-    const service = client.service<Shelf>('shelf', { mode: 'forking', idempotent: ['look'] })
+    const client = callFrom(registry, { timeoutMs: 20_000 })
+    const service = client.service<Shelf>('shelf', { ...HEDGED, loadBalance: 'round-robin' })
     const looked = service.look('x'.repeat(2_000))
-    await Promise.race([asked.opened, looked])
     // The limit of that instance is known only once it is connected.
     const atNarrow = () => client.status.find(({ address }) => address.endsWith(`:${narrow.address.port}`))
     await expect.poll(atNarrow).toMatchObject({ state: 'connected', waiting: 0 })
@@ -630,7 +617,7 @@ describe('call modes', () => {
     expect(await looked).toBe('wide')
   })
 
-  it('forking never says not-executed while another attempt may have run', async () => {
+  it('never says not-executed while another attempt may have run', async () => {
     const registry = new MemoryRegistry()
     const asked = gate()
     const open = await serve(registry)
@@ -643,20 +630,17 @@ describe('call modes', () => {
     const refusal = declareOutcome(new FenbuError('SHELF_CLOSED', 'not-executed', 'closed'), 'not-executed')
     const closed = await serve(registry)
     await closed.provide('shelf', { look: () => asked.opened.then(() => Promise.reject(refusal)) })
-    const service = callFrom(registry).service<Shelf>('shelf', { mode: 'forking', idempotent: ['look'] })
+    const service = callFrom(registry).service<Shelf>('shelf', HEDGED)
     await expect(service.look('x')).rejects.toMatchObject({ code: 'SHELF_CLOSED', outcome: 'unknown' })
   })
 
-  it('forking makes one attempt of a method that may not run twice', async () => {
-    const registry = new MemoryRegistry()
-    const all = [await shelf(registry, 'a'), await shelf(registry, 'b')]
-    const service = callFrom(registry).service<Shelf>('shelf', { mode: 'forking' })
-    await service.look('x')
-    expect(all.reduce((sum, { calls }) => sum + calls, 0)).toBe(1)
+  it('does not begin for a method that may not run twice', async () => {
+    const slow = { look: () => new Promise((done) => pair.time.after(100, () => done('found'))) }
+    const pair = new VirtualPair([slow, slow])
+    expect(await pair.soon(pair.client.service('s', { hedge: { delayMs: 1 } }).look())).toBe('found')
+    expect(pair.traces[0]!.attempts).toHaveLength(1)
   })
-})
 
-describe('a hedge', () => {
   it('begins beside a slow attempt of an idempotent method; the loser is cancelled', async () => {
     const registry = new MemoryRegistry()
     const { aborted } = await stuckAndFast(registry)

@@ -73,8 +73,7 @@ async function missesOf(seed, mode) {
 
 it.each([
   { mode: 'failover' },
-  { mode: 'forking' },
-  { mode: 'forking', forks: 4 },
+  { hedge: { delayMs: 1 }, retryBudget: false },
   { hedge: { delayMs: 5 } },
 ])('a consumer with %j reaches a replica with a matching version', async (mode) => {
   const misses = []

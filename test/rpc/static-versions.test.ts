@@ -35,23 +35,23 @@ async function resultsOf(call) {
   return [...new Set(results)].sort()
 }
 
-const FORKING = { mode: 'forking', idempotent: ['who'] }
+const HEDGED = { hedge: { delayMs: 1 }, retryBudget: false, idempotent: ['who'] }
 const times = (count, label) => Array(count).fill([label])
 
 it.each([
   [[['1.1.0']], { retries: 0 }, ['1.1.0']],
   [times(4, '1.1.0'), {}, ['1.1.0']],
-  [times(3, '1.1.0'), FORKING, ['1.1.0']],
+  [times(3, '1.1.0'), HEDGED, ['1.1.0']],
   [[['1.1.0', '1.2.0', '2.0.0']], { version: '^1' }, ['1.2.0']],
   [[['1.0.0', '1.1.0 eu']], { group: 'eu' }, ['1.1.0 eu']],
   [[...times(5, '1.0.0'), ['2.0.0']], { version: '^2' }, ['2.0.0']],
   [[['1.0.0', '2.0.0']], {}, ['1.0.0']],
   [[...times(2, '2.0.0'), ['1.0.0']], {}, ['1.0.0']],
-  [[['2.0.0'], ['1.0.0']], FORKING, ['1.0.0']],
+  [[['2.0.0'], ['1.0.0']], HEDGED, ['1.0.0']],
   [[...times(9, '1.1.0'), ['1.0.0']], {}, ['1.0.0', '1.1.0']],
   [[...times(6, '2.0.0'), ['1.1.0']], { version: '^1' }, ['1.1.0']],
   [[...times(4, '2.0.0'), ['1.1.0']], { version: '^1', retries: 0 }, ['1.1.0']],
-  [[...times(4, '2.0.0'), ['1.1.0']], { version: '^1', ...FORKING }, ['1.1.0']],
+  [[...times(4, '2.0.0'), ['1.1.0']], { version: '^1', ...HEDGED }, ['1.1.0']],
   [[...times(6, '2.0.0'), ['1.0.0']], { version: '^1' }, ['1.0.0']],
   [[...times(4, '1.1.0 eu'), ['1.1.0']], {}, ['1.1.0']],
   [times(4, '2.0.0'), { version: '^1' }, ['RPC_NO_SUCH_SERVICE']],

@@ -281,24 +281,6 @@ describe('with an OpenTelemetry SDK', () => {
     expect(metadata).toEqual({ traceparent: `00-${TRACE_ID}-${spanId}-01`, x: 'y' })
   })
 
-  it('a background retry continues the trace of its caller, as a span of its own', async () => {
-    const registry = new MemoryRegistry()
-    const service = callFrom(registry).service<{ a(): Promise<void> }>('s', { mode: 'failback' })
-    const handled = gate()
-    await trace.getTracer('shop').startActiveSpan('request', async (root) => {
-      await service.a()
-      root.end()
-    })
-    const late = await serve(registry)
-    await late.provide('s', { a: () => handled.open() })
-    await handled.opened
-    await ended(late)
-    await expect.poll(() => spans('CLIENT s/a').length).toBe(2)
-    const again = spans('CLIENT s/a')[1]!
-    expect(one('SERVER s/a').parentSpanContext?.spanId).toBe(again.spanContext().spanId)
-    expect(new Set(exported.getFinishedSpans().map((span) => span.spanContext().traceId)).size).toBe(1)
-  })
-
   it('a call whose metadata has no room for a trace is made without one', async () => {
     const { server, client } = await pair({ a: () => Object.keys(currentCall().metadata).length })
     const full = Object.fromEntries(Array.from({ length: 64 }, (_, n) => [`key-${n}`, 'value']))

@@ -20,11 +20,11 @@ describe('an address that cannot be reached', () => {
     }
   })
 
-  it('does not fail a forked call, also if the first fork is refused without a connection attempt', async () => {
+  it('does not fail a hedged call, also if its first attempt is refused without a connection attempt', async () => {
     const pair = new VirtualPair([{ buy: () => 'lost' }, { buy: () => 'bought' }])
     pair.network.unlisten('far-0', 7000)
     const shop = pair.client.service('s', {
-      mode: 'forking',
+      hedge: { delayMs: 1 },
       idempotent: ['buy'],
       loadBalance: 'round-robin',
     })
@@ -37,8 +37,8 @@ describe('an address that cannot be reached', () => {
     }
 
     expect([...results]).toEqual(['bought'])
-    const firstForks = pair.traces.map(({ attempts }) => attempts[0])
-    expect(firstForks).toContainEqual(expect.objectContaining({ result: 'RPC_UNREACHABLE', durationMs: 0 }))
+    const firstAttempts = pair.traces.map(({ attempts }) => attempts[0])
+    expect(firstAttempts).toContainEqual(expect.objectContaining({ result: 'RPC_UNREACHABLE', durationMs: 0 }))
   })
 
   it('is found again once it can be reached', async () => {

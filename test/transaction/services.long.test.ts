@@ -44,9 +44,9 @@ describe('a remote branch in the SQLite file of another service', () => {
     await expect(buyer.run((tx) => service.in(tx).plain())).rejects.toMatchObject(aborted)
   })
 
-  it('does not commit when a failsafe result replaces its response', async () => {
+  it('does not commit when a fallback replaces its response', async () => {
     const { buyer, clientWith, hooks, books } = await open()
-    const careless = buyer.service('careless', clientWith({ mode: 'failsafe' }))
+    const careless = buyer.service('careless', clientWith({ fallback: { type: 'value', value: undefined } }))
     hooks.beforeAnswer = () => Promise.reject(REGRET)
     await expect(buyer.run((tx) => careless.in(tx).take(10))).rejects.toMatchObject({ code: 'RPC_INTERNAL' })
     await expect.poll(books).toEqual(UNTOUCHED)
@@ -71,7 +71,7 @@ describe('a remote branch in the SQLite file of another service', () => {
 
   it('is not treated as completed because of just any reply', async () => {
     const { buyer, clientWith, registry, provided, books } = await open()
-    const careless = buyer.service('careless', clientWith({ mode: 'failsafe' }))
+    const careless = buyer.service('careless', clientWith({ fallback: { type: 'value', value: undefined } }))
     await buyer.run(async (tx) => {
       await careless.in(tx).take(10)
       registry.remove('instance-1')

@@ -86,19 +86,13 @@ export {
   CALL_MODE_DEFAULT,
   CALL_MODES,
   type CallMode,
+  FAIL,
   type FailedAttempt,
   type NextStep,
   type RetryAllowance,
   type RetryPolicy,
   type RetrySituation,
 } from './modes/call-mode.ts'
-export {
-  FAILBACK_DELAY_MS,
-  FAILBACK_RETRIES,
-  FAILBACK_WAITING_MAX,
-  failbackStep,
-} from './modes/failback.ts'
-export { failfastStep } from './modes/failfast.ts'
 export {
   ATTEMPT_TIMEOUT_MS_MIN,
   attemptTimeoutMs,
@@ -107,8 +101,6 @@ export {
   RETRIES_DEFAULT,
   RETRIES_MAX,
 } from './modes/failover.ts'
-export { failsafeStep } from './modes/failsafe.ts'
-export { FORKS_DEFAULT, FORKS_MAX, forkingWidth } from './modes/forking.ts'
 export {
   HEDGE_ATTEMPTS_MAX,
   HEDGE_CALLS_MIN,

@@ -18,7 +18,7 @@ export function hedgedRace<Result>(
       const isMoreInformative =
         failure === undefined || (isNotExecuted(failure.error) && !isNotExecuted(error))
       if (!call.superseded && isMoreInformative) failure = { error }
-      if (race.onFailure().type === 'fail') reject(failure?.error)
+      if (race.onFailure()) reject(failure?.error)
     }
     const enter = (call: GuardedCall): void => {
       race.onStart()

@@ -371,7 +371,7 @@ export interface CallOptions {
    * it is listed and responds. Default false.
    */
   readonly sticky?: boolean
-  /** Set to false to receive errors despite a fallback or the `failsafe` and `failback` modes. Default true. */
+  /** Set to false to receive errors despite a fallback. Default true. */
   readonly fallback?: boolean
   /**
    * Routing tag (lane). Instances whose metadata has this `tag` serve the call if there are any, and the handler's own

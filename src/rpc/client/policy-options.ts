@@ -17,8 +17,6 @@ import {
 import {
   CALL_MODE_DEFAULT,
   Fields,
-  FORKS_DEFAULT,
-  FORKS_MAX,
   type HedgePolicy,
   LAST_GOOD_ENTRIES_MAX,
   type ResolvedBreakerOptions,
@@ -35,19 +33,19 @@ import {
   checkKnownOptions,
   invalidOption,
   oneOfOption,
-  wholeNumberOption,
 } from '../../platform/base/index.ts'
 
-/**
- * The fault-tolerance mode, which decides what follows a failed attempt. `broadcast()` is a separate method.
- *
- * Each of the modes `failback`, `failsafe` and `forking` is frozen: it keeps working and wrong results are
- * corrected, but it gets no new cases or options. Prefer a queue to `failback`, the option `fallback` to
- * `failsafe`, and `hedge` to `forking`.
- */
+/** The fault-tolerance mode: `failover` retries a failed attempt, and `failfast` does not. `broadcast()` is a separate method. */
 export type ServiceMode = Exclude<(typeof CALL_MODES)[number], 'broadcast'>
 
 const SERVICE_MODES: readonly ServiceMode[] = CALL_MODES.filter((mode) => mode !== 'broadcast')
+
+/** Cluster modes of Dubbo that fenbu does not have, each with its alternative. */
+const MODE_ALTERNATIVES: ReadonlyMap<unknown, string> = new Map([
+  ['failsafe', "to get an empty result instead of an error, set fallback: { type: 'value', value: undefined }"],
+  ['failback', 'to have a failed call retried in the background, publish it to a queue'],
+  ['forking', 'to call a second instance in parallel, set hedge, such as hedge: { delayMs: 10 }'],
+])
 
 /** The substitute that a caller receives instead of an error. */
 export type FallbackAnswer =
@@ -62,16 +60,8 @@ export type FallbackAnswer =
 
 /** Governance options for a service or one of its methods. A rule overrides the fields that it sets. */
 export interface PolicyChoices {
-  /**
-   * Fault-tolerance mode. Default `failover`.
-   *
-   * Each of the modes `failback`, `failsafe` and `forking` is frozen: it keeps working and wrong results are
-   * corrected, but it gets no new cases or options. Prefer a queue to `failback`, the option `fallback` to
-   * `failsafe`, and `hedge` to `forking`.
-   */
+  /** Fault-tolerance mode: `failover` (the default) retries a failed attempt, and `failfast` does not. */
   readonly mode?: ServiceMode
-  /** Number of parallel attempts in the `forking` mode. Default 2; 2 to 10. */
-  readonly forks?: number
   /** Sends a second attempt if the first is slow. For idempotent methods only. Default off. */
   readonly hedge?: HedgeOptions | false
   /** One or more rate limits, shared by all calls that this policy covers. Default none. */
@@ -100,7 +90,6 @@ const LOCAL_CHOICES: readonly LocalChoice[] = ['prefer', 'balance']
 /** A validated policy. Rules are applied on top of it. */
 export interface ResolvedChoices {
   readonly mode: ServiceMode
-  readonly forks: number
   readonly hedge: HedgePolicy['delay'] | undefined
   readonly limits: readonly ResolvedLimitOptions[] | undefined
   readonly bulkhead: ResolvedBulkheadOptions | undefined
@@ -127,7 +116,6 @@ export interface ServiceChoices {
 
 export const POLICY_CHOICES: readonly (keyof PolicyChoices)[] = [
   'mode',
-  'forks',
   'hedge',
   'limit',
   'bulkhead',
@@ -142,7 +130,6 @@ export const POLICY_CHOICES: readonly (keyof PolicyChoices)[] = [
 export function defaultChoices(retries: number, balancer: BalancerName): ResolvedChoices {
   return {
     mode: CALL_MODE_DEFAULT as ServiceMode,
-    forks: FORKS_DEFAULT,
     hedge: undefined,
     limits: undefined,
     bulkhead: undefined,
@@ -167,12 +154,11 @@ export function resolveChoices(
   choices: PolicyChoices,
   base: ResolvedChoices,
 ): ResolvedChoices {
-  const { mode, forks, hedge, limit, bulkhead, breaker, retryBudget, fallback, priority, local } = choices
+  const { mode, hedge, limit, bulkhead, breaker, retryBudget, fallback, priority, local } = choices
   return {
     ...base,
-    mode: oneOfOption(where, 'mode', mode, base.mode, SERVICE_MODES),
+    mode: modeOption(where, mode, base.mode),
     local: oneOfOption(where, 'local', local, base.local, LOCAL_CHOICES),
-    forks: wholeNumberOption(where, 'forks', forks, base.forks, 2, FORKS_MAX),
     priority:
       priority === undefined ? base.priority : oneOfOption(where, 'priority', priority, 'normal', PRIORITIES),
     ...(hedge !== undefined && {
@@ -207,6 +193,13 @@ export function withRules(choices: ResolvedChoices, rules: EffectiveRules): Reso
     ...(timeoutMs !== undefined && { timeoutMs }),
     ...(mock && { mock }),
   }
+}
+
+function modeOption(where: string, mode: ServiceMode | undefined, base: ServiceMode): ServiceMode {
+  const alternative = MODE_ALTERNATIVES.get(mode)
+  if (alternative !== undefined)
+    throw invalidOption(where, 'mode', mode, `${SERVICE_MODES.join(', ')}; ${alternative}`)
+  return oneOfOption(where, 'mode', mode, base, SERVICE_MODES)
 }
 
 function limitsOf(

@@ -22,7 +22,6 @@ import {
   type AnyServiceDefinition,
   type Codec,
   DEFINITIONS_MAX,
-  decodeMetadata,
   featuresWithout,
   IDEMPOTENCY_KEY,
   inheritedMetadata,
@@ -198,7 +197,6 @@ class CallingClient implements RpcClient {
         instanceId: randomUUID(),
       },
       deadlines: new DeadlineTimer<Invocation>(world, (call) => call.due()),
-      retryInBackground: (request) => this.#retryInBackground(request),
       streams: 0,
     }
     this.#channels = new Channels(this.#world)
@@ -371,12 +369,10 @@ class CallingClient implements RpcClient {
     const { metadata, metadataBytes } = encodeSent(own, carried)
 
     // The response arrives in the async context of the connection, but the application's code must run in the caller's.
-    // Capturing the context runs the async hooks, so only a call with such code does it. A background retry may have a
-    // receiver of its trace that does not exist yet.
+    // Capturing the context runs the async hooks, so only a call with such code does it.
     const needsContext =
       errors !== undefined ||
       policy.fallback !== undefined ||
-      choices.mode === 'failback' ||
       CallTraceRecorder.hasReceiver(this.#listener, span)
     const context = needsContext ? AsyncContext.current() : NO_CONTEXT
     const fail = errors === undefined ? reject : deserializing(errors, context, reject)
@@ -407,7 +403,6 @@ class CallingClient implements RpcClient {
       routed: routedCall(method, options, inherited[TAG_KEY], lane?.tagRequired, choices.routing.length > 0),
       sticky: options.sticky,
       mayFallBack: options.mayFallBack && called.only === undefined,
-      earlier: 0,
       only: called.only,
     }
 
@@ -449,25 +444,6 @@ class CallingClient implements RpcClient {
     })
     SUBSCRIBE.value(rules, unsubscribe)
     this.#unsubscribe = () => SUBSCRIBE.watch(unsubscribe())
-  }
-
-  /**
-   * Retries a call in the background with a new deadline. Its result appears only in its call trace and the metrics.
-   */
-  #retryInBackground(request: Request): void {
-    if (this.#closed !== undefined) return
-    const nowMs = this.#world.clock.monotonicMs()
-    const { target, method, policy, timeoutMs } = request
-    // Keeps the trace context of the earlier attempts.
-    const sent = { metadata: decodeMetadata(request.metadata), metadataBytes: request.metadata }
-    const span = this.#startSpan(target, method, sent.metadata)
-    const { metadata, metadataBytes } = encodeSent(sent, span?.carried)
-    const shortened = isShortened(timeoutMs, configuredTimeoutMs(policy, timeoutMs))
-    const retry = { ...request, metadata: metadataBytes, deadlineMs: nowMs + timeoutMs, shortened }
-    const { clock } = this.#world
-    const recorder = CallTraceRecorder.start(clock, this.#listener, span, retry, metadata, nowMs)
-    const ignore = (): void => {}
-    new Invocation(this.#world, retry, ignore, ignore, recorder).start(nowMs)
   }
 
   #startSpan(target: ServiceTarget, method: string, metadata: Metadata): ConsumerSpan | undefined {

@@ -1,5 +1,5 @@
-/** The fault-tolerance modes, one file each in this folder. Hedging extends failover for idempotent methods. */
-export const CALL_MODES = ['failover', 'failfast', 'failsafe', 'failback', 'forking', 'broadcast'] as const
+/** The fault-tolerance modes. `failfast` never retries. Hedging adds a parallel attempt for idempotent methods. */
+export const CALL_MODES = ['failover', 'failfast', 'broadcast'] as const
 export type CallMode = (typeof CALL_MODES)[number]
 
 export const CALL_MODE_DEFAULT: CallMode = 'failover'
@@ -39,14 +39,7 @@ export interface RetryAllowance {
   takeRetry(nowMs: number): boolean
 }
 
-/**
- * The action after a failed attempt. `retry`: try again after `afterMs`. `wait`: other attempts are still in flight.
- * `later`: return an empty result now and retry in the background. `ignore`: return an empty result.
- */
-export type NextStep =
-  | { readonly type: 'retry' | 'later'; readonly afterMs: number }
-  | { readonly type: 'fail' | 'ignore' | 'wait' }
+/** The action after a failed attempt: try again after `afterMs`, or fail the call. */
+export type NextStep = { readonly type: 'retry'; readonly afterMs: number } | { readonly type: 'fail' }
 
 export const FAIL: NextStep = { type: 'fail' }
-export const IGNORE: NextStep = { type: 'ignore' }
-export const WAIT: NextStep = { type: 'wait' }

@@ -1,5 +1,3 @@
-import { FAIL, type NextStep, WAIT } from './call-mode.ts'
-
 /** Concurrent attempts of one call. The first result wins, and the others are cancelled. */
 export class Race {
   #running = 0
@@ -21,9 +19,9 @@ export class Race {
     return first
   }
 
-  /** Fails the call only when no attempt is left. */
-  onFailure(): NextStep {
+  /** True if the call has failed: no attempt has won, and none is left. */
+  onFailure(): boolean {
     this.#running--
-    return this.#running > 0 || this.#won ? WAIT : FAIL
+    return this.#running === 0 && !this.#won
   }
 }

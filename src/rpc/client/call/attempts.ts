@@ -1,5 +1,5 @@
 import { type AttemptOutcome, attemptTimeoutMs } from '../../../governance/index.ts'
-import { forkingWidth, hedgeDelayMs, mayHedge } from '../../../governance/internal.ts'
+import { hedgeDelayMs, mayHedge } from '../../../governance/internal.ts'
 import type { Instance, InstanceMethod } from '../discovery/instance.ts'
 import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
 import { Attempt, type AttemptedCall, type WithdrawReason } from './attempt.ts'
@@ -17,9 +17,9 @@ const NONE: readonly Attempt[] = []
 export class Attempts {
   readonly #call: AttemptedCall
   readonly #recorder: CallTraceRecorder | undefined
-  #count: number
+  #count = 0
   #newest: Attempt | undefined
-  #parallel: readonly Attempt[] = NONE
+  #older: Attempt | undefined
   #tried: readonly Instance[] = NOTHING_TRIED
   #endedMayHaveRun = false
   #slotWait: SlotWait | undefined
@@ -27,7 +27,6 @@ export class Attempts {
   constructor(call: AttemptedCall, recorder: CallTraceRecorder | undefined) {
     this.#call = call
     this.#recorder = recorder
-    this.#count = call.request.earlier
   }
 
   /** Number of attempts started. */
@@ -40,13 +39,14 @@ export class Attempts {
     return this.#newest
   }
 
-  /** The other attempts in flight: hedges and forks. */
-  get parallel(): readonly Attempt[] {
-    return this.#parallel
+  /** The other attempt in flight. A call is hedged only once, so there are never more than two. */
+  get older(): Attempt | undefined {
+    return this.#older
   }
 
   get running(): readonly Attempt[] {
-    return this.#newest === undefined ? NONE : [this.#newest, ...this.#parallel]
+    if (this.#newest === undefined) return NONE
+    return this.#older === undefined ? [this.#newest] : [this.#newest, this.#older]
   }
 
   /** True if any attempt, ended or in flight, may have had an effect. The outcome of the call derives from this alone. */
@@ -71,9 +71,7 @@ export class Attempts {
   /** Time of the earliest responsiveness check of any attempt in flight, in monotonic ms. */
   get checkAtMs(): number {
     if (this.#newest === undefined) return Number.POSITIVE_INFINITY
-    let atMs = this.#newest.checkAtMs
-    for (let i = 0; i < this.#parallel.length; i++) atMs = Math.min(atMs, this.#parallel[i]!.checkAtMs)
-    return atMs
+    return Math.min(this.#newest.checkAtMs, this.#older?.checkAtMs ?? Number.POSITIVE_INFINITY)
   }
 
   /**
@@ -100,21 +98,6 @@ export class Attempts {
     const busy = this.running.map(({ instance }) => instance)
     const fits = (member: Instance): boolean => isIdempotentAt(request, member) && !busy.includes(member)
     return this.#begin(nowMs, random, this.#used, fits, true)
-  }
-
-  /** Creates the attempts of a forked call without sending them. Returns none if no instance is eligible. */
-  beginForks(nowMs: number, random: () => number): readonly Attempt[] {
-    const first = this.begin(nowMs, random, undefined)
-    if (first === undefined) return NONE
-
-    const { choices, governance } = this.#call.request.policy
-    const width = forkingWidth(choices.forks, governance.members.length, first.idempotent)
-    const forks = [first]
-    for (let tries = 1; tries < width; tries++) {
-      const fork = this.beginParallel(nowMs, random)
-      if (fork !== undefined) forks.push(fork)
-    }
-    return forks
   }
 
   /**
@@ -200,12 +183,10 @@ export class Attempts {
     if (outcome === 'ok' && attempt.search?.isExhausted === false) attempt.instance.assumed?.forgetRefusal()
 
     // While any attempt is in flight, one of them is `newest`.
-    if (attempt !== this.#newest) this.#parallel = this.#parallel.filter((other) => other !== attempt)
-    else if (this.#parallel.length === 0) this.#newest = undefined
-    else {
-      this.#newest = this.#parallel[0]
-      this.#parallel = this.#parallel.slice(1)
-    }
+    if (attempt === this.#newest) {
+      this.#newest = this.#older
+      this.#older = undefined
+    } else if (attempt === this.#older) this.#older = undefined
 
     if (result !== 'ok') this.#tried = [...this.#tried, attempt.instance]
     return durationMs
@@ -213,7 +194,7 @@ export class Attempts {
 
   /** Cancels the attempts that lost the race. Pass `winner` if it is still in flight. */
   withdrawOthers(winner: Attempt | undefined, nowMs: number): void {
-    if (this.#newest === undefined || (this.#newest === winner && this.#parallel.length === 0)) return
+    if (this.#newest === undefined || (this.#newest === winner && this.#older === undefined)) return
     for (const attempt of this.running) {
       if (attempt === winner) continue
       attempt.withdraw('aborted')
@@ -313,12 +294,12 @@ export class Attempts {
     replaced?: Attempt,
   ): Attempt {
     const { request } = this.#call
-    const { target, method, policy, deadlineMs, earlier, shortened } = request
+    const { target, method, policy, deadlineMs, shortened } = request
     const leftMs = deadlineMs - nowMs
 
     if (replaced === undefined) {
       if (parallel) policy.counters.parallel++
-      else if (this.#count > earlier) policy.counters.retries++
+      else if (this.#count > 0) policy.counters.retries++
     }
     if (shortened) instanceMethod.shortTimeouts.onStart(nowMs, leftMs)
 
@@ -327,7 +308,7 @@ export class Attempts {
     const names = range === undefined ? instanceMethod : instanceMethod.inRange(range)
     const isIdempotent = isIdempotentAt(request, instance)
     const breakerTicket = instanceMethod.breaker?.acquire(nowMs, shortened) ?? 0
-    const timeoutMs = attemptTimeoutMs(leftMs, number - earlier, policy.choices.retries)
+    const timeoutMs = attemptTimeoutMs(leftMs, number, policy.choices.retries)
     const record = this.#recorder?.attempt(
       number,
       instance,
@@ -350,7 +331,7 @@ export class Attempts {
     attempt.search = search
     attempt.names = names
 
-    if (this.#newest !== undefined) this.#parallel = [...this.#parallel, this.#newest]
+    this.#older = this.#newest
     this.#newest = attempt
     policy.governance.onStart(instance)
     return attempt

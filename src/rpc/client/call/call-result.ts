@@ -53,11 +53,10 @@ export class CallResult {
     this.resolve(value)
   }
 
-  /** Resolves the call with a mock, or with a substitute for an error. */
-  substitute(value: unknown, how: NonNullable<CallTrace['degraded']>, error: unknown): void {
-    this.#recordDegraded(how)
-    if (error === undefined) this.recordSuccess(this.#world.clock.monotonicMs(), 'not-executed')
-    else this.recordFailure(this.withOverallOutcome(error))
+  /** Resolves the call with the mock of a rule, without an attempt. */
+  answerWithMock(value: unknown): void {
+    this.#recordDegraded('mock')
+    this.recordSuccess(this.#world.clock.monotonicMs(), 'not-executed')
     this.resolve(value)
   }
 

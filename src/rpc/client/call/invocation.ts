@@ -1,5 +1,5 @@
 import type { AttemptOutcome } from '../../../governance/index.ts'
-import { causedByCaller, type NextStep } from '../../../governance/internal.ts'
+import { causedByCaller } from '../../../governance/internal.ts'
 import { copyOf, type FenbuError, unwatchSignal, watchSignal } from '../../../platform/base/index.ts'
 import type { DependentCall } from '../../call-context.ts'
 import type { Deadline } from '../../core/index.ts'
@@ -7,7 +7,6 @@ import type { DeadlineTimer } from '../../deadline-timer.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
 import type { StreamReader } from '../../transport/stream-reader.ts'
 import type { RpcWorld } from '../../world.ts'
-import type { CallTrace } from '../monitoring/call-trace.ts'
 import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
 import type { MethodPolicy } from '../policies.ts'
 import { RetryState } from '../retry/retry-state.ts'
@@ -24,8 +23,6 @@ import { hasLiveArguments, isExpiring, type Request, shortenedToMs } from './req
 /** State shared by all invocations of a client. */
 export interface InvocationWorld extends ResultWorld, Pick<RpcWorld, 'random'> {
   readonly deadlines: DeadlineTimer<Invocation>
-  /** Retries a call in the background, for the `failback` mode. */
-  retryInBackground(request: Request): void
   /** Number of open streams. */
   streams: number
 }
@@ -36,7 +33,7 @@ export interface InvocationWorld extends ResultWorld, Pick<RpcWorld, 'random'> {
  * 1. `CallStart` waits for admission and for the instance list, if the call needs that.
  * 2. `#next` sends an attempt to the instance that governance picks.
  * 3. The attempt reports its end through `answered`, `answeredError`, `refused` or `failed`, or opens one of the `CallStreams`.
- * 4. After a failure, the call mode chooses the next step, and `#follow` takes it: a retry, a substitute or the error.
+ * 4. After a failure, `RetryState` decides on a retry. Without one, `#giveUp` gives the caller the fallback or the error.
  * 5. `CallResult` records the end, and settles the caller's promise.
  *
  * The public methods are the events of these collaborators. The call has a single timer, which `#arm` sets to the earliest
@@ -108,7 +105,7 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
 
     const { mock } = this.request.policy.choices
     if (nowMs >= this.#deadlineMs) this.#timeOut()
-    else if (mock !== undefined) this.#substitute(copyOf(mock.value), 'mock', undefined)
+    else if (mock !== undefined) this.#answerWithMock(copyOf(mock.value))
     else if (CallStart.isNeededFor(this.request)) this.#waitToBegin(nowMs)
     else this.#begin(nowMs)
   }
@@ -262,7 +259,7 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     if (nowMs >= this.#hedgeAtMs) this.#hedge(nowMs)
 
     if (this.#attempts.newest !== undefined) this.#checkAttempt(this.#attempts.newest, nowMs)
-    for (const attempt of this.#attempts.parallel) this.#checkAttempt(attempt, nowMs)
+    if (this.#attempts.older !== undefined) this.#checkAttempt(this.#attempts.older, nowMs)
   }
 
   #waitToBegin(nowMs: number): void {
@@ -276,32 +273,20 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     this.#start.start(nowMs)
   }
 
-  /** Sends the first attempt, and starts or schedules the parallel ones. */
+  /** Sends the first attempt, and schedules the hedged one. */
   #begin(nowMs: number): void {
     if (this.#settled) return
     const { target, policy } = this.request
     this.#recorder?.lookedUp(target, nowMs)
     policy.budget?.onCall(nowMs)
 
-    // A call for one given instance has no parallel attempts, nor has one with an upload or a function argument.
-    const mayBeParallel = this.request.only === undefined && !hasLiveArguments(this.request)
-    if (mayBeParallel && policy.choices.mode === 'forking') {
-      this.#fork(nowMs)
-      return
-    }
-
     this.#next(nowMs)
-    if (mayBeParallel && policy.choices.hedge !== undefined) {
+
+    // A call for one given instance is not hedged, nor is one with an upload or a function argument.
+    if (policy.choices.hedge !== undefined && this.request.only === undefined && !hasLiveArguments(this.request)) {
       this.#hedgeAtMs = nowMs + this.#attempts.hedgeDelayMs
       if (!this.#settled) this.#arm()
     }
-  }
-
-  /** Creates all forks before it sends any. An attempt can fail during its `send`, which would end a call without another one. */
-  #fork(nowMs: number): void {
-    const forks = this.#attempts.beginForks(nowMs, this.#world.random)
-    if (forks.length === 0) this.#noInstance(nowMs)
-    for (const fork of forks) if (!fork.finished) this.#send(fork, nowMs)
   }
 
   /** Starts the next attempt, or fails the call if no instance is available. */
@@ -365,28 +350,19 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     const nowMs = this.#now()
     const mayRetry = worthwhile && !this.#irrevocable && retryState.possible
     const step = retryState.stepAfter(attempt, mayRetry, pushBackMs, nowMs)
-    this.#follow(step, error, nowMs)
+    if (step.type === 'retry') this.#retryAfter(step.afterMs, nowMs)
+    else this.#giveUp(error)
   }
 
-  /** Fails the call outside any attempt: not admitted, no list, no instance, or out of time. */
+  /** Ends a call that gets no further attempt, with its fallback or with the error. */
   #giveUp(error: unknown): void {
     if (this.#settled) return
-    const nowMs = this.#now()
-    this.#follow(this.#retry().stepAtEnd(nowMs), error, nowMs)
-  }
-
-  /** Takes the step that the call mode has chosen after `error`. */
-  #follow(step: NextStep, error: unknown, nowMs: number): void {
     const { policy, mayFallBack } = this.request
-    // No substitute can replace a stream that the caller has already received.
-    const mayBeReplaced = mayFallBack && this.messages === undefined
 
-    if (step.type === 'retry') this.#retryAfter(step.afterMs, nowMs)
-    else if (!mayBeReplaced) this.#fail(error)
-    else if (step.type === 'later' && !hasLiveArguments(this.request)) this.#failBack(step.afterMs, error)
-    else if (policy.fallback !== undefined) this.#fallBack(policy.fallback, error)
-    else if (step.type === 'fail') this.#fail(error)
-    else this.#substitute(undefined, policy.choices.mode === 'failback' ? 'failback' : 'failsafe', error)
+    // No fallback can replace a stream that the caller has already received.
+    if (policy.fallback !== undefined && mayFallBack && this.messages === undefined)
+      this.#fallBack(policy.fallback, error)
+    else this.#fail(error)
   }
 
   #retryAfter(delayMs: number, nowMs: number): void {
@@ -397,13 +373,6 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
       this.#retryAtMs = Number.POSITIVE_INFINITY
       this.#next(nowMs)
     }
-  }
-
-  /** Gives the caller an empty result, and repeats the call in the background, where the caller can no longer cancel it. */
-  #failBack(delayMs: number, error: unknown): void {
-    const request = { ...this.request, earlier: this.#attempts.count, signal: undefined, parent: undefined }
-    request.target.failback.schedule(delayMs, () => this.#world.retryInBackground(request))
-    this.#substitute(undefined, 'failback', error)
   }
 
   /** Abandons an attempt whose instance has stopped responding, if the call can then fail over to another instance. */
@@ -454,9 +423,9 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     else this.#result.reject(error)
   }
 
-  #substitute(value: unknown, how: NonNullable<CallTrace['degraded']>, error: unknown): void {
+  #answerWithMock(value: unknown): void {
     this.#settle()
-    this.#result.substitute(value, how, error)
+    this.#result.answerWithMock(value)
   }
 
   #fallBack(fallback: NonNullable<MethodPolicy['fallback']>, reason: unknown): void {

@@ -61,10 +61,8 @@ export interface Request {
   /** Input for routing. Undefined if no routing applies. */
   readonly routed: RoutedCall | undefined
   readonly sticky: Sticky | undefined
-  /** True if a substitute may be returned instead of an error. */
+  /** True if the fallback may be returned instead of an error. */
   readonly mayFallBack: boolean
-  /** Number of attempts before this background retry. */
-  readonly earlier: number
   /** The only instance to call. Set by a broadcast. */
   readonly only: Instance | undefined
 }
@@ -82,7 +80,7 @@ export function timeoutMsOf(
   return options.timeoutGiven ? options.timeoutMs : (choices.timeoutMs ?? options.timeoutMs)
 }
 
-/** True if the call has an upload or callbacks. These allow only one attempt at a time, and no background retry. */
+/** True if the call has an upload or callbacks. These allow only one attempt at a time. */
 export function hasLiveArguments({ upload, callbacks }: Request): boolean {
   return upload !== undefined || callbacks !== undefined
 }

@@ -16,7 +16,6 @@ import type { Channels } from '../connection/channels.ts'
 import type { CallTraceSkip } from '../monitoring/call-trace.ts'
 import { type MethodPolicy, Policies } from '../policies.ts'
 import type { ServiceChoices } from '../policy-options.ts'
-import { Failback } from '../retry/failback.ts'
 import { AssumedVersion } from './assumed-version.ts'
 import { Instance } from './instance.ts'
 
@@ -52,7 +51,6 @@ export class ServiceTarget {
   readonly group: string
   readonly range: VersionRange
   readonly policies: Policies
-  readonly failback: Failback
   readonly #world: RpcWorld
   readonly #registry: Registry
   readonly #watch: ServiceWatch
@@ -73,7 +71,6 @@ export class ServiceTarget {
     book: RuleBook | undefined,
   ) {
     this.#world = world
-    this.failback = new Failback(world.unrefTimers)
     this.service = options.service
     this.group = options.group
     this.range = options.range
@@ -215,7 +212,6 @@ export class ServiceTarget {
     CLOSE.watch(this.#watch.close())
     for (const instance of this.#instances.values()) instance.channel.listed(-1)
     this.#instances.clear()
-    this.failback.close()
     this.policies.update([])
   }
 

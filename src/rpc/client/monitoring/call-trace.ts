@@ -31,7 +31,7 @@ export interface CallTraceAttempt {
   readonly handlerMs: number | undefined
   /** `ok` or the error code. `withdrawn` if another attempt of the call finished first. */
   readonly result: string
-  /** True for a hedge or a fork: the attempt started while another was in flight. */
+  /** True for a hedge: the attempt started while another was in flight. */
   readonly beside: boolean
   /** Instances that were avoided when this one was chosen. */
   readonly skipped: readonly CallTraceSkip[]
@@ -75,7 +75,7 @@ export interface CallTrace {
   readonly lookup: CallTraceLookup | undefined
   readonly attempts: readonly CallTraceAttempt[]
   /** The kind of substitute that the caller received instead of an error, or instead of a real call (`mock`). */
-  readonly degraded: 'fallback' | 'mock' | 'failsafe' | 'failback' | undefined
+  readonly degraded: 'fallback' | 'mock' | undefined
   /** Defined if the provider responded with a stream. Such a call ends with its stream. */
   readonly stream: CallTraceStream | undefined
   /** `ok` or the error code. `aborted` if the signal's reason has no code. */

@@ -43,7 +43,7 @@ export function clientMetrics(
     },
     {
       name: `${prefix}parallel_attempts_total`,
-      help: 'Parallel attempts: hedges and forks.',
+      help: 'Hedged attempts.',
       type: 'counter',
       samples: methods.map(({ policy, labels }) => ({ labels, value: policy.counters.parallel })),
     },

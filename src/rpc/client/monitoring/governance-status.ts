@@ -30,8 +30,6 @@ export interface MethodGovernance {
   readonly limit: { readonly asked: number; readonly refused: number } | undefined
   /** Number of calls rejected by a rate limit or the bulkhead. */
   readonly refused: number
-  /** Number of calls of the service that await a background retry. */
-  readonly failback: number
 }
 
 export function governanceOf(targets: readonly ServiceTarget[], nowMs: number): readonly MethodGovernance[] {
@@ -64,6 +62,5 @@ function methodGovernance(
     bulkhead: permits && { running: permits.bulkhead.running, queued: permits.bulkhead.queued },
     limit: limits && { asked: counters.checked, refused: counters.limited },
     refused: counters.limited + counters.bulkheadFull,
-    failback: target.failback.waiting,
   }
 }

@@ -8,7 +8,7 @@ export class MethodCounters {
   readonly calls: MethodStatistics = new MethodStatistics()
   /** Attempts made after a failed attempt. */
   retries = 0
-  /** Hedges and forks. */
+  /** Hedged attempts. */
   parallel = 0
   /** Calls checked against a rate limit or a bulkhead. */
   checked = 0

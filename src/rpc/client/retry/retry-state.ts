@@ -1,5 +1,6 @@
 import {
-  type FailedAttempt,
+  FAIL,
+  failoverStep,
   mayRetry,
   type NextStep,
   type RetrySituation,
@@ -9,7 +10,6 @@ import type { Attempt } from '../call/attempt.ts'
 import type { Attempts } from '../call/attempts.ts'
 import { isIdempotentAt, type Request } from '../call/request.ts'
 import type { Instance } from '../discovery/instance.ts'
-import { CALL_MODE_STEPS } from './call-modes.ts'
 import { RetrySafety } from './retry-safety.ts'
 
 /** Time for a DNS lookup or a load balancer to replace an instance that has stopped, in ms. */
@@ -94,14 +94,13 @@ export class RetryState {
 
   /** Returns the mode's next step after a failed attempt, when no parallel attempt is in flight. */
   stepAfter(attempt: Attempt, again: boolean, pushBackMs: number | undefined, nowMs: number): NextStep {
-    const failed = { attempt: this.#attempts.count, surelyNotRun: !attempt.mayHaveRun, pushBackMs }
-    return this.#step(failed, this.#isRetrySafe(attempt), again, nowMs)
-  }
+    const { policy, deadlineMs } = this.#request
+    const { mode, retries } = policy.choices
+    if (!again || mode === 'failfast') return FAIL
 
-  /** Returns the mode's next step after a failure outside any attempt. */
-  stepAtEnd(nowMs: number): NextStep {
-    const failed = { attempt: Math.max(1, this.#attempts.count), surelyNotRun: !this.#attempts.mayHaveRun }
-    return this.#step(failed, this.#request.idempotent, false, nowMs)
+    const failed = { attempt: this.#attempts.count, surelyNotRun: !attempt.mayHaveRun, pushBackMs }
+    const situation: RetrySituation = { nowMs, deadlineMs, untried: this.untried, budget: policy.budget }
+    return failoverStep(failed, { retries, idempotent: this.#isRetrySafe(attempt) }, situation)
   }
 
   /** True if the call could fail over if this unresponsive attempt were abandoned. */
@@ -114,14 +113,6 @@ export class RetryState {
       return false
     const after = written ? this.#afterRun(attempt) : this.#safety
     return this.#possibleAfter(after) && (budget === undefined || budget.balance(nowMs) > 0)
-  }
-
-  #step(failed: FailedAttempt, idempotent: boolean, again: boolean, nowMs: number): NextStep {
-    const { target, policy, deadlineMs } = this.#request
-    const { mode, retries } = policy.choices
-    const situation: RetrySituation = { nowMs, deadlineMs, untried: this.untried, budget: policy.budget }
-    const allowed = { retries: again ? retries : 0, idempotent }
-    return CALL_MODE_STEPS[mode](failed, { policy: allowed, situation, waiting: target.failback.waiting })
   }
 
   #possibleAfter(after: RetrySafety): boolean {
@@ -139,13 +130,9 @@ export class RetryState {
     return this.#safety.after(idempotent, this.#recordsAt(instance))
   }
 
-  /**
-   * True if the method is idempotent on that instance, or the instance stores the key. Keys count only in `failover`:
-   * background retries do not remember the store.
-   */
+  /** True if the method is idempotent on that instance, or the instance stores the key. */
   #isRetrySafe({ instance, idempotent }: Attempt): boolean {
-    const { mode } = this.#request.policy.choices
-    return idempotent || (mode === 'failover' && this.#recordsAt(instance) !== undefined)
+    return idempotent || this.#recordsAt(instance) !== undefined
   }
 
   #recordsAt(instance: Instance): string | undefined {
