@@ -10,7 +10,7 @@ export type { CoordinationClientOptions, ZooKeeperEngine }
 
 /**
  * Creates the coordination engine of a URL and loads its client, without contacting it. Fails with
- * `ENGINE_URL_INVALID`, `ENGINE_SCHEME_UNKNOWN`, `ENGINE_NOT_AVAILABLE` or `ENGINE_WRONG_ROLE`.
+ * `ENGINE_URL_INVALID`, `ENGINE_SCHEME_UNKNOWN` or `ENGINE_WRONG_ROLE`.
  */
 export async function openCoordinationEngine(
   url: string,

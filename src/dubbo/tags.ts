@@ -11,7 +11,7 @@ export function laneOf(metadata: Metadata): { tag: string | undefined; tagRequir
   return { tag: metadata[DUBBO_TAG] || undefined, tagRequired: metadata[FORCE_TAG]?.toLowerCase() === 'true' }
 }
 
-/** Names the lane of an outgoing call in both keys: older fenbu providers read only their own. */
+/** Names the lane of an outgoing call in Dubbo's attachment. */
 export function withDubboTag(metadata: Metadata): Metadata {
   const tag = metadata[TAG_KEY]
   if (tag === metadata[DUBBO_TAG]) return metadata

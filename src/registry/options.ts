@@ -18,8 +18,6 @@ export interface RegistryOptions {
   readonly cacheFolder?: string | false
   /** Time that startup waits for the registry before it falls back to the cached lists, in ms. Default 500. */
   readonly cacheTimeoutMs?: number
-  /** @deprecated Use `cacheTimeoutMs`, which wins if both are given. */
-  readonly cachePatienceMs?: number
   /** Top-level znode, or first part of the keys. Default `fenbu`. Applications with different roots do not see each other. */
   readonly root?: string
   /** Shortest interval between two reads of a list, in ms; changes in between are coalesced. Default 100. */
@@ -55,8 +53,6 @@ export interface ResolvedRegistryOptions {
   readonly app: string | undefined
   readonly cacheFolder: string | false | undefined
   readonly cacheTimeoutMs: number
-  /** @deprecated Use `cacheTimeoutMs`. */
-  readonly cachePatienceMs: number
   readonly root: string
   readonly coalesceMs: number
   readonly verifyMs: number
@@ -73,7 +69,6 @@ export const REGISTRY_DEFAULTS: ResolvedRegistryOptions = {
   app: undefined,
   cacheFolder: undefined,
   cacheTimeoutMs: 500,
-  cachePatienceMs: 500,
   root: DEFAULT_ROOT,
   coalesceMs: 100,
   verifyMs: 10_000,
@@ -105,12 +100,10 @@ export function resolveRegistryOptions(options: RegistryOptions = {}): ResolvedR
       'registry: the option tls does not apply to the client in the option coordination, which has its own settings',
       { type: 'FenbuTls' },
     )
-  const cacheTimeoutMs = duration(cacheTimeoutName(options), 0)
   return {
     app: options.app === undefined ? undefined : stringOption(where, 'app', options.app, ''),
     cacheFolder: options.cacheFolder === false ? false : folderOption(options.cacheFolder),
-    cacheTimeoutMs,
-    cachePatienceMs: cacheTimeoutMs,
+    cacheTimeoutMs: duration('cacheTimeoutMs', 0),
     root,
     coalesceMs: duration('coalesceMs', 0),
     verifyMs: duration('verifyMs', 1),
@@ -136,12 +129,7 @@ function folderOption(folder: unknown): string | undefined {
   return folder
 }
 
-/** The spelling of the cache timeout that the caller has set. Options spread from `REGISTRY_DEFAULTS` contain both. */
-export function cacheTimeoutName(
-  options: Pick<RegistryOptions, 'cacheTimeoutMs' | 'cachePatienceMs'>,
-): 'cacheTimeoutMs' | 'cachePatienceMs' {
-  const { cacheTimeoutMs = REGISTRY_DEFAULTS.cacheTimeoutMs, cachePatienceMs } = options
-  return cachePatienceMs !== undefined && cacheTimeoutMs === REGISTRY_DEFAULTS.cacheTimeoutMs
-    ? 'cachePatienceMs'
-    : 'cacheTimeoutMs'
+/** The name of the option that holds the cache timeout. */
+export function cacheTimeoutName(_options: Pick<RegistryOptions, 'cacheTimeoutMs'>): 'cacheTimeoutMs' {
+  return 'cacheTimeoutMs'
 }

@@ -18,21 +18,3 @@ export const nodeRpcWorld: RpcWorld = {
   // Used only for load balancing and jitter, so it need not be cryptographically secure.
   random: () => Math.floor(Math.random() * 2 ** 32),
 }
-
-/** An `RpcWorld` with the earlier name of `unrefTimers`. */
-export interface DeprecatedRpcWorld extends Omit<RpcWorld, 'unrefTimers'> {
-  /** @deprecated Use `unrefTimers`. */
-  readonly upkeep: Timers
-}
-
-export function resolveRpcWorld(world: RpcWorld | DeprecatedRpcWorld): RpcWorld {
-  if ('unrefTimers' in world) return world
-  // Not a spread: the members of a class instance are on its prototype.
-  return {
-    clock: world.clock,
-    timers: world.timers,
-    unrefTimers: world.upkeep,
-    connect: (address) => world.connect(address),
-    random: () => world.random(),
-  }
-}

@@ -3,6 +3,8 @@ import type { ConsulEntry, ConsulLayout } from '../registry/internal.ts'
 import { instancesOf, metadataOf, type SpringInstance, takesCalls } from './instance.ts'
 
 const ID_PREFIX = 'fenbu-'
+/** Matches the id of an instance that fenbu registered, and captures it without its node. */
+const OWN_ID = /\/(fenbu-[0-9a-f]{16})$/
 const TAG_PREFIX = 'fenbu-namespace='
 
 /**
@@ -37,7 +39,7 @@ export function springConsulLayout(namespace: string): ConsulLayout {
     records(service, entries) {
       const found = entries.filter(({ Service }) => isVisible(Service.Tags)).map(springInstanceOf)
       // An own instance that has moved to another agent has two copies for a while.
-      const distinct = new Map(found.map((one) => [one.isFenbu ? one.id.split('/').at(-1) : one.id, one]))
+      const distinct = new Map(found.map((one) => [OWN_ID.exec(one.id)?.[1] ?? one.id, one]))
       const instances = instancesOf(service, [...distinct.values()])
       return new Map(instances.map((one) => [encodeName(one.id), encodeInstance(one)]))
     },
@@ -53,6 +55,5 @@ function springInstanceOf({ Node, Service }: ConsulEntry): SpringInstance {
     state: 'up',
     registeredMs: 0,
     metadata: Service.Meta ?? {},
-    isFenbu: /^fenbu-[0-9a-f]{16}$/.test(Service.ID),
   }
 }

@@ -8,7 +8,7 @@ export function withExactJson(response: Response): Response {
   })
 }
 
-/** The HTTP endpoint of every release of fenbu sends these two headers. Spring's `Cache-Control` has more directives. */
+/** fenbu's HTTP endpoint sends these two headers. Spring's `Cache-Control` has more directives. */
 function senderOf(headers: Headers): JsonSender {
   const isFenbu =
     headers.get('cache-control') === 'no-store' && headers.get('x-content-type-options') === 'nosniff'

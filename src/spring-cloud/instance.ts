@@ -11,11 +11,7 @@ const WEIGHT_UNIT = 100
 const JAVA_INT_MAX = 2 ** 31 - 1
 
 /** The fields that Spring Cloud's registries have in common. */
-export interface SpringInstance
-  extends Pick<Instance, 'id' | 'host' | 'port' | 'state' | 'registeredMs' | 'metadata'> {
-  /** True if fenbu registered it. Release 0.1.1 wrote `weight` on fenbu's scale, and no `fenbu-weight`. */
-  readonly isFenbu?: boolean
-}
+export type SpringInstance = Pick<Instance, 'id' | 'host' | 'port' | 'state' | 'registeredMs' | 'metadata'>
 
 /**
  * Converts the instances of one service. Spring Cloud has no groups or versions, so all get the defaults. If a weight
@@ -24,7 +20,7 @@ export interface SpringInstance
 export function instancesOf(service: string, found: readonly SpringInstance[]): Instance[] {
   const weights = found.map(weightOf)
   const scale = WEIGHT_MAX / weights.reduce((most, weight) => Math.max(most, weight), WEIGHT_MAX)
-  return found.map(({ isFenbu: _, metadata: { [WEIGHT_KEY]: _weight, ...metadata }, ...fields }, at) => ({
+  return found.map(({ metadata: { [WEIGHT_KEY]: _weight, ...metadata }, ...fields }, at) => ({
     ...fields,
     service,
     version: '1.0.0',
@@ -41,10 +37,8 @@ export function metadataOf({ metadata, weight, zone }: Instance): Metadata {
   const fields = { ...others, ...(zone !== '' && { zone }) }
   if (weight === WEIGHT_UNIT)
     return given === undefined ? fields : { ...fields, weight: given, [WEIGHT_KEY]: `${fromSpring(given)}` }
-  const rounded = Math.round(weight / WEIGHT_UNIT)
-  // Without `weight`, consumers of release 0.1.1 use their default of 100, which is closer than 1.
-  const forSpring = rounded === 1 ? {} : { weight: `${Math.max(1, rounded)}` }
-  return { ...fields, ...forSpring, [WEIGHT_KEY]: `${weight}` }
+  const forSpring = Math.max(1, Math.round(weight / WEIGHT_UNIT))
+  return { ...fields, weight: `${forSpring}`, [WEIGHT_KEY]: `${weight}` }
 }
 
 /** Spring Cloud reads a weight of 0 as 1, so such an instance must be hidden from it like a draining one. */
@@ -52,9 +46,9 @@ export function takesCalls({ state, weight }: Instance): boolean {
   return state === 'up' && weight > 0
 }
 
-function weightOf({ metadata, isFenbu }: SpringInstance): number {
-  const exact = metadata[WEIGHT_KEY] ?? (isFenbu ? metadata['weight'] : undefined)
-  return /^\d{1,12}$/.test(exact ?? '') ? Number(exact) : fromSpring(metadata['weight'])
+function weightOf({ metadata }: SpringInstance): number {
+  const exact = metadata[WEIGHT_KEY] ?? ''
+  return /^\d{1,12}$/.test(exact) ? Number(exact) : fromSpring(metadata['weight'])
 }
 
 /** As in `WeightedServiceInstanceListSupplier`, anything but a positive Java `int` counts as 1. */

@@ -2,8 +2,6 @@ import type { TreeLayout } from '../registry/internal.ts'
 import { instancesOf, metadataOf, type SpringInstance, takesCalls } from './instance.ts'
 
 const PAYLOAD_CLASS = 'org.springframework.cloud.zookeeper.discovery.ZookeeperInstance'
-/** Spring Cloud's ids are UUIDs. */
-const FENBU_ID = /^[0-9a-f]{16}$/
 const URI_SPEC = {
   parts: ['scheme', '://', 'address', ':', 'port'].map((value, at) => ({ value, variable: at % 2 === 0 })),
 }
@@ -50,6 +48,5 @@ function instancesIn(text: string): SpringInstance[] {
   const isUp = /^(?:\s*|UP)$/i.test(metadata.instance_status ?? '')
   if ((payload && payload['@class'] !== PAYLOAD_CLASS) || !isUp) return []
   if (typeof id !== 'string') throw new TypeError('the instance has no id')
-  const isFenbu = FENBU_ID.test(id)
-  return [{ id, host: address, port, state: 'up', registeredMs: registrationTimeUTC ?? 0, metadata, isFenbu }]
+  return [{ id, host: address, port, state: 'up', registeredMs: registrationTimeUTC ?? 0, metadata }]
 }

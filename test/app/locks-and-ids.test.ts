@@ -71,13 +71,13 @@ it.each([
   [{ ids: 7 }, 'ENGINE_URL_INVALID'],
   [{ ids: {} }, 'ENGINE_URL_INVALID'],
   [{ registry: 'static:', ids: null }, 'ENGINE_URL_INVALID'],
-  [{ coordination: MYSQL }, 'ENGINE_NOT_AVAILABLE'],
-  [{ mq: MYSQL }, 'ENGINE_NOT_AVAILABLE'],
-  [{ registry: 'static:', limits: MYSQL }, 'ENGINE_NOT_AVAILABLE'],
+  [{ coordination: MYSQL }, 'ENGINE_WRONG_ROLE'],
+  [{ mq: MYSQL }, 'ENGINE_WRONG_ROLE'],
+  [{ registry: 'static:', limits: MYSQL }, 'ENGINE_WRONG_ROLE'],
 ])('refuses %j with %s', async (to, code) => {
   await expect(connect(to)).rejects.toMatchObject({ code })
 })
 
 it('refuses to read rules from MySQL, with the code of earlier releases', async () => {
-  await expect(rulesFromUrl(MYSQL)).rejects.toMatchObject({ code: 'ENGINE_NOT_AVAILABLE' })
+  await expect(rulesFromUrl(MYSQL)).rejects.toMatchObject({ code: 'ENGINE_WRONG_ROLE' })
 })

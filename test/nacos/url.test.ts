@@ -41,6 +41,6 @@ it("refuses a group in Dubbo's option that differs from that of the URL", async 
 
 it.each(['coordination', 'lock', 'limits', 'mq', 'ids'])('is not available as %s', async (role) => {
   await expect(connect({ registry: 'static:', [role]: 'nacos://a' })).rejects.toMatchObject({
-    code: 'ENGINE_NOT_AVAILABLE',
+    code: 'ENGINE_WRONG_ROLE',
   })
 })

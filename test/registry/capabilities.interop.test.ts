@@ -174,13 +174,7 @@ const CAPABILITIES = [
 ]
 
 /** The errors that state a missing capability. Any other is a failure. */
-const REFUSALS = [
-  'APP_NOT_CONNECTED',
-  'ENGINE_NOT_AVAILABLE',
-  'ENGINE_WRONG_ROLE',
-  'LOCK_NOT_FENCED',
-  'REGISTRY_REFUSED',
-]
+const REFUSALS = ['APP_NOT_CONNECTED', 'ENGINE_WRONG_ROLE', 'LOCK_NOT_FENCED', 'REGISTRY_REFUSED']
 const PAGES = {
   en: { path: 'docs/reference/registry.md', head: 'capability', yes: 'yes' },
   zh: { path: 'docs/zh-CN/reference/registry.md', head: '能力', yes: '支持' },

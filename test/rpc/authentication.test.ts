@@ -14,7 +14,7 @@ import {
 } from '../../src/rpc/index.ts'
 import { fakeServer } from './fake-server.ts'
 import { atEnd, callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
-import { frameBytes, HELLO, RawClient } from './raw-client.ts'
+import { frameBytes, helloWith, RawClient } from './raw-client.ts'
 
 const pem = (name: string): string =>
   readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
@@ -315,7 +315,7 @@ describe('a hook that authenticates', () => {
   it.each<[string, (client: RawClient) => void]>([
     ['a call', (client) => client.call(1)],
     ['a definition', (client) => client.define(0, 'echo', 'echo')],
-    ['a second HELLO', (client) => client.send('HELLO', 0, { ...HELLO, features: asks })],
+    ['a second HELLO', (client) => client.send('HELLO', 0, helloWith({ features: asks }))],
     ['two answers', (client) => [1, 2].map(() => client.peer.send(auth(0)))],
     ['a way to prove it that there is not', (client) => client.peer.send(auth(9))],
     ['a nonce of no length', (client) => client.peer.send(auth(2))],
@@ -324,7 +324,7 @@ describe('a hook that authenticates', () => {
     const server = await serve(undefined, { authenticate: () => never })
     const client = await RawClient.connect(server.address)
     client.peer.send(Uint8Array.of(0x46, 0x4e, 0x42, 0x52, 0x50, 0x43, 0, 1))
-    client.send('HELLO', 0, { ...HELLO, features: asks })
+    client.send('HELLO', 0, helloWith({ features: asks }))
     await client.frame('CHALLENGE')
     attack(client)
     await client.peer.closed

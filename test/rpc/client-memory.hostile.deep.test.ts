@@ -4,7 +4,7 @@ import { FEATURE_BITS, FRAMES, PREFACE } from '../../src/rpc/core/index.ts'
 import { AttackedProcess } from './attacked-process.ts'
 import { type FakeConnection, fakeServer } from './fake-server.ts'
 import { atEnd } from './fixture.ts'
-import { frameBytes, HELLO } from './raw-client.ts'
+import { frameBytes, type HELLO, helloWith } from './raw-client.ts'
 
 const MIB = 1024 * 1024
 const STREAMS = { features: FEATURE_BITS.streams, maxFrameBytes: 4 * MIB, maxInFlight: 1_000 }
@@ -184,7 +184,7 @@ describe('a client of a hostile server', () => {
     [
       'sends its first words byte by byte and never ends them',
       (socket) => {
-        const words = Buffer.concat([PREFACE, frameBytes('HELLO', 0, { ...HELLO, ...STREAMS })])
+        const words = Buffer.concat([PREFACE, frameBytes('HELLO', 0, helloWith(STREAMS))])
         let at = 0
         const next = (): void => {
           if (at < words.length - 1 && !socket.destroyed)
@@ -207,7 +207,7 @@ describe('a client of a hostile server', () => {
       'sends HELLO repeatedly',
       (socket) => {
         greets({})(socket)
-        for (let i = 0; i < 1_000; i++) socket.write(frameBytes('HELLO', 0, { ...HELLO, ...STREAMS }))
+        for (let i = 0; i < 1_000; i++) socket.write(frameBytes('HELLO', 0, helloWith(STREAMS)))
       },
       /UNREACHABLE|LOST/,
     ],
@@ -236,6 +236,6 @@ describe('a client of a hostile server', () => {
 function greets(hello: Partial<typeof HELLO>): (socket: Socket) => void {
   return (socket) => {
     socket.write(PREFACE)
-    socket.write(frameBytes('HELLO', 0, { ...HELLO, ...STREAMS, ...hello }))
+    socket.write(frameBytes('HELLO', 0, helloWith({ ...STREAMS, ...hello })))
   }
 }

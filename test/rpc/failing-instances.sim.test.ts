@@ -45,7 +45,11 @@ it('an instance with an overloaded dependency does not attract calls by failing 
 it('an instance with an unavailable dependency does not win against a parallel attempt', async () => {
   const healthy = { buy: () => new Promise((done) => pair.time.after(100, () => done('bought'))) }
   const pair = new VirtualPair([healthy, { buy: () => Promise.reject(passedOn('DAL_UNAVAILABLE')) }])
-  const shop = pair.client.service('s', { hedge: { delayMs: 20 }, idempotent: ['buy'], loadBalance: 'round-robin' })
+  const shop = pair.client.service('s', {
+    hedge: { delayMs: 20 },
+    idempotent: ['buy'],
+    loadBalance: 'round-robin',
+  })
   expect(await pair.soon(shop.buy())).toBe('bought')
   expect(pair.traces[0].attempts.map(({ result }) => result)).toEqual(['ok', 'DAL_UNAVAILABLE'])
 })

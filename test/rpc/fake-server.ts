@@ -9,7 +9,7 @@ import {
   PREFACE,
 } from '../../src/rpc/core/index.ts'
 import { atEnd } from './fixture.ts'
-import { frameBytes, HELLO } from './raw-client.ts'
+import { frameBytes, helloWith } from './raw-client.ts'
 
 /** The server's end of one connection, which sends the frames that the test chooses. */
 export class FakeConnection {
@@ -73,7 +73,7 @@ function greet(connection: FakeConnection, hello: Partial<Hello> | Uint8Array): 
     return
   }
   connection.socket.write(PREFACE)
-  connection.send('HELLO', 0, { ...HELLO, ...hello })
+  connection.send('HELLO', 0, helloWith(hello))
 }
 
 function deliver(

@@ -585,15 +585,19 @@ describe('call modes', () => {
     ['forking', 'set hedge'],
   ])('%s is refused before any call, with its alternative', (mode, alternative) => {
     const client = callFrom(new MemoryRegistry())
-    const refusal = expect.objectContaining({ code: 'OPTION_INVALID', message: expect.stringContaining(alternative) })
+    const refusal = expect.objectContaining({
+      code: 'OPTION_INVALID',
+      message: expect.stringContaining(alternative),
+    })
     expect(() => client.service('shelf', { mode })).toThrow(refusal)
     expect(() => client.service('shelf', { methods: { look: { mode } } })).toThrow(refusal)
-    expect(() => client.invoke('shelf', 'look', [], { mode })).toThrow(refusal)
   })
 
   it('the fallback that the refusal of failsafe names gives an empty result', async () => {
     const fallback = { type: 'value', value: undefined } as const
-    expect(await callFrom(new MemoryRegistry()).service<Shelf>('shelf', { fallback }).look('x')).toBeUndefined()
+    expect(
+      await callFrom(new MemoryRegistry()).service<Shelf>('shelf', { fallback }).look('x'),
+    ).toBeUndefined()
   })
 })
 

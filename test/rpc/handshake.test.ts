@@ -7,34 +7,43 @@ const hello = (more: Partial<Hello> = {}): Hello => ({
   maxFrameBytes: 1000,
   maxInFlight: 10,
   maxDefinitions: 20,
-  features: 0,
   codecs: Uint8Array.of(1, 2),
   instanceId: 'me',
   ...more,
+  features: (more.features ?? 0) | FEATURE_BITS.buffers,
 })
 
 describe('the handshake', () => {
-  it('agrees on the highest common version, the same on both sides', () => {
-    const old = hello({ versionMin: 1, versionMax: 3 })
-    const young = hello({ versionMin: 2, versionMax: 5 })
-    expect(agree(old, young, 'client').version).toBe(3)
-    expect(agree(young, old, 'server').version).toBe(3)
+  it('accepts a peer whose range includes the version', () => {
+    expect(agree(hello(), hello({ versionMin: 1, versionMax: 3 }), 'client').codec).toBe('messagepack')
   })
 
   it.each([
-    ['an older peer', { versionMin: 1, versionMax: 1 }, { versionMin: 2, versionMax: 3 }],
-    ['a younger peer', { versionMin: 4, versionMax: 5 }, { versionMin: 1, versionMax: 3 }],
-    ['a range upside down', { versionMin: 3, versionMax: 2 }, { versionMin: 1, versionMax: 3 }],
-  ])('refuses %s on both sides, and names both ranges', (_what, peer, own) => {
+    ['an older peer', { versionMin: 0, versionMax: 0 }],
+    ['a newer peer', { versionMin: 2, versionMax: 5 }],
+    ['a reversed range', { versionMin: 3, versionMax: 0 }],
+  ])('refuses %s on both sides, and names the versions of both', (_what, peer) => {
     for (const side of ['client', 'server'] as const)
-      expect(() => agree(hello(own), hello(peer), side)).toThrow(
+      expect(() => agree(hello(), hello(peer), side)).toThrow(
         expect.objectContaining({
           code: 'RPC_VERSION_MISMATCH',
-          message: expect.stringContaining(
-            `${own.versionMin} to ${own.versionMax}, the peer ${peer.versionMin} to`,
-          ),
+          message: expect.stringContaining(`version 1, the peer ${peer.versionMin} to ${peer.versionMax}`),
         }),
       )
+  })
+
+  it.each([
+    ['client', 'server'],
+    ['server', 'client'],
+  ])('as a %s, refuses MessagePack but not JSON with a %s that lacks the buffers feature', (side, peer) => {
+    expect(() => agree(hello(), { ...hello(), features: 0 }, side)).toThrow(
+      expect.objectContaining({
+        code: 'RPC_CODEC_MISMATCH',
+        message: expect.stringContaining(`the ${peer} does not announce the buffers feature`),
+      }),
+    )
+    const json = hello({ codecs: Uint8Array.of(2) })
+    expect(agree(json, { ...json, features: 0 }, side).codec).toBe('json')
   })
 
   it("takes the client's first codec that the server has", () => {
@@ -59,7 +68,7 @@ describe('the handshake', () => {
       'client',
     )
     expect(agreement).toMatchObject({
-      features: 0b010,
+      features: 0b010 | FEATURE_BITS.buffers,
       peerMaxFrameBytes: 700,
       peerMaxInFlight: 10,
       peerMaxDefinitions: 20,
@@ -67,9 +76,9 @@ describe('the handshake', () => {
   })
 
   it('has no compression without the frames of streams', () => {
-    const { streams, compression } = FEATURE_BITS
+    const { streams, compression, buffers } = FEATURE_BITS
     const own = hello({ features: streams | compression })
-    expect(agree(own, hello({ features: compression }), 'client').features).toBe(0)
-    expect(agree(own, own, 'client').features).toBe(streams | compression)
+    expect(agree(own, hello({ features: compression }), 'client').features).toBe(buffers)
+    expect(agree(own, own, 'client').features).toBe(streams | compression | buffers)
   })
 })

@@ -2,20 +2,20 @@ import { connect, type Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import { VirtualTime } from '../../sim/simulator/index.ts'
 import { KEEPALIVE_DEFAULTS, Provider, SERVER_LIMITS } from '../../src/rpc/index.ts'
-import { nodeRpcWorld, type RpcWorld } from '../../src/rpc/world.ts'
+import { nodeRpcWorld } from '../../src/rpc/world.ts'
 import { atEnd, gate } from './fixture.ts'
 
 /** More than the buffers between two sockets take. */
 const ANSWER_BYTES = 30_000_000
 
 /** The HTTP endpoint of a provider on virtual time. */
-async function open(methods: object, timersName = 'unrefTimers') {
+async function open(methods: object) {
   const time = new VirtualTime()
   const { connect: dial, random } = nodeRpcWorld
-  const world = { connect: dial, random, clock: time.clock, timers: time.timers, [timersName]: time.timers }
+  const world = { connect: dial, random, clock: time.clock, timers: time.timers, unrefTimers: time.timers }
   const provider = new Provider(
     { limits: { ...SERVER_LIMITS, maxFrameBytes: 2 * ANSWER_BYTES }, life: KEEPALIVE_DEFAULTS },
-    world as unknown as RpcWorld,
+    world,
   )
   provider.provide('s', methods)
   const endpoint = await provider.openHttp({ port: 0 })
@@ -39,17 +39,13 @@ function passTo(time: VirtualTime, ms: number): void {
 }
 
 describe('over HTTP, on the clock of the provider,', () => {
-  // `upkeep` is the released name of the timers.
-  it.each(['unrefTimers', 'upkeep'])('an idle stream sends heartbeats with %s', async (timersName) => {
-    const { time, call } = await open(
-      {
-        async *quiet() {
-          yield 1
-          await new Promise(() => {})
-        },
+  it('an idle stream sends heartbeats', async () => {
+    const { time, call } = await open({
+      async *quiet() {
+        yield 1
+        await new Promise(() => {})
       },
-      timersName,
-    )
+    })
     const socket = call('quiet')
     let received = ''
     socket.on('data', (chunk) => {

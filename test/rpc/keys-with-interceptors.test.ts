@@ -141,8 +141,8 @@ describe('a replay', () => {
     expect(await buy()).toBe(1)
   })
 
-  it('of a key that release 0.2.0 has stored passes the interceptors like a result of the handler', async () => {
-    // The key, the digest of `[]` and the answer `[7]`, as that release writes them.
+  it('of a key that is stored in form 1 passes the interceptors like a result of the handler', async () => {
+    // The key, the digest of `[]` and the answer `[7]`.
     const entry = {
       digest: createHash('sha256').update(Buffer.of(0x90)).digest('hex'),
       answer: Buffer.of(0x91, 7),

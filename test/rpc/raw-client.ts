@@ -4,6 +4,7 @@ import {
   type AnyFrame,
   decodeFrame,
   encodeFrame,
+  FEATURE_BITS,
   type FrameFields,
   type FrameName,
   frameLength,
@@ -20,9 +21,14 @@ export const HELLO: Hello = {
   maxFrameBytes: 1024 * 1024,
   maxInFlight: 10,
   maxDefinitions: 10,
-  features: 0,
+  features: FEATURE_BITS.buffers,
   codecs: Uint8Array.of(1),
   instanceId: 'a raw peer',
+}
+
+/** A HELLO with other fields. It keeps the buffers feature, without which the peer refuses MessagePack. */
+export function helloWith(fields: Partial<Hello> = {}): Hello {
+  return { ...HELLO, ...fields, features: HELLO.features | (fields.features ?? 0) }
 }
 
 /** `echo` with one argument, in MessagePack. */
@@ -51,7 +57,7 @@ export class RawClient {
   ): Promise<RawClient> {
     const client = await RawClient.connect(address)
     client.peer.send(PREFACE)
-    client.send('HELLO', 0, { ...HELLO, ...hello })
+    client.send('HELLO', 0, helloWith(hello))
     client.define(0, service, method)
     await client.frame('HELLO')
     return client

@@ -71,12 +71,11 @@ async function missesOf(seed, mode) {
     .map((result) => `seed ${seed}: ${result} for ${version} with ${retries} retries on ${versions}`)
 }
 
-it.each([
-  { mode: 'failover' },
-  { hedge: { delayMs: 1 }, retryBudget: false },
-  { hedge: { delayMs: 5 } },
-])('a consumer with %j reaches a replica with a matching version', async (mode) => {
-  const misses = []
-  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) misses.push(...(await missesOf(seed, mode)))
-  expect(misses).toEqual([])
-})
+it.each([{ mode: 'failover' }, { hedge: { delayMs: 1 }, retryBudget: false }, { hedge: { delayMs: 5 } }])(
+  'a consumer with %j reaches a replica with a matching version',
+  async (mode) => {
+    const misses = []
+    for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) misses.push(...(await missesOf(seed, mode)))
+    expect(misses).toEqual([])
+  },
+)

@@ -38,7 +38,9 @@ describe('an address that cannot be reached', () => {
 
     expect([...results]).toEqual(['bought'])
     const firstAttempts = pair.traces.map(({ attempts }) => attempts[0])
-    expect(firstAttempts).toContainEqual(expect.objectContaining({ result: 'RPC_UNREACHABLE', durationMs: 0 }))
+    expect(firstAttempts).toContainEqual(
+      expect.objectContaining({ result: 'RPC_UNREACHABLE', durationMs: 0 }),
+    )
   })
 
   it('is found again once it can be reached', async () => {

@@ -1,15 +1,15 @@
 import { createHash, createSecretKey } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { runInNewContext } from 'node:vm'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { jsonCodec } from '../../src/mq/messages/codec.ts'
-import { FEATURE_BITS } from '../../src/rpc/core/index.ts'
+import { PREFACE } from '../../src/rpc/core/index.ts'
 import { defineError } from '../../src/rpc/index.ts'
 import { digestOf } from '../../src/rpc/server/deduplication/stored-answer.ts'
 import { jsonOf } from '../../src/transaction/run/json.ts'
 import { decode, encode } from './coded.ts'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
-import { RawClient } from './raw-client.ts'
+import { HELLO, RawClient } from './raw-client.ts'
 
 class Money {
   readonly #cents = 500
@@ -163,34 +163,15 @@ describe.each([
   })
 })
 
-describe('a peer without the buffers feature', () => {
-  it('gets a Buffer from a server as plain binary', async () => {
-    const { server } = await echoService()
-    const raw = await RawClient.greeted(server.address, 'values', 'buffer')
-    raw.call(1)
-    expect([...(await raw.frame('RESULT')).fields.value]).toEqual([0xc4, 2, 0x68, 0x69])
-  })
+it('a client without the buffers feature is refused before it can make a call', async () => {
+  const { server } = await echoService()
+  const raw = await RawClient.connect(server.address)
+  raw.peer.send(PREFACE)
+  raw.send('HELLO', 0, { ...HELLO, features: 0 })
+  expect((await raw.frame('GOAWAY')).fields.message).toMatch(/RPC_CODEC_MISMATCH.*buffers feature/)
+})
 
-  it('gets a Buffer from a client as plain binary', async () => {
-    // With no bit for the feature, neither side can agree on it.
-    const bit = vi.spyOn(FEATURE_BITS, 'buffers', 'get').mockReturnValue(0)
-    const { values, received } = await echoService()
-    try {
-      await values.keep(Buffer.from('hi'))
-      await values.keep(Buffer.alloc(100_000))
-      received.push(await values.callBack(1, () => Buffer.from('hi')))
-    } finally {
-      bit.mockRestore()
-    }
-    expect(received.map((bytes) => [bytes.constructor, bytes.length])).toEqual([
-      [Uint8Array, 2],
-      [Uint8Array, 100_000],
-      [Uint8Array, 2],
-    ])
-  })
-
-  it('computes the same digest for an idempotency key', () => {
-    const encoded = Uint8Array.of(0x91, 0xc4, 2, 0x68, 0x69)
-    expect(digestOf([Buffer.from('hi')])).toBe(createHash('sha256').update(encoded).digest('hex'))
-  })
+it('the digest for an idempotency key takes a Buffer as plain binary', () => {
+  const encoded = Uint8Array.of(0x91, 0xc4, 2, 0x68, 0x69)
+  expect(digestOf([Buffer.from('hi')])).toBe(createHash('sha256').update(encoded).digest('hex'))
 })

@@ -166,7 +166,7 @@ it('opens the circuit breaker after responses with status 500, and limits their 
   await expect(untilRefused()).rejects.toMatchObject({ code: 'GOVERNANCE_BREAKER_OPEN' })
 })
 
-it("converts Spring's weights, and keeps those that release cb9c403 wrote", async () => {
+it("converts Spring's weights", async () => {
   const weightsOf = async (service, records) => {
     const znodes = records.map(([id, weight]) => {
       const record = JSON.parse(RECORDED)
@@ -181,13 +181,11 @@ it("converts Spring's weights, and keeps those that release cb9c403 wrote", asyn
     100, 200, 100, 100, 100, 100,
   ])
   expect(await weightsOf('large', spring('1000', '500', undefined))).toEqual([10_000, 5_000, 10])
-  const released = [undefined, '50', '0'].map((weight, at) => [`0123456789abcde${at}`, weight])
-  expect(await weightsOf('released', released)).toEqual([100, 50, 0])
 })
 
 it.each([
   [{ weight: 300 }, 300, '3'],
-  [{ weight: 120 }, 120, undefined],
+  [{ weight: 120 }, 120, '1'],
   [{ weight: 5 }, 5, '1'],
   [{ metadata: { weight: '2' } }, 200, '2'],
 ])('registers %j with a weight on each scale', async (fields, weight, forSpring) => {

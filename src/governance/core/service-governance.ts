@@ -176,11 +176,6 @@ export class ServiceGovernance<Choice extends Member> {
     return this.#permits === undefined || this.#permits(member, nowMs) ? undefined : 'breaker-open'
   }
 
-  /** @deprecated Use `unhealthyReason`. */
-  doubt(member: Choice, nowMs: number): UnhealthyReason | undefined {
-    return this.unhealthyReason(member, nowMs)
-  }
-
   #admits(member: Choice, nowMs: number): boolean {
     return (
       member.health.eligible(nowMs) &&

@@ -3,7 +3,6 @@ import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } fro
 export type EngineErrorCode =
   | 'ENGINE_URL_INVALID'
   | 'ENGINE_SCHEME_UNKNOWN'
-  | 'ENGINE_NOT_AVAILABLE'
   | 'ENGINE_WRONG_ROLE'
   | 'ENGINE_DRIVER_MISSING'
   | 'ENGINE_REFUSED'
@@ -22,11 +21,6 @@ export const ENGINE_ERRORS: ErrorTable<EngineErrorCode> = {
     outcome: 'not-executed',
     meaning: 'No engine has this URL scheme.',
     remedy: 'Check the spelling against the schemes in the message.',
-  },
-  ENGINE_NOT_AVAILABLE: {
-    outcome: 'not-executed',
-    meaning: 'The engine is known, but this version of fenbu does not support it in this role.',
-    remedy: 'Use one of the schemes that the message lists.',
   },
   ENGINE_WRONG_ROLE: {
     outcome: 'not-executed',

@@ -32,8 +32,8 @@ interface SchemeRow {
   readonly example: string
 }
 
-/** The supported schemes. */
-const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
+/** The known schemes. SQLite has none of the roles, but other modules use it. */
+const SCHEMES: Readonly<Record<Scheme | 'sqlite', SchemeRow>> = {
   fenbu: { roles: ['coordination', 'registry', 'lock', 'limits', 'mq'], example: 'fenbu://localhost' },
   embedded: { roles: ['coordination', 'registry', 'lock', 'limits', 'mq'], example: 'embedded:./data' },
   zookeeper: { roles: ['coordination', 'registry', 'lock'], example: 'zookeeper://zk1:2181,zk2:2181/shop' },
@@ -51,13 +51,8 @@ const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
   rediss: { roles: ['registry', 'lock', 'limits'], example: 'rediss://cache:6380' },
   valkey: { roles: ['registry', 'lock', 'limits'], example: 'valkey://cache:6379' },
   valkeys: { roles: ['registry', 'lock', 'limits'], example: 'valkeys://cache:6380' },
+  sqlite: { roles: [], example: 'sqlite:shop.db' },
 }
-
-/**
- * Well-known engines that get `ENGINE_NOT_AVAILABLE` in a role that they do not support, which is clearer than the error of a typo.
- * Released programs expect that code for MySQL and Nacos too.
- */
-const NOT_YET: ReadonlySet<string> = new Set(['mariadb', 'mysql', 'nacos', 'rabbitmq', 'sqlite'])
 
 /** Returns the scheme of a URL, and checks that it supports the role. */
 export function schemeOf<Role extends EngineRole>(url: unknown, role: Role): SchemesByRole[Role] {
@@ -68,10 +63,9 @@ export function schemeOf<Role extends EngineRole>(url: unknown, role: Role): Sch
       'ENGINE_URL_INVALID',
       `${role} ${shownUrl(url)} is not a URL; write for example ${examples(role)}`,
     )
-  if (!Object.hasOwn(SCHEMES, scheme)) throw unavailable(scheme, url as string, role)
+  if (!Object.hasOwn(SCHEMES, scheme)) throw unknownScheme(scheme, url as string, role)
   if (canServeAs(scheme as Scheme, role)) return scheme as SchemesByRole[Role]
 
-  if (NOT_YET.has(scheme)) throw unavailable(scheme, url as string, role)
   throw engineError(
     'ENGINE_WRONG_ROLE',
     `${scheme}: cannot serve as ${role} (${shownUrl(url)}); write for example ${examples(role)}`,
@@ -83,12 +77,7 @@ export function canServeAs(scheme: Scheme, role: EngineRole): boolean {
   return SCHEMES[scheme].roles.includes(role)
 }
 
-function unavailable(scheme: string, url: string, role: EngineRole): Error {
-  if (NOT_YET.has(scheme))
-    return engineError(
-      'ENGINE_NOT_AVAILABLE',
-      `${role} ${shownUrl(url)}: this version of fenbu does not support ${scheme}: in this role; as ${role} it takes ${examples(role)}`,
-    )
+function unknownScheme(scheme: string, url: string, role: EngineRole): Error {
   return engineError(
     'ENGINE_SCHEME_UNKNOWN',
     `${role} ${shownUrl(url)}: there is no engine ${scheme}:;${schemeHint(url)} as ${role} it takes ${examples(role)}`,
@@ -98,6 +87,7 @@ function unavailable(scheme: string, url: string, role: EngineRole): Error {
 /** In `host:port` without a scheme, the host is parsed as the scheme. */
 function schemeHint(url: string): string {
   if (url.startsWith('dns:')) return ' for discovery by DNS write static:service=dns:name:port;'
+  if (url.startsWith('rabbitmq:')) return ' for RabbitMQ write amqp://;'
   if (url.startsWith('eureka://')) return ' Eureka works with openSpringRegistry of fenbu/spring-cloud;'
   return /^[\w.-]+:\d+$/.test(url) ? ` for a fenbu server there write fenbu://${url};` : ''
 }

@@ -1,6 +1,6 @@
 import { openCoordinationEngine } from '../../coordination/shared.ts'
 import { withoutCredentials } from '../../platform/base/index.ts'
-import { engineError, engineUrl, isMysql, schemeOf } from '../../platform/engines/index.ts'
+import { engineUrl, schemeOf } from '../../platform/engines/index.ts'
 import { decodeForeignInstance } from '../core/index.ts'
 import type { RegistryDriver } from '../driver.ts'
 import { registryError } from '../errors.ts'
@@ -32,10 +32,7 @@ export async function openForeignDriver(
   }
   if (scheme !== 'zookeeper' && scheme !== 'fenbu') {
     const text = `${withoutCredentials(url)} is not supported as a registry of ${layout.name}; use zookeeper://, nacos://${layout.consul ? ', consul://' : ''}${layout.eureka ? ', eureka://' : ''} or fenbu://`
-    // Released programs expect these codes.
-    throw isMysql(url)
-      ? engineError('ENGINE_NOT_AVAILABLE', text)
-      : registryError('REGISTRY_URL_INVALID', text)
+    throw registryError('REGISTRY_URL_INVALID', text)
   }
 
   const { completeCoordinationUrl } = await import('../../coordination/internal.ts')

@@ -104,8 +104,6 @@ export interface RpcClientOptions {
    * Receives the trace of every finished call. Without it no trace is built. Its first error becomes a process warning.
    */
   readonly onCallTrace?: (trace: CallTrace) => void
-  /** @deprecated Use `onCallTrace`, which takes precedence. */
-  readonly onJourney?: (trace: CallTrace) => void
 }
 
 /** The client options that also apply to a foreign protocol. */
@@ -172,7 +170,6 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
     'compression',
     'interceptors',
     'onCallTrace',
-    'onJourney',
   ])
   if (typeof options.registry?.watch !== 'function')
     throw invalidOption(
@@ -181,8 +178,7 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
       options.registry,
       "a registry, such as await openRegistry('fenbu://localhost') of fenbu/registry",
     )
-  for (const name of ['onCallTrace', 'onJourney'] as const)
-    if (options[name] !== undefined) checkFunction(where, name, options[name])
+  if (options.onCallTrace !== undefined) checkFunction(where, 'onCallTrace', options.onCallTrace)
   if (options.tls !== undefined) checkClientTls(options.tls)
   if (options.rules !== undefined && typeof options.rules?.subscribe !== 'function')
     throw invalidOption(where, 'rules', options.rules, 'a source of rules, such as rulesFromFile(...)')
@@ -225,7 +221,7 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
     credentials: options.credentials,
     compression: resolveCompressionOptions(where, options.compression),
     interceptors: interceptorsOption(where, options.interceptors),
-    onCallTrace: options.onCallTrace ?? options.onJourney,
+    onCallTrace: options.onCallTrace,
   }
 }
 

@@ -29,11 +29,7 @@ import {
   resolveLimitOptions,
   resolveRetryBudgetOptions,
 } from '../../governance/internal.ts'
-import {
-  checkKnownOptions,
-  invalidOption,
-  oneOfOption,
-} from '../../platform/base/index.ts'
+import { checkKnownOptions, invalidOption, oneOfOption } from '../../platform/base/index.ts'
 
 /** The fault-tolerance mode: `failover` retries a failed attempt, and `failfast` does not. `broadcast()` is a separate method. */
 export type ServiceMode = Exclude<(typeof CALL_MODES)[number], 'broadcast'>
@@ -42,7 +38,10 @@ const SERVICE_MODES: readonly ServiceMode[] = CALL_MODES.filter((mode) => mode !
 
 /** Cluster modes of Dubbo that fenbu does not have, each with its alternative. */
 const MODE_ALTERNATIVES: ReadonlyMap<unknown, string> = new Map([
-  ['failsafe', "to get an empty result instead of an error, set fallback: { type: 'value', value: undefined }"],
+  [
+    'failsafe',
+    "to get an empty result instead of an error, set fallback: { type: 'value', value: undefined }",
+  ],
   ['failback', 'to have a failed call retried in the background, publish it to a queue'],
   ['forking', 'to call a second instance in parallel, set hedge, such as hedge: { delayMs: 10 }'],
 ])

@@ -164,8 +164,7 @@ export {
   featuresWithout,
   type Hello,
   helloWithout,
-  PROTOCOL_VERSION_MAX,
-  PROTOCOL_VERSION_MIN,
+  PROTOCOL_VERSION,
 } from './wire/handshake.ts'
 export {
   CallView,

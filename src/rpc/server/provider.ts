@@ -13,8 +13,7 @@ import {
   featuresWithout,
   type Hello,
   isPreface,
-  PROTOCOL_VERSION_MAX,
-  PROTOCOL_VERSION_MIN,
+  PROTOCOL_VERSION,
   type ProvidedService,
   ServiceTable,
 } from '../core/index.ts'
@@ -23,7 +22,7 @@ import { codecIds } from '../transport/codecs.ts'
 import type { ResolvedCompressionOptions } from '../transport/compression-options.ts'
 import { type MemoryUsage, totalUsage } from '../transport/memory-usage.ts'
 import { rpcProtocol } from '../transport/protocol.ts'
-import { type DeprecatedRpcWorld, nodeRpcWorld, type RpcWorld, resolveRpcWorld } from '../world.ts'
+import { nodeRpcWorld, type RpcWorld } from '../world.ts'
 import { type Authenticate, defaultPrincipal, type PrincipalOf } from './auth/authentication.ts'
 import type { Authorize } from './auth/authorization.ts'
 import { builtInServices, checkNotBuiltIn } from './built-in/services.ts'
@@ -85,9 +84,8 @@ export class Provider {
   readonly #governance: ProviderGovernance
   readonly #serving: ServingState
 
-  /** `givenWorld` supplies the clock, timers and randomness, also for accepted connections. */
-  constructor(options: ProviderOptions, givenWorld: RpcWorld | DeprecatedRpcWorld = nodeRpcWorld) {
-    const world = resolveRpcWorld(givenWorld)
+  /** `world` supplies the clock, timers and randomness, also for accepted connections. */
+  constructor(options: ProviderOptions, world: RpcWorld = nodeRpcWorld) {
     this.#governance = new ProviderGovernance(world.clock, 'provider', options.governance ?? {})
     this.instanceId = options.instanceId ?? randomUUID()
     this.#report = options.onHandlerFailure ?? warnOfFailure
@@ -238,8 +236,8 @@ function helloOf(instanceId: string, { limits, authenticate, compression }: Prov
   if (authenticate === undefined) off.push('authentication')
   if (compression === undefined) off.push('compression')
   return {
-    versionMin: PROTOCOL_VERSION_MIN,
-    versionMax: PROTOCOL_VERSION_MAX,
+    versionMin: PROTOCOL_VERSION,
+    versionMax: PROTOCOL_VERSION,
     maxFrameBytes: limits.maxFrameBytes,
     maxInFlight: limits.maxInFlight,
     maxDefinitions: DEFINITIONS_MAX,

@@ -8,7 +8,9 @@ import { startServer } from '../../../src/testing/index.ts'
 describe('the URL of an engine', () => {
   it.each([
     ['redis://cache', 'ENGINE_WRONG_ROLE', 'redis: cannot serve as coordination'],
-    ['nacos://n1:8848', 'ENGINE_NOT_AVAILABLE', 'does not support nacos:'],
+    ['nacos://n1:8848', 'ENGINE_WRONG_ROLE', 'nacos: cannot serve as coordination'],
+    ['sqlite:shop.db', 'ENGINE_WRONG_ROLE', 'sqlite: cannot serve as coordination'],
+    ['rabbitmq://rabbit', 'ENGINE_SCHEME_UNKNOWN', 'for RabbitMQ write amqp://'],
     ['amqps://user:secret@rabbit/shop', 'ENGINE_WRONG_ROLE', 'amqps://rabbit/shop'],
     ['zookeper://zk1', 'ENGINE_SCHEME_UNKNOWN', 'zookeeper://zk1:2181'],
     ['constructor:x', 'ENGINE_SCHEME_UNKNOWN', 'no engine constructor:'],

@@ -40,7 +40,7 @@ it.each(['mysql', 'mariadb'])(
   async (scheme) => {
     expect(await fenbu('rules', 'get', '--url', `${scheme}://${await refusedAddress()}/shop`)).toMatchObject({
       exitCode: EXIT.USAGE,
-      stderr: expect.stringMatching(/cannot store rules; keep them in a file.*ENGINE_NOT_AVAILABLE/s),
+      stderr: expect.stringMatching(/cannot store rules; keep them in a file.*ENGINE_WRONG_ROLE/s),
     })
   },
 )

@@ -73,11 +73,6 @@ export class Breaker {
     }
   }
 
-  /** @deprecated Use `stats`. */
-  figures(nowMs: number): BreakerStats {
-    return this.stats(nowMs)
-  }
-
   /** True if `acquire` would succeed now. Has no side effect, so a balancer can call it for every candidate. */
   wouldPermit(nowMs: number, shortened = false): boolean {
     if (this.#state === 'closed' || nowMs >= this.#untilMs) return true

@@ -1,11 +1,5 @@
 import { openCoordinationEngine } from '../../../coordination/shared.ts'
-import {
-  engineError,
-  engineUrl,
-  isMysql,
-  schemeOf,
-  type TlsOptions,
-} from '../../../platform/engines/index.ts'
+import { engineError, engineUrl, schemeOf, type TlsOptions } from '../../../platform/engines/index.ts'
 import type { RulePaths } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
 import { treeBackend } from './tree.ts'
@@ -25,8 +19,7 @@ export async function openBackend(
     case 'mysql':
     case 'mariadb':
       throw engineError(
-        // Released programs expect these codes.
-        isMysql(url) ? 'ENGINE_NOT_AVAILABLE' : 'ENGINE_WRONG_ROLE',
+        'ENGINE_WRONG_ROLE',
         `${scheme}: cannot store rules; keep them in a file with rulesFromFile, or on fenbu, ZooKeeper, Redis, etcd, Consul or Nacos`,
       )
     case 'etcd': {

@@ -283,7 +283,11 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     this.#next(nowMs)
 
     // A call for one given instance is not hedged, nor is one with an upload or a function argument.
-    if (policy.choices.hedge !== undefined && this.request.only === undefined && !hasLiveArguments(this.request)) {
+    if (
+      policy.choices.hedge !== undefined &&
+      this.request.only === undefined &&
+      !hasLiveArguments(this.request)
+    ) {
       this.#hedgeAtMs = nowMs + this.#attempts.hedgeDelayMs
       if (!this.#settled) this.#arm()
     }

@@ -21,11 +21,10 @@ import {
   GOAWAY_REASON,
   type Hello,
   type LostCalls,
-  PROTOCOL_VERSION_MIN,
   permittedFrame,
   rpcError,
 } from '../../core/index.ts'
-import { agreedCodec, transcoded } from '../../transport/codecs.ts'
+import { codecNamed } from '../../transport/codecs.ts'
 import type { ResolvedCompressionOptions } from '../../transport/compression-options.ts'
 import { type MemoryUsage, NO_USAGE } from '../../transport/memory-usage.ts'
 import { Multiplexer, type MultiplexerOptions } from '../../transport/multiplexer.ts'
@@ -140,7 +139,7 @@ export class ClientConnection implements ChannelConnection, ConnectionHandler, H
   send(call: ChannelCall, method: DefinedMethod, timeoutMs: number): number {
     const multiplexer = this.#multiplexer!
     const bytesMax = this.#agreement!.peerMaxFrameBytes
-    const args = transcoded(call.args, multiplexer.codec)
+    const { args } = call
     const bytes = args.length + call.metadata.length + CALL_OVERHEAD_BYTES
     if (bytes > bytesMax)
       throw rpcError(
@@ -247,7 +246,7 @@ export class ClientConnection implements ChannelConnection, ConnectionHandler, H
     const { maxFrameBytes } = this.#hello
     const { messages, ...settings } = this.#messageOptions
     const messageOptions = { ...settings, maxFrameBytes, incoming: messages, outgoing: undefined }
-    const codec = agreedCodec(agreement)
+    const codec = codecNamed(agreement.codec)
     this.#callbacks = new ConnectionCallbacks(this.#connection, codec)
     this.#multiplexer = new Multiplexer(this.#connection, codec, agreement, messageOptions, () => {})
     this.#results = new IncomingResults(this, this.#multiplexer, this.#codec)
@@ -355,12 +354,7 @@ export class ClientConnection implements ChannelConnection, ConnectionHandler, H
     if (!this.#handshake.permits(any.name))
       throw rpcError('RPC_PROTOCOL_VIOLATION', `${any.name} before the handshake was complete`)
     const { agreement } = this.#handshake
-    const frame = permittedFrame(
-      any,
-      'server',
-      agreement?.version ?? PROTOCOL_VERSION_MIN,
-      agreement?.features ?? 0,
-    )
+    const frame = permittedFrame(any, 'server', agreement?.features ?? 0)
     if (frame === undefined)
       throw rpcError(
         'RPC_FRAME_UNSUPPORTED',

@@ -29,7 +29,7 @@ export function jsonCodec(): Codec {
 
 function encodeJson(writer: ByteWriter, value: unknown): void {
   const { text, hasBigint } = toJson(value)
-  // A frame cannot declare its integers as exact, and a peer of an earlier release would round them.
+  // A frame cannot declare its integers as exact, so the peer would round them.
   if (hasBigint) throw notInJson('it has no bigint')
   writer.utf8(text)
 }

@@ -10,7 +10,7 @@ export const EXTENSION = {
   map: 3,
   /** A Set: one array of its members. */
   set: 4,
-  /** A Node `Buffer`: its bytes, always as `ext 32`. Sent only to peers with the `buffers` feature. */
+  /** A Node `Buffer`: its bytes, always as `ext 32`. */
   buffer: 5,
 } as const
 

@@ -65,12 +65,13 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   RPC_VERSION_MISMATCH: {
     outcome: 'not-executed',
     meaning: 'The two sides have no protocol version in common.',
-    remedy: 'The message gives both ranges; upgrade the older side.',
+    remedy: 'The message gives the versions of both sides; upgrade the older side.',
   },
   RPC_CODEC_MISMATCH: {
     outcome: 'not-executed',
-    meaning: 'The two sides have no codec in common.',
-    remedy: 'Allow messagepack or json on both sides.',
+    meaning:
+      'The two sides have no codec in common, or the peer lacks the buffers feature that MessagePack requires.',
+    remedy: 'Allow messagepack or json on both sides, or upgrade the peer.',
   },
   RPC_FRAME_INVALID: {
     outcome: 'unknown',
@@ -223,7 +224,7 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   RPC_STREAMS_UNSUPPORTED: {
     outcome: 'executed',
     meaning: 'A call needs a stream, but the peer does not support streams.',
-    remedy: 'Upgrade the older side, or use a method with single values.',
+    remedy: 'Use a method with single values, or a peer that supports streams.',
   },
   RPC_NOT_A_STREAM: {
     outcome: 'executed',

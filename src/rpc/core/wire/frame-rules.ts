@@ -9,26 +9,25 @@ type LiveName<Sender extends Side> = {
   [Name in FrameName]: (typeof FRAMES)[Name] extends { from: Sender | 'both'; state: 'live' } ? Name : never
 }[FrameName]
 
-/** A frame that this side may send in some protocol version. */
+/** A frame that this side may send. */
 export type FrameFrom<Sender extends Side> = Extract<AnyFrame, { name: LiveName<Sender> }>
 
 /**
  * Checks a received frame against the frame table. Returns undefined if the frame or one of its flags needs a feature
- * or version that was not negotiated. Throws `RPC_PROTOCOL_VIOLATION` if `sender` may not send it.
+ * that was not negotiated. Throws `RPC_PROTOCOL_VIOLATION` if `sender` may not send it.
  */
 export function permittedFrame<Sender extends Side>(
   frame: AnyFrame,
   sender: Sender,
-  version: number,
   features: number,
 ): FrameFrom<Sender> | undefined {
-  const { from, state, since, feature }: FrameSpec = FRAMES[frame.name]
+  const { from, state, feature }: FrameSpec = FRAMES[frame.name]
   if (from !== 'both' && from !== sender)
     throw rpcError('RPC_PROTOCOL_VIOLATION', `a ${sender} may not send ${frame.name}`)
   const agreed =
     (feature === undefined || (features & FEATURE_BITS[feature]) !== 0) &&
     (frame.flags === 0 || (frame.flags & ~agreedFlags(frame.name, features)) === 0)
-  return agreed && state === 'live' && since <= version ? (frame as FrameFrom<Sender>) : undefined
+  return agreed && state === 'live' ? (frame as FrameFrom<Sender>) : undefined
 }
 
 /** The flags of a frame that may be set on a connection with these features. */

@@ -1,11 +1,10 @@
 import { rpcError } from '../errors/errors.ts'
 import type { FeatureName, FrameFields } from './frames.ts'
 
-/** The supported protocol versions. */
-export const PROTOCOL_VERSION_MIN = 1
-export const PROTOCOL_VERSION_MAX = 1
+/** The only protocol version. HELLO carries it as both ends of its range. */
+export const PROTOCOL_VERSION = 1
 
-/** Bits of `features`; a frame of a feature is sent only if both sides announced it. */
+/** Bits of `features`; a frame of a feature is sent only if both sides announced it. MessagePack requires `buffers`. */
 export const FEATURE_BITS: Readonly<Record<FeatureName, number>> = {
   streams: 0x01,
   authentication: 0x02,
@@ -37,7 +36,6 @@ export function helloWithout(hello: Hello, feature: FeatureName): Hello {
 
 /** The negotiated parameters. Each side computes them from the two HELLO frames. */
 export interface Agreement {
-  readonly version: number
   readonly codec: CodecName
   readonly features: number
   /** Largest frame that the peer accepts, including the length field. */
@@ -56,15 +54,15 @@ function checkServer({ maxInFlight, maxDefinitions, maxFrameBytes }: Hello): voi
     )
 }
 
-/** Negotiates the highest common version, and the first of the client's codecs that the server supports. */
+/** Checks the peer's version, and chooses the first of the client's codecs that the server supports. */
 export function agree(own: Hello, peer: Hello, side: 'client' | 'server'): Agreement {
-  const version = Math.min(own.versionMax, peer.versionMax)
-  if (version < own.versionMin || version < peer.versionMin || peer.versionMin > peer.versionMax)
+  if (peer.versionMin > PROTOCOL_VERSION || peer.versionMax < PROTOCOL_VERSION)
     throw rpcError(
       'RPC_VERSION_MISMATCH',
-      `this side speaks versions ${own.versionMin} to ${own.versionMax}, the peer ${peer.versionMin} to ${peer.versionMax}`,
+      `this side speaks version ${PROTOCOL_VERSION}, the peer ${peer.versionMin} to ${peer.versionMax}`,
     )
   if (side === 'client') checkServer(peer)
+
   const [client, server] = side === 'client' ? [own, peer] : [peer, own]
   const codecId = client.codecs.find((id) => server.codecs.includes(id))
   const codec = (Object.keys(CODEC_IDS) as CodecName[]).find((name) => CODEC_IDS[name] === codecId)
@@ -73,8 +71,15 @@ export function agree(own: Hello, peer: Hello, side: 'client' | 'server'): Agree
       'RPC_CODEC_MISMATCH',
       `the client offers codecs [${client.codecs.join(', ')}], the server has [${server.codecs.join(', ')}]`,
     )
+
+  // Otherwise a call with a `Buffer` in its result would run, and the peer could not read that result.
+  if (codec === 'messagepack' && (peer.features & FEATURE_BITS.buffers) === 0)
+    throw rpcError(
+      'RPC_CODEC_MISMATCH',
+      `the ${side === 'client' ? 'server' : 'client'} does not announce the buffers feature, which MessagePack requires; upgrade it, or use the JSON codec`,
+    )
+
   return {
-    version,
     codec,
     features: usableFeatures(own.features & peer.features),
     peerMaxFrameBytes: peer.maxFrameBytes,

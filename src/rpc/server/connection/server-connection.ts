@@ -17,11 +17,10 @@ import {
   type Hello,
   isPreface,
   PREFACE,
-  PROTOCOL_VERSION_MIN,
   permittedFrame,
   rpcError,
 } from '../../core/index.ts'
-import { agreedCodec } from '../../transport/codecs.ts'
+import { codecNamed } from '../../transport/codecs.ts'
 import { type MemoryUsage, NO_USAGE } from '../../transport/memory-usage.ts'
 import { Multiplexer } from '../../transport/multiplexer.ts'
 import { Authenticator, certifiedPrincipal } from '../auth/authentication.ts'
@@ -34,7 +33,6 @@ const HEARTBEAT_MS = 1_000
 
 /** The state of an established connection. */
 interface Session {
-  readonly version: number
   readonly multiplexer: Multiplexer
   readonly calls: ConnectionCalls
 }
@@ -131,12 +129,7 @@ export class ServerConnection implements ConnectionHandler {
     }
     if (session === undefined && any.name !== 'HELLO')
       throw rpcError('RPC_PROTOCOL_VIOLATION', `${any.name} before HELLO`)
-    const frame = permittedFrame(
-      any,
-      'client',
-      session?.version ?? PROTOCOL_VERSION_MIN,
-      session?.multiplexer.features ?? 0,
-    )
+    const frame = permittedFrame(any, 'client', session?.multiplexer.features ?? 0)
     if (frame?.name === 'HELLO') this.#hello(frame.fields)
     else if (frame === undefined) unsupported(any, session!.calls)
     else this.#agreed(frame, session!.calls)
@@ -201,8 +194,8 @@ export class ServerConnection implements ConnectionHandler {
   }
 
   /** An unauthenticated client may send only AUTH. */
-  #unadmitted(any: AnyFrame, { version, features }: Agreement, authenticator: Authenticator): void {
-    const frame = permittedFrame(any, 'client', version, features)
+  #unadmitted(any: AnyFrame, { features }: Agreement, authenticator: Authenticator): void {
+    const frame = permittedFrame(any, 'client', features)
     if (frame?.name !== 'AUTH')
       throw rpcError('RPC_PROTOCOL_VIOLATION', `${any.name} before the client was admitted`)
     authenticator.answer(frame)
@@ -226,9 +219,15 @@ export class ServerConnection implements ConnectionHandler {
       heartbeatMs: HEARTBEAT_MS,
       unrefTimers: world.unrefTimers,
     }
-    const multiplexer = new Multiplexer(this.#connection, agreedCodec(agreement), agreement, options, done)
+    const multiplexer = new Multiplexer(
+      this.#connection,
+      codecNamed(agreement.codec),
+      agreement,
+      options,
+      done,
+    )
     this.#calls = new ConnectionCalls(this.#connection, principal, multiplexer, this.#state, done)
-    this.#session = { version: agreement.version, multiplexer, calls: this.#calls }
+    this.#session = { multiplexer, calls: this.#calls }
     this.#connection.established()
     this.#keepalive = new Keepalive(world, this.#connection, keepalive, () =>
       this.#retire('it has reached maxConnectionAgeMs'),

@@ -55,9 +55,7 @@ const BACKOFF_MS_MAX = 60_000
  * with `STORAGE_…` or `FILE_…`, such as `FILE_LOCKED`. Close it after the server that uses it. The last argument is for
  * simulations.
  *
- * This store is frozen: it keeps working and wrong results are corrected, but it gets no new cases or
- * options. Prefer to store the key with the data, in a transaction of `fenbu/transaction`, which also
- * deduplicates across instances.
+ * To deduplicate across instances, store the key with the data, in a transaction of `fenbu/transaction`.
  */
 export async function openDedupeLog(
   folder: string,
@@ -100,10 +98,6 @@ async function storeId(stream: LogStream): Promise<string> {
   return id
 }
 
-/**
- * The store of `openDedupeLog` is frozen: it keeps working and wrong results are corrected, but it gets no
- * new cases or options.
- */
 class LogDedupeStore implements DedupeLog {
   readonly id: string
   readonly ttlMs: number

@@ -8,9 +8,8 @@
 //   2     [RPC_KEY_UNANSWERED, …, final]             a final value, where the handler's answer cannot be stored
 //   3     [code, outcome, message, details, status]  an error that declares an HTTP status, wherever form 1 has an error
 //
-// Form 1 is the handler's answer, and `final` holds the caller's as the bytes of form 1. Release 0.2.0 knows only form 1. It
-// reads `length` and the first four indexes, so form 2 gives it the answer that its interceptors expect.
-// Release 0.3.0 ignores a fifth element that is not bytes, so all releases read form 3 as form 1.
+// Form 1 is the handler's answer, and `final` holds the caller's as the bytes of form 1. Form 2 has the `length` and the first four
+// indexes of form 1, so both are read alike. The fifth element is bytes in form 2, and a number in form 3.
 
 import { createHash } from 'node:crypto'
 import { ByteWriter } from '../../../platform/bytes/index.ts'

@@ -66,9 +66,6 @@ export const rows = {
       { throwFails: false },
     ),
   })),
-  onJourney: listener(['rpc RpcClientOptions.onJourney'], 'onCallTrace', (onJourney) =>
-    calling({ client: { onJourney } }),
-  ),
   server: plain(
     ['rpc RpcClientOptions.server'],
     'server',
