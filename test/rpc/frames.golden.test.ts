@@ -108,7 +108,7 @@ describe('docs/internals/rpc.md', () => {
         .map(([key, one]) => `${key}${between}${typeof one === 'number' ? hexByte(one) : one}`)
         .join(', ') || '–'
     const row = rows.find((cells) => cells[1] === name)!
-    expect(row.slice(0, 8)).toEqual([
+    expect(row.slice(0, 7)).toEqual([
       hexByte(spec.type),
       name,
       spec.from,
@@ -120,7 +120,7 @@ describe('docs/internals/rpc.md', () => {
   })
 
   it.each(Object.keys(FRAMES) as FrameName[])('shows the bytes of one %s frame', (name) => {
-    const shown = rows.find((cells) => cells[1] === name)![8]!
+    const shown = rows.find((cells) => cells[1] === name)![7]!
     const { callId, flags, fields } = GOLDEN[name]
     const writer = new ByteWriter()
     encodeFrame(writer, name, callId, flags, fields)

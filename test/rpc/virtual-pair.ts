@@ -10,11 +10,11 @@ import { createRpcClientIn } from '../../src/rpc/client/index.ts'
 import {
   type CallTrace,
   KEEPALIVE_DEFAULTS,
-  Provider,
   type RpcClient,
   type RpcClientOptions,
   SERVER_LIMITS,
 } from '../../src/rpc/index.ts'
+import { Provider } from '../../src/rpc/server/index.ts'
 import { MemoryRegistry } from './memory-registry.ts'
 import { settle, virtualWorld } from './simulation/virtual-world.ts'
 

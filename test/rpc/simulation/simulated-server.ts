@@ -1,6 +1,6 @@
 import type { ByteStream } from '../../../src/platform/base/index.ts'
 import { Connection } from '../../../src/platform/host/index.ts'
-import { Provider } from '../../../src/rpc/index.ts'
+import { Provider } from '../../../src/rpc/server/index.ts'
 import { SERVER_LIMITS } from '../../../src/rpc/server/limits.ts'
 import type { RpcWorld } from '../../../src/rpc/world.ts'
 import type { RunPlan } from './plan.ts'
