@@ -126,7 +126,7 @@ it('each module works with createTables on and only its listed privileges, and a
     stderr: '',
   })
 
-  const { view } = await startConsole(['--url', operator, ...targets])
+  const { view } = await startConsole(['--log', operator, ...targets])
   expect(await view('locks')).toMatchObject({ items: [{ name: 'job' }] })
   expect(await view('services')).toMatchObject({ items: [{ name: 'order' }] })
   expect(await view('transactions')).toMatchObject({ items: [] })
