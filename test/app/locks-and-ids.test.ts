@@ -78,6 +78,6 @@ it.each([
   await expect(connect(to)).rejects.toMatchObject({ code })
 })
 
-it('refuses to read rules from MySQL, with the code of earlier releases', async () => {
+it('refuses to read rules from MySQL', async () => {
   await expect(rulesFromUrl(MYSQL)).rejects.toMatchObject({ code: 'ENGINE_WRONG_ROLE' })
 })

@@ -81,14 +81,6 @@ it('reports a refused login as a refusal, not as an outage', async () => {
   })
 })
 
-it('is required by fenbu schema status only if it is named', async () => {
-  const { url } = await sharedPostgres()
-  await fenbu('schema', 'migrate', url)
-  await firstValue(url, 'drop table fenbu_registry')
-  expect((await fenbu('schema', 'status', url)).exitCode).toBe(EXIT.OK)
-  expect((await fenbu('schema', 'status', url, '--for', 'registry')).exitCode).toBe(EXIT.FAILED)
-})
-
 it('reads version 1 of the table, and deletes its expired rows in batches', async () => {
   const { url } = await sharedPostgres()
   await firstValue(url, readFileSync('test/registry/fixtures/postgres-1.sql', 'utf8'))

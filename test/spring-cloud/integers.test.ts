@@ -173,6 +173,6 @@ it("prints the integers of another broker's list", async () => {
   const list = `[{"name":"ids","vhost":"/","arguments":{"id":${ID}}}]`
   const broker = await listening(createServer((_, response) => response.end(list)))
   onTestFinished(broker.close)
-  const { stdout } = await fenbu('mq', 'queues', '--json', '--management', `http://127.0.0.1:${broker.port}`)
+  const { stdout } = await fenbu('mq', 'queues', '--json', '--url', `http://127.0.0.1:${broker.port}`)
   expect(stdout.replace(/\s/g, '')).toBe(list)
 })

@@ -39,7 +39,7 @@ async function deploy() {
     urls,
     databases,
     start,
-    tx: (...words: string[]) => fenbu('tx', ...words, '--log', log, ...flags),
+    tx: (...words: string[]) => fenbu('tx', ...words, '--url', log, ...flags),
     sales: async () => (await databases.stock.query('select id from sale'))[0],
     /** Adds a coordinator whose lease has expired, and the decision to commit its transaction `gid`. */
     async record(coordinator: string, gid?: string) {
@@ -154,7 +154,7 @@ describe('two deployments on one PostgreSQL server', () => {
     )
     await stock.query(`begin; insert into sale values (1); prepare transaction 'fenbu:${own}:stock'`)
     const resolve = (...words: string[]) =>
-      fenbu('tx', 'resolve', '--roll-back-unknown', ...words, '--log', log, '--database', `stock=${url}`)
+      fenbu('tx', 'resolve', '--roll-back-unknown', ...words, '--url', log, '--database', `stock=${url}`)
     expect(await resolve()).toMatchObject({ exitCode: EXIT.FAILED, stderr: expect.stringContaining(foreign) })
     expect(await listInDoubt({ log, databases: { stock } })).toMatchObject([{ gid: foreign }])
     expect(await resolve(foreign)).toMatchObject({ exitCode: EXIT.OK })

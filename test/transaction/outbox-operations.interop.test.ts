@@ -36,7 +36,7 @@ function topicsOf(refused = new Set()) {
 
 const driver = (url) => closing(Promise.resolve(openClient('driver', url)))
 const listed = async (url, ...args) =>
-  JSON.parse((await fenbu('outbox', 'list', '--database', url, '--json', ...args)).stdout)
+  JSON.parse((await fenbu('outbox', 'list', '--url', url, '--json', ...args)).stdout)
 
 describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
   it('fenbu outbox lists, retries and drops failing events', async () => {
@@ -53,7 +53,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     })
     await outbox.flush()
     await outbox.close()
-    const outboxCommand = (name, ...args) => fenbu('outbox', name, '--database', `shop=${url}`, ...args)
+    const outboxCommand = (name, ...args) => fenbu('outbox', name, '--url', `shop=${url}`, ...args)
     const [a, b, c] = (await listed(url)).sort((x, y) => x.messageId.localeCompare(y.messageId))
     expect([a, b, c]).toMatchObject([
       { topic: 'plain', lastError: expect.stringContaining(`refused 'a' 键`), isBehind: false },
@@ -104,7 +104,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     )
     const ids = numbers.map((n) => `${99 - n}/1`)
     expect((await listed(url)).map(({ messageId }) => messageId)).toEqual(ids)
-    const { stdout } = await fenbu('outbox', 'drop', '--database', url, '--topic', 'steps', '--yes')
+    const { stdout } = await fenbu('outbox', 'drop', '--url', url, '--topic', 'steps', '--yes')
     expect(
       stdout
         .trim()
@@ -131,7 +131,7 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
     await transaction((tx) => Promise.all(['a', 'b'].map((event) => outbox.publish(tx, topics[0], event))))
     await expect
       .poll(async () => {
-        await fenbu('outbox', 'retry', '--database', url)
+        await fenbu('outbox', 'retry', '--url', url)
         await outbox.flush()
         return (await listed(url))[0].dueInMs
       }, WAIT)
@@ -140,8 +140,8 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
       .poll(() => samplesOf(outbox.metrics, 'fenbu_outbox_oldest_event_age_seconds').plain, WAIT)
       .toBeGreaterThan(0)
     expect([sent, outbox.problems]).toEqual([['b'], [expect.stringContaining('refused')]])
-    expect((await fenbu('outbox', 'list', '--database', url)).stderr).toContain('fenbu schema migrate')
-    expect((await fenbu('outbox', 'drop', '--database', url, '--topic', 'plain', '--yes')).stderr).toContain(
+    expect((await fenbu('outbox', 'list', '--url', url)).stderr).toContain('fenbu schema migrate')
+    expect((await fenbu('outbox', 'drop', '--url', url, '--topic', 'plain', '--yes')).stderr).toContain(
       '1 dropped',
     )
   })
@@ -202,7 +202,7 @@ it('fenbu outbox works on a file of the transaction manager, with more events th
   const url = `sqlite:${folder}/left.db`
   expect(await listed(url)).toHaveLength(1_001)
   expect(await listed(url, '--page', '11')).toHaveLength(1)
-  const { stdout } = await fenbu('outbox', 'drop', '--database', url, '--topic', 'old', '--yes')
+  const { stdout } = await fenbu('outbox', 'drop', '--url', url, '--topic', 'old', '--yes')
   expect([stdout.trim().split('\n').length, await listed(url)]).toEqual([1_001, []])
 })
 
@@ -216,7 +216,7 @@ it.each([
     `insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'old', hex(zeroblob(200000)))`,
   )
   await query('pragma wal_checkpoint(truncate)')
-  const command = [process.execPath, 'dist/cli/main.js', 'outbox', 'drop', '--database', url, 'a/1', '--yes']
+  const command = [process.execPath, 'dist/cli/main.js', 'outbox', 'drop', '--url', url, 'a/1', '--yes']
   const child = spawn('sh', ['-c', script, `${url.slice('sqlite:'.length)}.jsonl`, ...command])
   child.stdout.destroy()
   const [stderr, [exitCode]] = await Promise.all([text(child.stderr), once(child, 'exit')])
@@ -230,7 +230,7 @@ it('fenbu outbox reads the schema that is named', async () => {
   await fenbu('schema', 'migrate', url, '--for', 'outbox', '--schema', 'My-1')
   await query(`insert into "My-1".fenbu_outbox values ('a/1', 'plain', '1')`)
   expect(await listed(url, '--schema', 'My-1')).toMatchObject([{ messageId: 'a/1' }])
-  expect((await fenbu('outbox', 'list', '--database', url)).stderr).toMatch(/--schema.*ENGINE_TABLE_MISSING/s)
+  expect((await fenbu('outbox', 'list', '--url', url)).stderr).toMatch(/--schema.*ENGINE_TABLE_MISSING/s)
 })
 
 it.each([
@@ -238,7 +238,7 @@ it.each([
   [['sqlite:missing.db'], /does not exist/],
   [['postgres://127.0.0.1:1/shop', '--schema', 'a"b'], /--schema is/],
 ])('fenbu outbox refuses %j', async (args, message) => {
-  const { exitCode, stderr } = await fenbu('outbox', 'list', '--database', ...args)
+  const { exitCode, stderr } = await fenbu('outbox', 'list', '--url', ...args)
   expect([exitCode, stderr]).toEqual([EXIT.USAGE, expect.stringMatching(message)])
   expect(stderr).not.toContain('s3cret')
 })

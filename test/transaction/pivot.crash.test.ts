@@ -28,7 +28,7 @@ describe('a pivot in SQLite', () => {
     async (when, saga, done) => {
       const shop = await afterKill(when)
       await presumeAbort(shop)
-      const { stdout } = await fenbu('tx', 'resolve', '--log', shop.log, '--database', `orders=${shop.url}`)
+      const { stdout } = await fenbu('tx', 'resolve', '--url', shop.log, '--database', `orders=${shop.url}`)
       expect([stdout, await shop.sagas()]).toMatchObject([expect.stringContaining('finished'), [saga]])
       await shop.start({ databases: { stock: (await openFile())[1] } })
       await expect.poll(() => shop.done).toEqual(done)
@@ -60,7 +60,7 @@ describe('a pivot in SQLite', () => {
     const [found] = await listInDoubt(targets)
     expect(found).toMatchObject({ state: 'unknown', pivot: 'orders', steps: ['reserve', 'charge'], problem })
     expect([await rollBackUnknown(targets), shop.done]).toEqual([0, ['reserve', 'charge']])
-    const tx = (...words: string[]) => fenbu('tx', ...words, '--log', shop.log, '--database', `orders=${url}`)
+    const tx = (...words: string[]) => fenbu('tx', ...words, '--url', shop.log, '--database', `orders=${url}`)
     expect((await tx('show', found!.gid)).stdout).toMatch(
       /its commit in orders decides it.*--steps-resolved/s,
     )

@@ -38,7 +38,7 @@ describe('a log on three servers, whose leader is killed with -9 together with t
     const { log, folder, balances } = await crash('after')
     const files = ['left', 'right'].flatMap((name) => ['--database', `${name}=sqlite:${folder}/${name}.db`])
     const tx = async (...words: string[]): Promise<string> =>
-      (await fenbu('tx', ...words, '--log', log, ...files)).stdout
+      (await fenbu('tx', ...words, '--url', log, ...files)).stdout
     const [{ gid }] = JSON.parse(await tx('list', '--json'))
     expect(await tx('show', gid)).toContain('committed, but')
     expect(await tx('resolve')).toBe('1 finished\n')

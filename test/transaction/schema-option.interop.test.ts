@@ -23,7 +23,7 @@ async function openShop() {
     rows,
     warnings,
     start: (schema, more = {}) => closing(connect({ log, databases: { shop }, schema, ...more })),
-    tx: (...words) => fenbu('tx', ...words, '--log', log, '--database', `shop=${log}`),
+    tx: (...words) => fenbu('tx', ...words, '--url', log, '--database', `shop=${log}`),
     schemas: async () =>
       (await rows(`select distinct schemaname from pg_tables where tablename like 'fenbu%' order by 1`)).map(
         ({ schemaname }) => schemaname,

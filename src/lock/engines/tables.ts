@@ -5,5 +5,5 @@ import { POSTGRES_LOCK_TABLES } from './postgres/lock-tables.ts'
 
 export const LOCK_TABLES: ModuleTables = {
   postgres: POSTGRES_LOCK_TABLES,
-  mysql: [...MYSQL_LOCK_TABLES, RECORD_TABLE].map((table) => ({ ...table, isOptional: true })),
+  mysql: [...MYSQL_LOCK_TABLES, RECORD_TABLE],
 }

@@ -34,7 +34,7 @@ const INPUT_LENGTH_MAX = 512 * 1024
 
 /** The table as `fenbu schema` prints and creates it. */
 export const WORKFLOW_TABLES: ModuleTables = inEachDialect((dialect) => [
-  { ...indexed(dialect, TABLE, columnsOf(dialect), INDEXED_COLUMNS), isOptional: true },
+  indexed(dialect, TABLE, columnsOf(dialect), INDEXED_COLUMNS),
 ])
 
 /** The unique constraint is the index in which workers find due runs. The id only makes it unique. */

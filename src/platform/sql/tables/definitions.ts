@@ -10,8 +10,6 @@ export interface TableDefinition {
   readonly create: readonly string[]
   /** PostgreSQL: the module finds the table in any schema, so a second one must not be created. */
   readonly isOnePerDatabase?: true
-  /** Most applications do not need the table, so `fenbu schema status` requires it only if `--for` names its module. */
-  readonly isOptional?: true
   /** Columns that an earlier version of the table lacks, each with the statements that add it. */
   readonly upgrades?: readonly { readonly column: string; readonly statements: readonly string[] }[]
 }

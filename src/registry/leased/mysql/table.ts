@@ -6,7 +6,6 @@ import type { TableDefinition } from '../../../platform/sql/index.ts'
  */
 export const TABLE: TableDefinition = {
   name: 'fenbu_registry',
-  isOptional: true,
   create: [
     `create table if not exists fenbu_registry (
   service_key varbinary(64) not null, id_key varbinary(64) not null,

@@ -18,7 +18,6 @@ import { registryError } from '../../errors.ts'
 export const TABLE: TableDefinition = {
   name: 'fenbu_registry',
   isOnePerDatabase: true,
-  isOptional: true,
   create: [
     `create table if not exists fenbu_registry (
   root text not null,

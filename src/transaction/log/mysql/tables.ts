@@ -25,5 +25,5 @@ export const LOG_TABLES: readonly TableDefinition[] = [
 
 function table(name: string, columns: string): TableDefinition {
   const create = `create table if not exists ${name} (\n  ${columns}\n) engine = InnoDB row_format = dynamic`
-  return { name, isOptional: true, create: [create] }
+  return { name, create: [create] }
 }
