@@ -1,11 +1,6 @@
 import type { ZooKeeperEngine } from '../coordination/shared.ts'
-import {
-  type LimitStore,
-  openLimitStore,
-  type RuleSource,
-  rulesFromTree,
-  rulesFromUrl,
-} from '../governance/index.ts'
+import { type LimitStore, openLimitStore, type RuleSource, rulesFromUrl } from '../governance/index.ts'
+import { rulesFromTree } from '../governance/internal.ts'
 import { checkClientTls } from '../platform/engines/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import { openRegistries } from '../registry/internal.ts'

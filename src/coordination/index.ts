@@ -7,7 +7,6 @@ export {
   type Change,
   Changes,
   type ClientState,
-  COORDINATION_CLIENT_DEFAULTS,
   type CoordinationClient,
   type CoordinationClientOptions,
   type CreateMode,

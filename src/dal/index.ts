@@ -1,5 +1,5 @@
 export { isFenbuError } from '../platform/base/index.ts'
-export { DAL_ERRORS, type DalErrorCode, type IntervalUnit, type ShardFunction } from './core/index.ts'
+export type { DalErrorCode, IntervalUnit, ShardFunction } from './core/index.ts'
 export { type DalDialect, dialect, preview, sharded } from './dialect.ts'
 export type { ColumnType } from './engines/values.ts'
 export type { DialectOptions, ReplicatedSource, SourceOption } from './options.ts'

@@ -1,7 +1,7 @@
 export { isFenbuError } from '../platform/base/index.ts'
 export { createDubboClient, type DubboClientOptions } from './consumer/dubbo-client.ts'
 export { type DubboRegistryOptions, openDubboRegistry } from './discovery/dubbo-registry.ts'
-export { DUBBO_ERRORS, type DubboErrorCode, JavaException, type JavaExceptionDetails } from './errors.ts'
+export { type DubboErrorCode, JavaException, type JavaExceptionDetails } from './errors.ts'
 export { createDubboServer, type DubboServerOptions } from './provider/dubbo-server.ts'
 export { javaClassOf, javaObject } from './types/java-object.ts'
 export type { JavaTypeOptions } from './types/java-types.ts'

@@ -2,8 +2,11 @@ export {
   AdaptiveConcurrency,
   AVOID_MS_MAX,
   AVOID_MS_MIN,
+  attemptTimeoutMs,
   BALANCER_DEFAULT,
+  BALANCER_NAMES,
   type Balancer,
+  BREAKER_DEFAULTS,
   Breaker,
   type BreakerTicket,
   Broadcast,
@@ -11,12 +14,14 @@ export {
   breakerOutcome,
   bulkheadAdvice,
   CALL_MODE_DEFAULT,
+  CALL_MODES,
   CALL_TIMEOUT_MS_DEFAULT,
   type CallerCause,
   type CallOutcome,
   callerCauseOf,
   causedByCaller,
   checkRoutingRules,
+  diffRules,
   EJECT_AFTER_FAILURES,
   EJECT_MS,
   EJECT_SHARE_MAX,
@@ -33,6 +38,7 @@ export {
   isShared,
   isShortened,
   KeyedLimiter,
+  LAST_GOOD_DEFAULTS,
   LAST_GOOD_ENTRIES_MAX,
   LATENCY_FORGET_MS,
   LastGoodAnswers,
@@ -50,10 +56,12 @@ export {
   type NextStep,
   OWN_PAUSE_MS,
   PauseMeter,
+  PRIORITIES,
   pushBackMs,
   Race,
   RETRIES_DEFAULT,
   RETRIES_MAX,
+  RETRY_BUDGET_DEFAULTS,
   type ResolvedAdaptiveOptions,
   type ResolvedBreakerOptions,
   type ResolvedBulkheadOptions,
@@ -65,6 +73,8 @@ export {
   type RetryPolicy,
   type RetrySituation,
   type RoutedCall,
+  RULE_FORMAT,
+  RuleBook,
   resolveAdaptiveOptions,
   resolveBreakerOptions,
   resolveBulkheadOptions,
@@ -80,5 +90,9 @@ export {
 } from './core/index.ts'
 export { LoopDelay } from './guard/loop-delay.ts'
 export { parseRuleFile } from './rules/rule-file.ts'
+export type { RuleRecord } from './rules/rule-record.ts'
+export { type RuleStore, ruleStore } from './rules/rule-store.ts'
+export { rulesFromTree } from './rules/tree-rules.ts'
+export { openRuleStore } from './rules/url-rules.ts'
 export { limitStoreOption } from './shared-limits/limit-store.ts'
 export { SharedLimiter } from './shared-limits/shared-limiter.ts'

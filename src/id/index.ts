@@ -3,7 +3,6 @@ import { randomWords } from './random-words.ts'
 
 export { isFenbuError } from '../platform/base/index.ts'
 export {
-  ID_ERRORS,
   type IdErrorCode,
   type IdForm,
   type IdForms,

@@ -18,7 +18,6 @@ export {
   type CallTraceSkip,
   type CallTraceStream,
   type ChannelStatus,
-  CLIENT_DEFAULTS,
   type Client,
   type ClientCredentials,
   type ClientInterceptor,
@@ -66,7 +65,6 @@ export {
   type MethodName,
   type OutputOf,
   RemoteError,
-  RPC_ERRORS,
   type RpcErrorCode,
   type SchemaDescription,
   type SchemaIssue,
@@ -88,8 +86,6 @@ export {
   type ConnectionLimits,
   type Credential,
   createRpcServer,
-  DEDUPE_LOG_DEFAULTS,
-  DEDUPLICATE_DEFAULTS,
   type DedupeLog,
   type DedupeLogOptions,
   type DedupeStatus,
@@ -103,7 +99,6 @@ export {
   type HealthService,
   type IncomingCall,
   type IncomingCallChanges,
-  KEEPALIVE_DEFAULTS,
   type KeepaliveOptions,
   openDedupeLog,
   type PrincipalOf,
@@ -114,9 +109,6 @@ export {
   type ReflectionService,
   type RpcServer,
   type RpcServerOptions,
-  SERVER_ADAPTIVE_DEFAULTS,
-  SERVER_LIMITS,
-  SERVER_SHEDDING_DEFAULTS,
   type ServerGovernanceOptions,
   type ServerLimits,
   type ServiceGovernanceOptions,
@@ -125,4 +117,4 @@ export {
   sharedSecrets,
   type UnknownPeer,
 } from './server/index.ts'
-export { COMPRESSION_DEFAULTS, type CompressionOptions } from './transport/compression-options.ts'
+export type { CompressionOptions } from './transport/compression-options.ts'

@@ -3,7 +3,7 @@ import { log } from '../platform/telemetry/index.ts'
 import type { DataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
 import type { ResolvedServerOptions } from './options.ts'
-import { WriteAheadLog } from './storage/index.ts'
+import { WriteAheadLog } from './storage/internal.ts'
 
 /** Folder of the log, below the data folder. */
 export const LOG_FOLDER = 'log'

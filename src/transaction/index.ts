@@ -1,20 +1,8 @@
 export { isFenbuError } from '../platform/base/index.ts'
 export type { TransactionOf } from '../platform/orm/internal.ts'
-export { declarePoolSize, type TransactionErrorCode, TX_ERRORS } from '../platform/sql/internal.ts'
+export { declarePoolSize, type TransactionErrorCode } from '../platform/sql/internal.ts'
 export { connect } from './connect.ts'
-export {
-  commitUnknown,
-  databasesLeftOut,
-  endRemoteBranch,
-  forgetDatabase,
-  forgetSteps,
-  heldBy,
-  type InDoubt,
-  listInDoubt,
-  markRepaired,
-  rollBackUnknown,
-  type StepInput,
-} from './coordinator/in-doubt.ts'
+export { type InDoubt, listInDoubt, type StepInput } from './coordinator/in-doubt.ts'
 export { TxAborted, TxOutcomeUnknown } from './errors.ts'
 export { type Inbox, type InboxDelivery, type InboxOptions, openInbox } from './local/inbox.ts'
 export { type Outbox, type OutboxEvent, type OutboxOptions, openOutbox } from './local/outbox.ts'
@@ -38,7 +26,6 @@ export type {
   PostgresPool,
   SessionOf,
 } from './resource/handle.ts'
-export type { HeldLocks } from './resource/resource-manager.ts'
 export { openSqlite, type SqliteClient, type SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
 export type { Transaction } from './run/transaction.ts'
 export { currentStep } from './saga/running-step.ts'

@@ -1,5 +1,5 @@
 export { isFenbuError } from '../platform/base/index.ts'
-export { WORKFLOW_ERRORS, type WorkflowErrorCode } from './core/index.ts'
+export type { WorkflowErrorCode } from './core/index.ts'
 export type {
   ActionCall,
   AttemptOptions,

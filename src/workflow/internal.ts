@@ -1,4 +1,4 @@
-export { type RunKey, runLabel, workflowError } from './core/index.ts'
+export { type RunKey, runLabel, WORKFLOW_ERRORS, workflowError } from './core/index.ts'
 export { WorkflowOperator } from './operator.ts'
 export { openPaused, type PausedWorkflows } from './paused.ts'
 export type { RepairReport, RunAction, RunReport, RunSummary } from './run-report.ts'

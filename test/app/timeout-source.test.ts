@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
-import { RuleBook } from '../../src/governance/index.ts'
+import { RuleBook } from '../../src/governance/core/index.ts'
 import { connect } from '../../src/index.ts'
 
 it('a timeout names the rule or the option that set it', async () => {

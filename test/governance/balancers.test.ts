@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { BALANCER_NAMES, type PickContext } from '../../src/governance/index.ts'
+import { BALANCER_NAMES } from '../../src/governance/core/index.ts'
+import type { PickContext } from '../../src/governance/index.ts'
 import {
   BALANCER_DEFAULT,
   type Balancer,

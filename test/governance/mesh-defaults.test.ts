@@ -4,9 +4,10 @@ import { MeshServer } from '../../sim/models/mesh/mesh-server.ts'
 import { DEFAULT_POLICY } from '../../sim/models/mesh/scenarios.ts'
 import { seededRandom, VirtualTime } from '../../sim/simulator/index.ts'
 import { shareOf } from '../../src/governance/core/capacity/priority.ts'
-import { BREAKER_DEFAULTS, RETRY_BUDGET_DEFAULTS } from '../../src/governance/index.ts'
+import { BREAKER_DEFAULTS, RETRY_BUDGET_DEFAULTS } from '../../src/governance/core/index.ts'
 import { BALANCER_DEFAULT, RETRIES_DEFAULT } from '../../src/governance/internal.ts'
-import { CLIENT_DEFAULTS, SERVER_ADAPTIVE_DEFAULTS } from '../../src/rpc/index.ts'
+import { CLIENT_DEFAULTS } from '../../src/rpc/client/index.ts'
+import { SERVER_ADAPTIVE_DEFAULTS } from '../../src/rpc/server/index.ts'
 import { VirtualPair } from '../rpc/virtual-pair.ts'
 
 it('simulates the defaults of RPC clients and providers', () => {

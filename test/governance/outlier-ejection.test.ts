@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type AttemptOutcome, HEALTH_POLL_MS } from '../../src/governance/index.ts'
+import { HEALTH_POLL_MS } from '../../src/governance/core/index.ts'
+import type { AttemptOutcome } from '../../src/governance/index.ts'
 import {
   EJECT_AFTER_FAILURES,
   EJECT_MS,

@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { ruleStore, rulesFromCode } from '../../src/governance/index.ts'
+import { rulesFromCode } from '../../src/governance/index.ts'
+import { ruleStore } from '../../src/governance/rules/rule-store.ts'
 import { connect } from '../../src/index.ts'
 import { logged } from '../server/logged.ts'
 

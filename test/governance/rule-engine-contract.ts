@@ -1,9 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import { expect, it, onTestFinished } from 'vitest'
-import { openRuleStore, RULE_HISTORY_MAX, rulesFromUrl } from '../../src/governance/index.ts'
+import { rulesFromUrl } from '../../src/governance/index.ts'
 import { openBackend } from '../../src/governance/rules/backends/open-backend.ts'
 import { rulePaths } from '../../src/governance/rules/rule-paths.ts'
 import { encodeRecord } from '../../src/governance/rules/rule-record.ts'
+import { RULE_HISTORY_MAX } from '../../src/governance/rules/rule-store.ts'
+import { openRuleStore } from '../../src/governance/rules/url-rules.ts'
 import { describeRuleSource, timeoutRules } from './rule-source-contract.ts'
 
 const timeoutMs = 60_000

@@ -4,15 +4,14 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type CoordinationClient, connect } from '../../src/coordination/internal.ts'
 import {
-  RULE_HISTORY_MAX,
   type RuleDocument,
   type RuleSource,
   type RuleStore,
-  ruleStore,
   rulesFromCode,
   rulesFromFile,
-  rulesFromTree,
 } from '../../src/governance/index.ts'
+import { RULE_HISTORY_MAX, ruleStore } from '../../src/governance/rules/rule-store.ts'
+import { rulesFromTree } from '../../src/governance/rules/tree-rules.ts'
 import { startServer } from '../../src/server/index.ts'
 import {
   changed,

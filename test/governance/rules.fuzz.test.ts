@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { RuleBook, RulesError } from '../../src/governance/index.ts'
+import { RuleBook } from '../../src/governance/core/index.ts'
+import { RulesError } from '../../src/governance/index.ts'
 
 /** Uses every field of a rule; any client with write access can change any of them. */
 const DOCUMENT = {

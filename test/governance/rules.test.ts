@@ -1,13 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import {
-  diffRules,
-  type EffectiveRules,
-  type Rule,
-  RuleBook,
-  type RuleDocument,
-  RulesError,
-} from '../../src/governance/index.ts'
+import { diffRules, RuleBook } from '../../src/governance/core/index.ts'
+import { type EffectiveRules, type Rule, type RuleDocument, RulesError } from '../../src/governance/index.ts'
 
 const document = (...rules: Rule[]): RuleDocument => ({ format: 1, rules })
 const LIMIT = { type: 'token-bucket', perSecond: 100 } as const

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { HEALTH_POLL_MS } from '../../src/governance/index.ts'
+import { HEALTH_POLL_MS } from '../../src/governance/core/index.ts'
 import {
   AVOID_MS_MAX,
   AVOID_MS_MIN,

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { resolveLimitOptions } from '../../src/governance/core/index.ts'
-import { govern, openLimitStore, RuleBook } from '../../src/governance/index.ts'
+import { RuleBook, resolveLimitOptions } from '../../src/governance/core/index.ts'
+import { govern, openLimitStore } from '../../src/governance/index.ts'
 import { PermitSource } from '../../src/governance/shared-limits/limit-store.ts'
 import { SharedLimiter } from '../../src/governance/shared-limits/shared-limiter.ts'
 import { connect } from '../../src/index.ts'

@@ -1,7 +1,8 @@
 // Version 1 of the stored rules and buckets, written here as literal data.
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/internal.ts'
-import { govern, openLimitStore, openRuleStore } from '../../src/governance/index.ts'
+import { govern, openLimitStore } from '../../src/governance/index.ts'
+import { openRuleStore } from '../../src/governance/rules/url-rules.ts'
 import { openConsul } from '../../src/platform/engines/consul/index.ts'
 import { etcdKey, openEtcd } from '../../src/platform/engines/etcd/index.ts'
 import { openRedis, redisScript } from '../../src/platform/engines/redis/index.ts'

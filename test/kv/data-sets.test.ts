@@ -8,13 +8,8 @@ import { connectDataSets, type DataSets } from '../../src/kv/index.ts'
 import { dataProtocol } from '../../src/kv/protocol.ts'
 import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import { readDataFrame, writeDataFrame } from '../../src/protocols/data-sets/index.ts'
-import {
-  createBackup,
-  type FenbuServer,
-  restoreBackup,
-  restoreData,
-  startServer,
-} from '../../src/server/index.ts'
+import { restoreData } from '../../src/server/backup/api.ts'
+import { createBackup, type FenbuServer, restoreBackup, startServer } from '../../src/server/index.ts'
 import { freePort } from '../free-port.ts'
 import { apContract, type Loose } from './ap-contract.ts'
 import { cpContract, take } from './cp-contract.ts'

@@ -3,8 +3,8 @@ import { seededRandom, VirtualDisk, VirtualTime } from '../../sim/simulator/inde
 import { nodeClock, nodeTimers } from '../../src/platform/host/index.ts'
 import type { NodeId } from '../../src/protocols/consensus/index.ts'
 import { ReplicatedMap } from '../../src/server/data-sets/index.ts'
-import { WriteAheadLog } from '../../src/server/storage/index.ts'
 import { LocalLog } from '../../src/server/storage/internal.ts'
+import { WriteAheadLog } from '../../src/server/storage/write-ahead-log.ts'
 
 /** A map on one node, whose disk is in memory. */
 export async function openMap(maxBytes?: number): Promise<ReplicatedMap> {

@@ -1,7 +1,8 @@
 // Situations that only the stand-in can produce or observe.
 import { expect, it, onTestFinished } from 'vitest'
 import { openDubboRegistry } from '../../src/dubbo/index.ts'
-import { openRuleStore, rulesFromUrl } from '../../src/governance/index.ts'
+import { rulesFromUrl } from '../../src/governance/index.ts'
+import { openRuleStore } from '../../src/governance/rules/url-rules.ts'
 import { replaceConfig } from '../../src/platform/engines/nacos/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { kept } from '../dubbo/stand-ins.ts'

@@ -39,6 +39,11 @@ describe('every entry point', () => {
     expect(isFenbuError(new FenbuError('KV_FULL', 'not-executed', 'full'), 'KV_FULL')).toBe(true)
   })
 
+  it.each([...ENTRY_POINTS])('%s exports no table of defaults or errors', async (_, { code }) => {
+    const names = Object.keys(await import(pathToFileURL(code).href))
+    expect(names.filter((name) => /_(DEFAULTS|ERRORS|LIMITS|MAX|MIN)$/.test(name))).toEqual([])
+  })
+
   it('gives out only handles with both close() and Symbol.asyncDispose', () => {
     const handles = [...givenTypes()].filter(({ members }) => members.some((name) => RELEASING.test(name)))
     const incomplete = handles.filter(

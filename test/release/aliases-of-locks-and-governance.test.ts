@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import * as governance from '../../src/governance/index.ts'
-import { isCovered, isTokenCurrent } from '../../src/lock/index.ts'
+import { isTokenCurrent } from '../../src/lock/core/index.ts'
+import { isCovered } from '../../src/lock/index.ts'
 import { resolveRegistryOptions } from '../../src/registry/options.ts'
 
 describe('released names of locks, governance and the registry', () => {

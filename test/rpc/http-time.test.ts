@@ -1,8 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import { VirtualTime } from '../../sim/simulator/index.ts'
-import { KEEPALIVE_DEFAULTS, SERVER_LIMITS } from '../../src/rpc/index.ts'
-import { Provider } from '../../src/rpc/server/index.ts'
+import { KEEPALIVE_DEFAULTS, Provider, SERVER_LIMITS } from '../../src/rpc/server/index.ts'
 import { nodeRpcWorld } from '../../src/rpc/world.ts'
 import { atEnd, gate } from './fixture.ts'
 

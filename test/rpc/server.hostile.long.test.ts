@@ -3,8 +3,8 @@ import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import { Listener } from '../../src/platform/host/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { encodeFrame, FEATURES, PREFACE } from '../../src/rpc/core/index.ts'
-import { createRpcClient, SERVER_LIMITS } from '../../src/rpc/index.ts'
-import { Provider } from '../../src/rpc/server/index.ts'
+import { createRpcClient } from '../../src/rpc/index.ts'
+import { Provider, SERVER_LIMITS } from '../../src/rpc/server/index.ts'
 import { hostilePeers } from '../platform/host/hostile-suite.ts'
 
 hostilePeers({

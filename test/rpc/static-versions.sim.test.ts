@@ -4,8 +4,7 @@ import { below, between, pick, seededRandom, VirtualNetwork, VirtualTime } from 
 import { Connection } from '../../src/platform/host/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { createRpcClientIn } from '../../src/rpc/client/index.ts'
-import { KEEPALIVE_DEFAULTS, SERVER_LIMITS } from '../../src/rpc/index.ts'
-import { Provider } from '../../src/rpc/server/index.ts'
+import { KEEPALIVE_DEFAULTS, Provider, SERVER_LIMITS } from '../../src/rpc/server/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { settle, virtualWorld } from './simulation/virtual-world.ts'
 

@@ -7,14 +7,8 @@ import {
 } from '../../sim/simulator/index.ts'
 import { Connection } from '../../src/platform/host/index.ts'
 import { createRpcClientIn } from '../../src/rpc/client/index.ts'
-import {
-  type CallTrace,
-  KEEPALIVE_DEFAULTS,
-  type RpcClient,
-  type RpcClientOptions,
-  SERVER_LIMITS,
-} from '../../src/rpc/index.ts'
-import { Provider } from '../../src/rpc/server/index.ts'
+import type { CallTrace, RpcClient, RpcClientOptions } from '../../src/rpc/index.ts'
+import { KEEPALIVE_DEFAULTS, Provider, SERVER_LIMITS } from '../../src/rpc/server/index.ts'
 import { MemoryRegistry } from './memory-registry.ts'
 import { settle, virtualWorld } from './simulation/virtual-world.ts'
 

@@ -1,6 +1,7 @@
 import { copyFile, readFile, symlink } from 'node:fs/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { forgetDatabase, openSqlite, type Transactions } from '../../src/transaction/index.ts'
+import { forgetDatabase } from '../../src/transaction/coordinator/in-doubt.ts'
+import { openSqlite, type Transactions } from '../../src/transaction/index.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 import { type FileBank, move, openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'

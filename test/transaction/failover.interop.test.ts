@@ -1,12 +1,8 @@
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import { withSession } from '../../src/platform/sql/table-database.ts'
-import {
-  connect,
-  forgetDatabase,
-  listInDoubt,
-  type TransactionsOptions,
-} from '../../src/transaction/index.ts'
+import { forgetDatabase } from '../../src/transaction/coordinator/in-doubt.ts'
+import { connect, listInDoubt, type TransactionsOptions } from '../../src/transaction/index.ts'
 import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { preparedIn } from '../../src/transaction/resource/operations.ts'

@@ -1,11 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import type { Session } from '../../src/platform/sql/session.ts'
-import {
-  listInDoubt,
-  markRepaired,
-  type Transaction,
-  type TransactionsOptions,
-} from '../../src/transaction/index.ts'
+import { markRepaired } from '../../src/transaction/coordinator/in-doubt.ts'
+import { listInDoubt, type Transaction, type TransactionsOptions } from '../../src/transaction/index.ts'
 import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
 import { databasesOf } from '../../src/transaction/resource/databases.ts'

@@ -18,9 +18,3 @@ it.each([
   expect(error).toMatchObject({ code: 'OPTION_INVALID', message: expect.stringMatching(said) })
   expect(error.message).not.toContain('s3cret')
 })
-
-it('keeps endCalledPart as an alias of endRemoteBranch', async () => {
-  const { endCalledPart, endRemoteBranch } = await import('../../src/transaction/index.ts')
-  expect(endCalledPart).toBeTypeOf('function')
-  expect(endCalledPart).toBe(endRemoteBranch)
-})

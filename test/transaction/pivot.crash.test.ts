@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { forgetDatabase, forgetSteps, listInDoubt, rollBackUnknown } from '../../src/transaction/index.ts'
+import { forgetDatabase, forgetSteps, rollBackUnknown } from '../../src/transaction/coordinator/in-doubt.ts'
+import { listInDoubt } from '../../src/transaction/index.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { itIsAPivotOfAKilledProcess } from './pivot-contract.ts'
 import { COMMITTED, COMPENSATED, openFile, openPivotShop, type PivotShop } from './pivot-shop.ts'

@@ -3,14 +3,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { postgresTables } from '../../src/platform/sql/dialects/postgres.ts'
 import type { Session } from '../../src/platform/sql/session.ts'
 import { withSession } from '../../src/platform/sql/table-database.ts'
-import {
-  connect,
-  forgetDatabase,
-  listInDoubt,
-  markRepaired,
-  type Transaction,
-  type Transactions,
-} from '../../src/transaction/index.ts'
+import { forgetDatabase, markRepaired } from '../../src/transaction/coordinator/in-doubt.ts'
+import { connect, listInDoubt, type Transaction, type Transactions } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { postgresMarkers } from '../../src/transaction/resource/postgres/commit-markers.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'

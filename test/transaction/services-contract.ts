@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { withSession } from '../../src/platform/sql/table-database.ts'
 import { currentCall, type ServiceOptions } from '../../src/rpc/index.ts'
+import { endRemoteBranch } from '../../src/transaction/coordinator/in-doubt.ts'
 import {
   connect,
   type DatabaseHandle,
-  endRemoteBranch,
   listInDoubt,
   type Transaction,
   type TransactionsOptions,

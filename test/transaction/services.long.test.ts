@@ -1,12 +1,8 @@
 import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { defineService } from '../../src/rpc/index.ts'
-import {
-  endRemoteBranch,
-  listInDoubt,
-  PARTICIPANT_METHODS,
-  type TransactionsOptions,
-} from '../../src/transaction/index.ts'
+import { endRemoteBranch } from '../../src/transaction/coordinator/in-doubt.ts'
+import { listInDoubt, PARTICIPANT_METHODS, type TransactionsOptions } from '../../src/transaction/index.ts'
 import { remoteBranchName } from '../../src/transaction/remote/protocol.ts'
 import { callFrom, serve } from '../rpc/fixture.ts'
 import { add, openFileBank } from './file-bank.ts'

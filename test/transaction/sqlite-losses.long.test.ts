@@ -1,13 +1,8 @@
 import { open, rm, writeFile } from 'node:fs/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { TransactionId } from '../../src/protocols/atomic-commit/index.ts'
-import {
-  commitUnknown,
-  openSqlite,
-  rollBackUnknown,
-  type SqliteClient,
-  TxAborted,
-} from '../../src/transaction/index.ts'
+import { commitUnknown, rollBackUnknown } from '../../src/transaction/coordinator/in-doubt.ts'
+import { openSqlite, type SqliteClient, TxAborted } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 import { add, type FileBank, move, openFileBank } from './file-bank.ts'

@@ -1,4 +1,4 @@
 export { isFenbuError } from '../../platform/base/index.ts'
-export { DAL_ERRORS, type DalErrorCode } from '../core/internal.ts'
+export type { DalErrorCode } from '../core/internal.ts'
 export type { Shards, ShardsOptions, ShardsTable } from './api.ts'
 export { shards } from './shards.ts'

@@ -1,8 +1,13 @@
 import { checkKnownOptions, invalidOption } from '../../platform/base/index.ts'
 import { isNacos } from '../../platform/engines/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
-import { type OpenedRegistry, REGISTRY_DEFAULTS, type RegistryOptions } from '../../registry/index.ts'
-import { type ForeignLayout, openRegistries, registryUrls } from '../../registry/internal.ts'
+import type { OpenedRegistry, RegistryOptions } from '../../registry/index.ts'
+import {
+  type ForeignLayout,
+  openRegistries,
+  REGISTRY_DEFAULTS,
+  registryUrls,
+} from '../../registry/internal.ts'
 import { DubboLayout } from './layout.ts'
 
 /** Options of `openDubboRegistry`. With `app`, providers also register by application, under that name. */

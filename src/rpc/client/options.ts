@@ -1,11 +1,7 @@
-import {
-  BALANCER_NAMES,
-  type BalancerName,
-  type LimitStore,
-  type RuleSource,
-} from '../../governance/index.ts'
+import type { BalancerName, LimitStore, RuleSource } from '../../governance/index.ts'
 import {
   BALANCER_DEFAULT,
+  BALANCER_NAMES,
   CALL_TIMEOUT_MS_DEFAULT,
   limitStoreOption,
   RETRIES_DEFAULT,

@@ -1,4 +1,5 @@
-import type { LimitStore, RuleBook } from '../../governance/index.ts'
+import type { LimitStore } from '../../governance/index.ts'
+import type { RuleBook } from '../../governance/internal.ts'
 import {
   LatencyHistogram,
   makeBalancer,

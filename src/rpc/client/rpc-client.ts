@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import type { RuleBook, RuleSource } from '../../governance/index.ts'
-import type { RoutedCall } from '../../governance/internal.ts'
+import type { RuleSource } from '../../governance/index.ts'
+import type { RoutedCall, RuleBook } from '../../governance/internal.ts'
 import { isShortened } from '../../governance/internal.ts'
 import { AsyncContext } from '../../platform/async-context/index.ts'
 import { HOLDERS_KEY, outgoingHolders } from '../../platform/async-context/internal.ts'

@@ -7,8 +7,9 @@ import type {
   SnapshotLoader,
 } from '../../protocols/consensus/index.ts'
 import { Replica, type ReplicaOptions, type ReplicaSetup } from '../cluster/index.ts'
-import { SnapshotStore, type WriteAheadLog } from '../storage/index.ts'
+import type { WriteAheadLog } from '../storage/index.ts'
 import type { OpenSnapshot } from '../storage/internal.ts'
+import { SnapshotStore } from '../storage/internal.ts'
 import { BrokerInstance } from './broker-instance.ts'
 import {
   type BrokerOptions,

@@ -5,8 +5,7 @@ import { PACKAGE_VERSION } from '../../platform/installation/index.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import type { NodeId, RecoveredState, ReplicatedLog } from '../../protocols/consensus/index.ts'
 import { Replica, type ReplicaOptions, type ReplicaPeers, type StoredGroup } from '../cluster/index.ts'
-import { SnapshotStore, WriteAheadLog } from '../storage/index.ts'
-import { LocalLog } from '../storage/internal.ts'
+import { LocalLog, SnapshotStore, WriteAheadLog } from '../storage/internal.ts'
 import {
   CoordinationMachine,
   type CoordinationOutput,

@@ -9,8 +9,8 @@ import {
 } from '../../protocols/data-sets/index.ts'
 import { clusterError, loadSnapshot, Replica } from '../cluster/index.ts'
 import type { Peers } from '../cluster/peers/index.ts'
-import { SnapshotStore, type WriteAheadLog } from '../storage/index.ts'
-import { HUNG_SYNC_MS, LocalLog } from '../storage/internal.ts'
+import type { WriteAheadLog } from '../storage/index.ts'
+import { HUNG_SYNC_MS, LocalLog, SnapshotStore } from '../storage/internal.ts'
 import {
   AntiEntropy,
   type AntiEntropyOutput,

@@ -18,7 +18,8 @@ import {
   type WriteResult,
 } from '../../protocols/data-sets/index.ts'
 import { Replica, type ReplicaPeers, type StoredGroup } from '../cluster/index.ts'
-import { SnapshotStore, type WriteAheadLog } from '../storage/index.ts'
+import type { WriteAheadLog } from '../storage/index.ts'
+import { SnapshotStore } from '../storage/internal.ts'
 import { CpMachine, type CpOutput, Freshness } from './core/index.ts'
 import { Proposer } from './proposer.ts'
 import { DATA_GROUP } from './streams.ts'

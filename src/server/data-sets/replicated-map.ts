@@ -2,7 +2,8 @@ import { type AsyncClosable, errorMessage, type FenbuError, type World } from '.
 import type { LogStatus, RecoveredState, ReplicatedLog } from '../../protocols/consensus/index.ts'
 import { type Consistency, KEY_BYTES_MAX, kvError, type MapResult } from '../../protocols/data-sets/index.ts'
 import { Replica, type ReplicaOptions, type ReplicaPeers, type StoredGroup } from '../cluster/index.ts'
-import { SnapshotStore, type WriteAheadLog } from '../storage/index.ts'
+import type { WriteAheadLog } from '../storage/index.ts'
+import { SnapshotStore } from '../storage/internal.ts'
 import {
   type MapCommandOf,
   type MapEntry,

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { createConnection } from 'mysql2/promise'
 import { expect, it } from 'vitest'
-import { openRuleStore } from '../../../src/governance/index.ts'
+import { openRuleStore } from '../../../src/governance/rules/url-rules.ts'
 import { connectDataSets } from '../../../src/kv/index.ts'
 import { connect as connectLocks } from '../../../src/lock/index.ts'
 import { openConsul } from '../../../src/platform/engines/consul/index.ts'

@@ -1,7 +1,7 @@
 // An account that lacks a right, or a server that lacks a command: the error and `fenbu doctor` name it.
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { acl, connect as connectCoordination } from '../../../src/coordination/internal.ts'
-import { openRuleStore } from '../../../src/governance/index.ts'
+import { openRuleStore } from '../../../src/governance/rules/url-rules.ts'
 import { connect as connectLocks } from '../../../src/lock/index.ts'
 import { openRegistry } from '../../../src/registry/index.ts'
 import { startServer } from '../../../src/server/index.ts'

@@ -1,7 +1,8 @@
 // A Redis Cluster whose first shard hangs, as it does between the failure of its machine and the failover.
 import { Cluster } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { govern, openLimitStore, openRuleStore, rulesFromUrl } from '../../../src/governance/index.ts'
+import { govern, openLimitStore, rulesFromUrl } from '../../../src/governance/index.ts'
+import { openRuleStore } from '../../../src/governance/rules/url-rules.ts'
 import { connect as connectLocks } from '../../../src/lock/index.ts'
 import { openLockListing } from '../../../src/lock/internal.ts'
 import { slotOf } from '../../../src/platform/engines/redis/cluster.ts'

@@ -10,7 +10,7 @@ import {
   nodeTimers,
 } from '../../../src/platform/host/index.ts'
 import { MqServer, type MqServerOptions } from '../../../src/server/broker/index.ts'
-import { WriteAheadLog } from '../../../src/server/storage/index.ts'
+import { WriteAheadLog } from '../../../src/server/storage/write-ahead-log.ts'
 import { freePort } from '../../free-port.ts'
 
 /** A broker under test, for the shared contract suite. */

@@ -4,7 +4,7 @@ import { ByteWriter } from '../../../src/platform/bytes/index.ts'
 import type { ConnectionHandler, Service } from '../../../src/platform/host/index.ts'
 import { frameBytes } from '../../../src/protocols/amqp/index.ts'
 import { MqServer } from '../../../src/server/broker/index.ts'
-import { WriteAheadLog } from '../../../src/server/storage/index.ts'
+import { WriteAheadLog } from '../../../src/server/storage/write-ahead-log.ts'
 import { Client, type Transport } from './client.ts'
 
 const EVENTS_MAX = 20_000

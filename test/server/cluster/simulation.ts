@@ -1,8 +1,10 @@
 import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../../sim/simulator/index.ts'
 import type { NodeId, RecoveredState, ReplicatedLog } from '../../../src/protocols/consensus/index.ts'
 import { Replica, type ReplicaOptions } from '../../../src/server/cluster/index.ts'
-import { SnapshotStore, WriteAheadLog, type WriteAheadLogOptions } from '../../../src/server/storage/index.ts'
+import type { WriteAheadLogOptions } from '../../../src/server/storage/index.ts'
 import { LocalLog } from '../../../src/server/storage/internal.ts'
+import { SnapshotStore } from '../../../src/server/storage/snapshot-store.ts'
+import { WriteAheadLog } from '../../../src/server/storage/write-ahead-log.ts'
 import { CountingMachine, type CountingOutput } from './counting-machine.ts'
 
 export const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

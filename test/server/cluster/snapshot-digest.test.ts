@@ -2,8 +2,9 @@ import { expect, test } from 'vitest'
 import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../../sim/simulator/index.ts'
 import type { NodeId } from '../../../src/protocols/consensus/index.ts'
 import { Replica } from '../../../src/server/cluster/index.ts'
-import { SnapshotStore, WriteAheadLog } from '../../../src/server/storage/index.ts'
 import { LocalLog } from '../../../src/server/storage/internal.ts'
+import { SnapshotStore } from '../../../src/server/storage/snapshot-store.ts'
+import { WriteAheadLog } from '../../../src/server/storage/write-ahead-log.ts'
 import { CountingMachine, type CountingOutput } from './counting-machine.ts'
 
 /** A version that reads snapshots and forgets part of what is in them. */

@@ -2,9 +2,10 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../../sim/simulator/index.ts'
 import { isFenbuError } from '../../../src/platform/base/index.ts'
-import { SnapshotStore, WriteAheadLog } from '../../../src/server/storage/index.ts'
 import { encodeSegmentHeader, SECTOR_BYTES } from '../../../src/server/storage/segment-codec.ts'
 import { encodeSnapshotHeader } from '../../../src/server/storage/snapshot-codec.ts'
+import { SnapshotStore } from '../../../src/server/storage/snapshot-store.ts'
+import { WriteAheadLog } from '../../../src/server/storage/write-ahead-log.ts'
 import { SMALL_LOG, settle } from './simulation.ts'
 
 test('files with anything behind their headers open or are refused with a typed error, and never hang', async () => {

@@ -9,11 +9,8 @@ import {
   VirtualTime,
 } from '../../../sim/simulator/index.ts'
 import { isFenbuError } from '../../../src/platform/base/index.ts'
-import {
-  type LogStream,
-  WriteAheadLog,
-  type WriteAheadLogOptions,
-} from '../../../src/server/storage/index.ts'
+import type { LogStream, WriteAheadLogOptions } from '../../../src/server/storage/index.ts'
+import { WriteAheadLog } from '../../../src/server/storage/write-ahead-log.ts'
 import { effort, firstSeed } from '../../effort.ts'
 import { StreamModel, type StreamOperation } from './stream-model.ts'
 

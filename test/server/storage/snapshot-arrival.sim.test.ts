@@ -7,7 +7,8 @@ import {
   VirtualTime,
 } from '../../../sim/simulator/index.ts'
 import type { SnapshotCursor } from '../../../src/protocols/consensus/index.ts'
-import { SnapshotStore, WriteAheadLog } from '../../../src/server/storage/index.ts'
+import { SnapshotStore } from '../../../src/server/storage/snapshot-store.ts'
+import { WriteAheadLog } from '../../../src/server/storage/write-ahead-log.ts'
 import { firstSeed } from '../../effort.ts'
 import { seedCount, settle } from './simulation.ts'
 

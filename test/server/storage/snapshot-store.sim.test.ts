@@ -8,7 +8,8 @@ import {
   VirtualTime,
 } from '../../../sim/simulator/index.ts'
 import type { SnapshotCursor, SnapshotLoader } from '../../../src/protocols/consensus/index.ts'
-import { type SnapshotInfo, SnapshotStore } from '../../../src/server/storage/index.ts'
+import type { SnapshotInfo } from '../../../src/server/storage/index.ts'
+import { SnapshotStore } from '../../../src/server/storage/snapshot-store.ts'
 import { firstSeed } from '../../effort.ts'
 import { seedCount, settle } from './simulation.ts'
 

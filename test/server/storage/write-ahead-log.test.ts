@@ -7,9 +7,9 @@ import type { Files, OpenFile, World } from '../../../src/platform/base/index.ts
 import {
   openDiskLog,
   type StreamWrite,
-  WriteAheadLog,
   type WriteAheadLogOptions,
 } from '../../../src/server/storage/index.ts'
+import { WriteAheadLog } from '../../../src/server/storage/write-ahead-log.ts'
 import { SMALL_LOG, settle } from './simulation.ts'
 import { unseededCrc } from './unseeded-crc.ts'
 

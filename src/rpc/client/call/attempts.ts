@@ -1,5 +1,5 @@
-import { type AttemptOutcome, attemptTimeoutMs } from '../../../governance/index.ts'
-import { hedgeDelayMs, mayHedge } from '../../../governance/internal.ts'
+import type { AttemptOutcome } from '../../../governance/index.ts'
+import { attemptTimeoutMs, hedgeDelayMs, mayHedge } from '../../../governance/internal.ts'
 import type { Instance, InstanceMethod } from '../discovery/instance.ts'
 import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
 import { Attempt, type AttemptedCall, type WithdrawReason } from './attempt.ts'

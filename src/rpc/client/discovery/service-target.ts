@@ -1,5 +1,5 @@
-import { GovernanceRefusal, type LimitStore, type RuleBook } from '../../../governance/index.ts'
-import { causedByCaller, type RoutedCall } from '../../../governance/internal.ts'
+import { GovernanceRefusal, type LimitStore } from '../../../governance/index.ts'
+import { causedByCaller, type RoutedCall, type RuleBook } from '../../../governance/internal.ts'
 import type { FenbuError } from '../../../platform/base/index.ts'
 import { UserHook } from '../../../platform/telemetry/index.ts'
 import type {

@@ -1,5 +1,4 @@
-import { LAST_GOOD_DEFAULTS } from '../../../governance/index.ts'
-import { LastGoodAnswers } from '../../../governance/internal.ts'
+import { LAST_GOOD_DEFAULTS, LastGoodAnswers } from '../../../governance/internal.ts'
 import { HOLDERS_KEY } from '../../../platform/async-context/internal.ts'
 import { copyUnlessFrozen } from '../../../platform/base/index.ts'
 import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
-import type { RuleDocument, RuleStore } from '../../../governance/index.ts'
+import type { RuleDocument } from '../../../governance/index.ts'
+import type { RuleStore } from '../../../governance/internal.ts'
 import { readInput } from '../../../platform/config/index.ts'
 import { cliError } from '../errors.ts'
 import { readTls } from '../input/tls.ts'
@@ -22,7 +23,7 @@ export function withRulesFlags(verb: Command): Command {
 
 /** Opens the rule store for one command. */
 export async function withRules(flags: RulesFlags, use: (store: RuleStore) => Promise<void>): Promise<void> {
-  const { openRuleStore, ruleStore } = await import('../../../governance/index.ts')
+  const { openRuleStore, ruleStore } = await import('../../../governance/internal.ts')
   const { registryUrls } = await import('../../../registry/internal.ts')
   if (flags.url === undefined)
     throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')
@@ -46,7 +47,7 @@ export async function withRules(flags: RulesFlags, use: (store: RuleStore) => Pr
 
 /** Reads and validates a rule document; `-` is stdin. `force` accepts rules that reject every call. */
 export async function readRules(file: string, force: boolean): Promise<RuleDocument> {
-  const { RuleBook } = await import('../../../governance/index.ts')
+  const { RuleBook } = await import('../../../governance/internal.ts')
   const { parseRuleFile } = await import('../../../governance/internal.ts')
   const document = await parseRuleFile(file, await bytesIn(file))
   return RuleBook.parse(JSON.stringify(force ? { ...(document as object), force } : document)).document
@@ -54,7 +55,7 @@ export async function readRules(file: string, force: boolean): Promise<RuleDocum
 
 /** Returns the active rules, or an empty document if none were ever set. */
 export async function activeRules(store: RuleStore): Promise<RuleDocument> {
-  const { RULE_FORMAT } = await import('../../../governance/index.ts')
+  const { RULE_FORMAT } = await import('../../../governance/internal.ts')
   return (await store.get())?.book.document ?? { format: RULE_FORMAT, rules: [] }
 }
 

@@ -1,5 +1,6 @@
 import { Command } from 'commander'
-import type { RuleDocument, RuleStore } from '../../../governance/index.ts'
+import type { RuleDocument } from '../../../governance/index.ts'
+import type { RuleStore } from '../../../governance/internal.ts'
 import { activeRules, type RulesFlags, readRules, withRules, withRulesFlags } from '../clients/with-rules.ts'
 import { print, printMessage } from '../output/output.ts'
 
@@ -30,7 +31,7 @@ async function diff(one: string, other: string | undefined, flags: DiffFlags): P
 }
 
 async function printDiff(before: RuleDocument, after: RuleDocument): Promise<void> {
-  const { diffRules } = await import('../../../governance/index.ts')
+  const { diffRules } = await import('../../../governance/internal.ts')
   const sentences = diffRules(before, after)
   if (sentences.length === 0) printMessage('no differences')
   for (const sentence of sentences) print(sentence)

@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import type { RuleStore } from '../../../governance/index.ts'
+import type { RuleStore } from '../../../governance/internal.ts'
 import { activeRules, type RulesFlags, withRules, withRulesFlags } from '../clients/with-rules.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { printJson, printTable } from '../output/output.ts'

@@ -23,7 +23,7 @@ export function rulesSetCommand(): Command {
 
 async function set(file: string, flags: SetFlags): Promise<void> {
   const document = await readRules(file, flags.force === true)
-  const { diffRules } = await import('../../../governance/index.ts')
+  const { diffRules } = await import('../../../governance/internal.ts')
   await withRules(flags, async (store) => {
     // The stored rules may be corrupt, and it must still be possible to replace them.
     const before = await activeRules(store).catch(() => undefined)

@@ -149,7 +149,7 @@ function collect(value: string, before: readonly string[] = []): readonly string
 }
 
 async function list(targets: Targets, flags: Flags & PageFlags): Promise<void> {
-  const { databasesLeftOut, listInDoubt } = await import('../../../transaction/index.ts')
+  const { databasesLeftOut, listInDoubt } = await import('../../../transaction/internal.ts')
   const { items, pages } = await selectPage(await listInDoubt(targets), flags)
   printNextPage(flags, pages)
   if (flags.json) printJson(items)
@@ -181,7 +181,7 @@ function adviceFor(found: InDoubt): string {
 const BRANCH_XID = /^fenbu:(.+):[\w-]+$/
 
 async function show(targets: Targets, name: string): Promise<void> {
-  const { heldBy, listInDoubt } = await import('../../../transaction/index.ts')
+  const { heldBy, listInDoubt } = await import('../../../transaction/internal.ts')
   const gid = BRANCH_XID.exec(name)?.[1] ?? name
   const all = await listInDoubt(targets, gid)
   const found = all.find((each) => each.gid === gid) ?? all.find(({ caller }) => caller === gid)
@@ -221,7 +221,7 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
       'CLI_ARGUMENT_INVALID',
       'give only one of --commit-…, --roll-back-…, --repaired and --steps-resolved',
     )
-  const { forgetDatabase } = await import('../../../transaction/index.ts')
+  const { forgetDatabase } = await import('../../../transaction/internal.ts')
   if (flags.replaced !== undefined)
     await forgetDatabase(targets.log, flags.replaced, targets.schema, targets.databases)
   if (chosen !== undefined && typeof chosen[1] === 'string') {

@@ -1,8 +1,9 @@
 // `fenbu workflow list` and `show`.
 
 import type { ErrorTable } from '../../../platform/base/index.ts'
-import { type OperationStatus, WORKFLOW_ERRORS } from '../../../workflow/index.ts'
+import type { OperationStatus } from '../../../workflow/index.ts'
 import type { RunAction, RunFilter, RunReport, RunSummary, VersionCount } from '../../../workflow/internal.ts'
+import { WORKFLOW_ERRORS } from '../../../workflow/internal.ts'
 import { commandOf, errorText, jsonOf } from '../../inspect/workflows/index.ts'
 import { type WorkflowFlags, withRun, withWorkflows } from '../clients/with-workflows.ts'
 import { print, printMessage, printTable, printText } from '../output/output.ts'

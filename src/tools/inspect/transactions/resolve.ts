@@ -43,7 +43,7 @@ export async function resolveManually(
   resolution: Exclude<Resolution, 'recover'>,
   gid: string,
 ): Promise<boolean> {
-  const transaction = await import('../../../transaction/index.ts')
+  const transaction = await import('../../../transaction/internal.ts')
   const check = (hasApplied: boolean, otherwise: string): true => {
     if (!hasApplied) throw cliError('CLI_ARGUMENT_INVALID', otherwise)
     return true
@@ -90,12 +90,13 @@ export async function recover(
   timeoutMs: number,
   rollBackUnknown: boolean,
 ): Promise<{ readonly recovered: readonly string[]; readonly rolledBack: number }> {
-  const transaction = await import('../../../transaction/index.ts')
+  const transaction = await import('../../../transaction/internal.ts')
   const untilMs = performance.now() + timeoutMs
   const before = await recoverable(targets)
   const awaited = new Set(before.map(({ gid }) => gid))
   // Once connected to the log, this process recovers dead coordinators as any application process does.
-  const transactions = await transaction.connect({ ...targets, leaseMs: LEASE_MS })
+  const { connect } = await import('../../../transaction/index.ts')
+  const transactions = await connect({ ...targets, leaseMs: LEASE_MS })
   try {
     for (;;) {
       await transactions.resolvePivots()

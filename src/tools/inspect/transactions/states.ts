@@ -59,7 +59,7 @@ export async function describeTransaction(
   targets: Targets,
   gid: string,
 ): Promise<TransactionDetail | undefined> {
-  const { heldBy, listInDoubt } = await import('../../../transaction/index.ts')
+  const { heldBy, listInDoubt } = await import('../../../transaction/internal.ts')
   const found = (await listInDoubt(targets, gid)).find((each) => each.gid === gid)
   if (found === undefined) return undefined
   const held = Object.entries(await heldBy(found, targets.databases))

@@ -1,4 +1,5 @@
-import { govern, openLimitStore, openRuleStore, rulesFromUrl } from 'fenbu/governance'
+import { govern, openLimitStore, rulesFromUrl } from 'fenbu/governance'
+import { openRuleStore } from '../../../../dist/governance/rules/url-rules.js'
 import { blockingWork, ignore, onEach, optionsOf, TIMEOUT_MS } from '../setups.js'
 
 const isFull = (guard) => guard.run(ignore).catch(() => true)

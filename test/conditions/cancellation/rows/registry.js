@@ -1,4 +1,5 @@
-import { openRegistry, REGISTRY_DEFAULTS } from 'fenbu/registry'
+import { openRegistry } from 'fenbu/registry'
+import { REGISTRY_DEFAULTS } from '../../../../dist/registry/options.js'
 import { given } from '../../cell.js'
 import { ABORTS, onEach, optionsOf, REGISTRIES } from '../setups.js'
 

@@ -1,4 +1,5 @@
-import { govern, openLimitStore, openRuleStore, rulesFromUrl } from 'fenbu/governance'
+import { govern, openLimitStore, rulesFromUrl } from 'fenbu/governance'
+import { openRuleStore } from '../../../../dist/governance/rules/url-rules.js'
 import { ignore, NAME, onEach } from '../setups.js'
 
 const RULE_ENGINES = ['redis', 'etcd', 'consul', 'nacos', 'fenbu']

@@ -17,7 +17,8 @@ import type { Replica, ReplicaOptions, ReplicaPeers } from '../../../../src/serv
 import { networkPeers, Peers } from '../../../../src/server/cluster/peers/index.ts'
 import { CONSENSUS_PROTOCOLS } from '../../../../src/server/consensus-protocols.ts'
 import type { ConsensusName } from '../../../../src/server/index.ts'
-import { WriteAheadLog, type WriteAheadLogOptions } from '../../../../src/server/storage/index.ts'
+import type { WriteAheadLogOptions } from '../../../../src/server/storage/index.ts'
+import { WriteAheadLog } from '../../../../src/server/storage/write-ahead-log.ts'
 
 const CLUSTER = { clusterId: 'c'.repeat(32), secret: 'the secret of the cluster' }
 
