@@ -6,7 +6,7 @@ import { abortable, awaitUndo, isFenbuError, withoutCredentials } from '../platf
 import { causesOf, nodeTimers } from '../platform/host/index.ts'
 import { useLogger } from '../platform/telemetry/index.ts'
 import type { Registry } from '../registry/index.ts'
-import { cacheTimeoutName, REGISTRY_DEFAULTS } from '../registry/internal.ts'
+import { REGISTRY_DEFAULTS } from '../registry/internal.ts'
 import type { App } from './app.ts'
 import { closeAll } from './close-all.ts'
 import { ConnectedApp, type Engines } from './connected-app.ts'
@@ -185,7 +185,7 @@ async function waitForAll(
 async function registryUsable(registry: Registry, options: ResolvedConnectOptions): Promise<void> {
   const { signal, timeoutMs, registry: own } = options
   const startable = registry.status().cache === 'filled'
-  const cacheTimeoutMs = own[cacheTimeoutName(own)] ?? REGISTRY_DEFAULTS.cacheTimeoutMs
+  const cacheTimeoutMs = own.cacheTimeoutMs ?? REGISTRY_DEFAULTS.cacheTimeoutMs
   try {
     await registry.ready({
       timeoutMs: startable ? Math.max(1, cacheTimeoutMs) : timeoutMs,

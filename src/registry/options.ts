@@ -128,8 +128,3 @@ function folderOption(folder: unknown): string | undefined {
     throw invalidOption('registry', 'cacheFolder', folder, 'a folder, or false for no cache')
   return folder
 }
-
-/** The name of the option that holds the cache timeout. */
-export function cacheTimeoutName(_options: Pick<RegistryOptions, 'cacheTimeoutMs'>): 'cacheTimeoutMs' {
-  return 'cacheTimeoutMs'
-}

@@ -1,5 +1,4 @@
 // For `fenbu/testing`, whose main thread only starts the server's thread and should not load the rest of the server.
-export { restoreData } from './backup/api.ts'
 export type { BrokerActivity } from './broker/internal.ts'
 export { type ObservedServer, startObserved } from './embedded-server.ts'
 export { serverError } from './errors.ts'

@@ -29,12 +29,22 @@ const EPOCH_MAX = 2 ** 31 - EPOCH_STEP
 /** The clock contributes one epoch per second since this time, which lasts until 2093. */
 const CLOCK_ORIGIN_MS = Date.UTC(2025, 0, 1)
 
-/** Implementation of `restoreData`. */
-export async function restored(
+/**
+ * Prepares the copy of a data folder so that a server started on it repeats no fencing token.
+ *
+ * - The copy of a Raft member becomes a new cluster of one, reached at `address`. Add further members with empty folders.
+ * - The copy of a ZAB or Paxos member takes no `address`. Copy the result to every member of the new cluster.
+ * - The copy of a standalone server stays standalone and needs no `address`.
+ *
+ * `ledger` is a folder in which restores are recorded: each one begins after all that named the same ledger. Only the
+ * first restore creates it, with `newLedger`.
+ * Fails with `SERVER_…`, `FILE_…`, `STORAGE_…` or `CLUSTER_…`.
+ */
+export async function restoreData(
   path: string,
   address: string | undefined,
   ledger: string,
-  isNewLedger: boolean,
+  { newLedger: isNewLedger = false }: { readonly newLedger?: boolean | undefined } = {},
 ): Promise<ServerIdentity> {
   const reachedAt = address === undefined ? undefined : formatAddress(parseAddress(address))
   // A ledger inside the backup would be rolled back with it.

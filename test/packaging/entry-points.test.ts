@@ -14,21 +14,10 @@ const RELEASING =
 
 const NO_HANDLES = [
   // The method ends something other than the object: a call, a stored session, a saga step, a run of a workflow.
-  ...['Broadcast', 'Bulkhead', 'Session', 'SessionStore', 'StepFunctions', 'Provider'],
-  ...['Workflow', 'ScheduledJob', 'openWorkflows().handle()'],
-  // Parts that their owner releases, and the application's own client.
-  ...[
-    'BudgetShare',
-    'Connection',
-    'FileWriter',
-    'HttpEndpoint',
-    'OpenFile',
-    'Semaphore',
-    'Registration',
-    'SqliteWriter',
-    'Timer',
-    'RedisClient',
-  ],
+  ...['Session', 'SessionStore', 'StepFunctions'],
+  ...['Workflow', 'ScheduledJob', 'testWorkflows().handle()'],
+  // Parts that their owner releases.
+  ...['Connection', 'FileWriter', 'OpenFile', 'Semaphore', 'Registration', 'SqliteWriter', 'Timer'],
 ]
 
 // These read dist: run `npx tsc -b` first.

@@ -47,7 +47,7 @@ export interface ResolvedKvClientOptions {
   readonly tls: TlsOptions | undefined
 }
 
-export const KV_CLIENT_DEFAULTS: ResolvedKvClientOptions = {
+const KV_CLIENT_DEFAULTS: ResolvedKvClientOptions = {
   timeoutMs: 5_000,
   consistency: 'linearizable',
   tls: undefined,

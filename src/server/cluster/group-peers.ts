@@ -9,7 +9,7 @@ import type {
   SnapshotPosition,
   WriteId,
 } from '../../protocols/consensus/index.ts'
-import type { SnapshotArrival, SnapshotStore } from '../storage/index.ts'
+import type { SnapshotArrival, SnapshotStore } from '../storage/internal.ts'
 
 /**
  * A command that any member may send to the leader. `report` carries data for the leader's host that is not logged.

@@ -1,5 +1,6 @@
 import type { Entry, RecoveredState, ReplicatedStateMachine } from '../../protocols/consensus/index.ts'
-import type { LogStream, SnapshotInfo, SnapshotStore, WriteAheadLog } from '../storage/index.ts'
+import type { LogStream, WriteAheadLog } from '../storage/index.ts'
+import type { SnapshotInfo, SnapshotStore } from '../storage/internal.ts'
 import { decodeEntry } from './entry-codec.ts'
 import { clusterError } from './errors.ts'
 import { readLandmarks } from './landmarks.ts'

@@ -26,8 +26,8 @@ import type {
   SnapshotPosition,
 } from '../../protocols/consensus/index.ts'
 import { encodeMembers } from '../../protocols/consensus/index.ts'
-import type { LogStream, SnapshotStore, WriteAheadLog } from '../storage/index.ts'
-import type { OpenSnapshot } from '../storage/internal.ts'
+import type { LogStream, WriteAheadLog } from '../storage/index.ts'
+import type { OpenSnapshot, SnapshotStore } from '../storage/internal.ts'
 import { AppliedIndex } from './applied-index.ts'
 import { decodeEntry, entryBytes } from './entry-codec.ts'
 import { type ClusterErrorCode, clusterError } from './errors.ts'

@@ -5,7 +5,8 @@ import type {
   RecoveredState,
   ReplicatedStateMachine,
 } from '../../protocols/consensus/index.ts'
-import type { SnapshotStore, WriteAheadLog } from '../storage/index.ts'
+import type { WriteAheadLog } from '../storage/index.ts'
+import type { SnapshotStore } from '../storage/internal.ts'
 import { decodeEntry } from './entry-codec.ts'
 import { checkDigest, type LoadableMachine, recoverGroup } from './recovery.ts'
 

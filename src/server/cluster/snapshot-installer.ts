@@ -1,6 +1,7 @@
 import { assert } from '../../platform/base/index.ts'
 import type { ReplicatedStateMachine, SnapshotPosition } from '../../protocols/consensus/index.ts'
-import type { LogStream, SnapshotStore } from '../storage/index.ts'
+import type { LogStream } from '../storage/index.ts'
+import type { SnapshotStore } from '../storage/internal.ts'
 import type { ArrivedSnapshot } from './group-peers.ts'
 import type { LogWriter } from './log-writer.ts'
 import { loadSnapshot } from './recovery.ts'

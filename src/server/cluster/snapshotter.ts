@@ -1,6 +1,7 @@
 import { isFenbuError, type Timers } from '../../platform/base/index.ts'
 import type { Entry, ReplicatedStateMachine, SnapshotCursor } from '../../protocols/consensus/index.ts'
-import type { LogStream, SnapshotStore } from '../storage/index.ts'
+import type { LogStream } from '../storage/index.ts'
+import type { SnapshotStore } from '../storage/internal.ts'
 import { isCapacityError } from './entry-writer.ts'
 import type { ReplicaOptions } from './replica-options.ts'
 import { SnapshotThrottle } from './snapshot-throttle.ts'

@@ -1,5 +1,7 @@
 export { storageError } from './errors.ts'
 export { encodeEpoch, LocalLog } from './local-log.ts'
+export type { SnapshotArrival } from './snapshot-arrival.ts'
+export type { SnapshotInfo } from './snapshot-codec.ts'
 export { type FileExtent, type OpenSnapshot, SnapshotStore } from './snapshot-store.ts'
 export { HUNG_SYNC_MS } from './sync-times.ts'
 export { WriteAheadLog } from './write-ahead-log.ts'

@@ -52,29 +52,19 @@ export const reasons = {
     'transaction Transactions',
   ),
   'it is synchronous': [
-    'governance Limiter.release',
     'platform BudgetShare.release',
     'platform Connection.drain',
-    'platform ConnectionHandler.drain',
     'platform Semaphore.release',
     'registry ServiceWatch.close',
-    'rpc Provider.*',
   ],
   'it closes a local file': [
-    'platform OpenFile.close',
     'platform SqliteConnection.close',
-    'server OpenSnapshot.*',
     'server WriteAheadLog.*',
     'transaction FileWriter.close',
     'transaction Sqlite*',
     'transaction Wal.close',
   ],
-  'it is a server that uses no engine': [
-    'rpc HttpEndpoint.close',
-    'server EmbeddedServer.*',
-    'server FenbuServer.*',
-    'testing *',
-  ],
+  'it is a server that uses no engine': ['server EmbeddedServer.*', 'server FenbuServer.*', 'testing *'],
 }
 
 export function conditionsOf(row) {

@@ -12,7 +12,7 @@ export const isPlace = ({ isInput, name, id }) =>
   !isInput && id.endsWith(')') && /^(?:contexts?|call|flow|tx|term|head)$/.test(name)
 
 export const reasons = {
-  'it is internal': ['governance Balancer.pick(context)'],
+  'it is internal': [],
   "it is an object of Nest or of the application's ORM": [
     'nestjs EndHook(context)',
     'nestjs StartHook(context)',

@@ -45,8 +45,8 @@ export const reasons = {
     'testing FaultProxy.resume',
     'testing Faults.*',
   ],
-  'only fenbu closes it': ['rpc HttpEndpoint.close', 'transaction Wal.close'],
-  "it only calls `close` of a file of the application's own `Files`": ['server OpenSnapshot.*'],
+  'only fenbu closes it': ['transaction Wal.close'],
+  "it only calls `close` of a file of the application's own `Files`": [],
 }
 
 export const conditionsOf = (row) => Object.keys(row.cells)

@@ -56,12 +56,12 @@ export const reasons = {
     'platform *',
     'protocols *',
     'registry Registry.onInstanceFailure',
-    ...allOf('rpc', 'AmbientCall AnswerStream AnyErrorDefinition Backend Codec Credential CurrentCall'),
-    ...allOf('rpc', 'DedupeStore DefinedError ErrorDefinition HttpEndpoint LocalServer MethodDefinition'),
-    ...allOf('rpc', 'MethodStatistics OpenedCall ProvidedMethod Provider ProviderSpan RecentCalls'),
+    ...allOf('rpc', 'AnyErrorDefinition Credential CurrentCall'),
+    ...allOf('rpc', 'DedupeStore DefinedError ErrorDefinition LocalServer MethodDefinition'),
+
     'rpc ServiceDefinition.*',
     'server *',
-    ...allOf('session', 'ResolvedSessionsOptions TakeOverOptions'),
+
     ...allOf('transaction', 'EventTopic KafkaProducer KyselyInstance MysqlPool Participant PostgresPool'),
     ...allOf('transaction', 'PreparedStore StepFunctions Wal'),
     'transaction File*',

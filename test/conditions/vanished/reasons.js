@@ -3,23 +3,23 @@ const of = (module, names) => names.split(/\s+/).map((name) => `${module} ${name
 export const reasons = {
   'It sends no statement.': [
     ...of('dal', 'route Shards.close'),
-    ...of('id', 'fixedSnowflakes idError Ids.open Ids.seal IdSources.on inspectId objectId split* uuid*'),
-    ...of('lock', 'callFence fenceMetadata isTokenCurrent Lease.isHeld Lease.remainingMs lockError'),
-    ...of('registry', 'defaultCacheFolder Registry.onInstanceFailure Registry.status registryError'),
+    ...of('id', 'fixedSnowflakes Ids.open Ids.seal IdSources.on inspectId objectId split* uuid*'),
+    ...of('lock', 'callFence fenceMetadata Lease.isHeld Lease.remainingMs'),
+    ...of('registry', 'Registry.onInstanceFailure Registry.status'),
     ...of('session', 'Sessions.handleOf'),
-    ...of('transaction', 'currentStep declarePoolReserve heldBy kafka* Outbox.metrics Transactions.metrics'),
+    ...of('transaction', 'currentStep declarePoolReserve kafka* Outbox.metrics Transactions.metrics'),
     ...of('workflow', 'Workflows.handle Workflows.metrics'),
   ],
   'It only reads, and locks no row.': [
     ...of('dal', 'DalDialect.position preview'),
     ...of('registry', 'OpenedRegistry.watch Registry.services ServiceWatch.* WatchHandle.*'),
     ...of('session', 'Sessions.listOf'),
-    ...of('transaction', 'databasesLeftOut listInDoubt'),
+    ...of('transaction', 'listInDoubt'),
   ],
   'The application provides the function, or sends the statements.': [
     ...of('dal', 'Shards.each Shards.of'),
     ...of('lock', 'fenced Locks.lead(work) SqlFence.check'),
-    ...of('session', 'ResolvedSessionsOptions.* TakeOverOptions.*'),
+
     ...of('transaction', 'EventTopic.* KafkaProducer.* KyselyInstance.* MysqlPool.* PostgresPool.*'),
     ...of('transaction', 'StepFunctions.* stepHandler'),
   ],
@@ -39,8 +39,4 @@ export const reasons = {
     ...of('workflow', 'ActionCall.progress Flow.all Flow.continueWith Workflows.close'),
     ...of('workflow', 'Workflow.startAll WorkflowRuns.result WorkflowRuns.status'),
   ],
-  'An operator runs it by hand, on the sessions and the log of a coordinator.': of(
-    'transaction',
-    'commitUnknown endRemoteBranch forgetDatabase forgetSteps markRepaired rollBackUnknown',
-  ),
 }

@@ -116,7 +116,7 @@ function restoreCommand(): Command {
     )
     .option('--new-ledger', 'create the ledger; use only if this cluster has never been restored', false)
     .action(async (folder: string, { address, ledger, newLedger }: RestoreFlags) => {
-      const { restoreData } = await import('../../../server/internal.ts')
+      const { restoreData } = await import('../../../server/shared.ts')
       const { clusterId, founders, consensus } = await restoreData(folder, address, ledger, { newLedger })
       if (consensus !== undefined) {
         const start = `fenbu server --data COPY --cluster ADDRESSES --consensus ${consensus}`

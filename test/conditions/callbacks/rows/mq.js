@@ -93,7 +93,7 @@ export const rows = {
   ...forEach(CONSUMERS, (via) => {
     const inGate = (condition) => (via === 'Queue.consume' ? [condition] : [])
     return {
-      [`handler of ${via}`]: awaited([`mq Opened${via}(handler)`], (handler) => delivering({ via, handler })),
+      [`handler of ${via}`]: awaited([`mq ${via}(handler)`], (handler) => delivering({ via, handler })),
       [`onDead of ${via}`]: listener(
         ['mq ConsumeOptions.onDead'],
         'onDead',

@@ -21,7 +21,7 @@ export const rows = {
     },
   }),
   ...onEngines('a rule store', ['redis', 'fenbu'], {
-    covers: ['governance openRuleStore'],
+    covers: [],
     async open(url, options) {
       const store = closing(await openRuleStore(url, options))
       return { use: () => store.get() }

@@ -1,6 +1,6 @@
 import { isFenbuError } from '../../../../platform/base/index.ts'
 import type { NodeId, SnapshotPosition } from '../../../../protocols/consensus/index.ts'
-import type { SnapshotArrival, SnapshotStore } from '../../../storage/index.ts'
+import type { SnapshotArrival, SnapshotStore } from '../../../storage/internal.ts'
 import type { SnapshotImporter } from '../../group-peers.ts'
 import { type GroupFrame, type GroupFrameOf, refusal } from './group-frames.ts'
 

@@ -1,6 +1,6 @@
 import { assert, type OpenFile, sleep, type Timers, withTimeout } from '../../../../platform/base/index.ts'
 import type { NodeId } from '../../../../protocols/consensus/index.ts'
-import type { SnapshotStore } from '../../../storage/index.ts'
+import type { SnapshotStore } from '../../../storage/internal.ts'
 import type { GroupFrame, GroupFrameOf } from './group-frames.ts'
 
 /** Size of a chunk. Only one is in flight at a time, and with its header it fits one socket write. */

@@ -1,0 +1,2 @@
+// For `fenbu cluster restore`, which starts no server.
+export { restoreData } from './restoration.ts'
