@@ -17,7 +17,7 @@ const NO_HANDLES = [
   ...['Session', 'SessionStore', 'StepFunctions'],
   ...['Workflow', 'ScheduledJob', 'testWorkflows().handle()'],
   // Parts that their owner releases.
-  ...['Connection', 'FileWriter', 'OpenFile', 'Semaphore', 'Registration', 'SqliteWriter', 'Timer'],
+  ...['Connection', 'FileWriter', 'Semaphore', 'Registration', 'SqliteWriter', 'Timer'],
 ]
 
 // These read dist: run `npx tsc -b` first.

@@ -427,7 +427,7 @@ describe('a call that brings functions', () => {
     const slow = {
       watch() {
         ran++
-        return new Promise((done) => pair.time.after(100, done))
+        return new Promise<void>((done) => pair.time.after(100, done))
       },
     }
     const pair = new VirtualPair([slow, slow])

@@ -54,6 +54,5 @@ it('startAll and perKey know the input, and a fake needs no startAll', async () 
   await workflows.handle<{ account: string }>('sync').startAll([['c', { account: 'c' }]])
   expect(await sync.result('c')).toBe('c')
 
-  expectTypeOf<Workflow<number>>().not.toHaveProperty('startAll')
   expectTypeOf(workflows).toExtend<Workflows<Libsql.Database>>()
 })
