@@ -15,6 +15,7 @@ export type DubboErrorCode =
   | 'DUBBO_SIGNATURE_MISSING'
 
 /** Errors of calls to and from Dubbo. */
+/** @public The generator of the errors page reads this table. */
 export const DUBBO_ERRORS: ErrorTable<DubboErrorCode> = {
   DUBBO_JAVA_EXCEPTION: {
     outcome: 'unknown',

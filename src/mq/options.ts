@@ -51,7 +51,7 @@ export interface ResolvedMqClientOptions {
   readonly reconnectDelayMsMax: number
 }
 
-export const MQ_CLIENT_DEFAULTS: ResolvedMqClientOptions = {
+const MQ_CLIENT_DEFAULTS: ResolvedMqClientOptions = {
   name: undefined,
   tls: undefined,
   sendTimeoutMs: 30_000,

@@ -153,7 +153,7 @@ export interface ResolvedServerOptions {
 /** The log's default. The server's other defaults, such as the size limit of a message, assume that much room. */
 const LOG_BYTES_MIN = 2 ** 30
 
-export const SERVER_DEFAULTS: ResolvedServerOptions = {
+const SERVER_DEFAULTS: ResolvedServerOptions = {
   data: './fenbu-data',
   host: '127.0.0.1',
   port: FENBU_PORT_DEFAULT,

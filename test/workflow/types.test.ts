@@ -1,4 +1,4 @@
-import { openWorkflows, type Workflow, type Workflows } from 'fenbu/workflow'
+import { openWorkflows, type Workflows } from 'fenbu/workflow'
 import Libsql from 'libsql'
 import { expect, expectTypeOf, it } from 'vitest'
 

@@ -1,2 +1,2 @@
 // For `fenbu/dal/shards`, whose declarations must not lead to Kysely's types as those of index.ts do.
-export { DAL_ERRORS, type DalErrorCode } from './errors.ts'
+export type { DalErrorCode } from './errors.ts'

@@ -16,7 +16,7 @@ export interface CompressionOptions {
 
 export type ResolvedCompressionOptions = Required<CompressionOptions>
 
-export const COMPRESSION_DEFAULTS: ResolvedCompressionOptions = { thresholdBytes: 1024, level: 1 }
+const COMPRESSION_DEFAULTS: ResolvedCompressionOptions = { thresholdBytes: 1024, level: 1 }
 
 /** Returns undefined if compression is off. */
 export function resolveCompressionOptions(

@@ -34,7 +34,7 @@ export interface WriteAheadLogOptions {
 
 export type ResolvedWriteAheadLogOptions = Required<WriteAheadLogOptions>
 
-export const WRITE_AHEAD_LOG_DEFAULTS: ResolvedWriteAheadLogOptions = {
+const WRITE_AHEAD_LOG_DEFAULTS: ResolvedWriteAheadLogOptions = {
   segmentBytes: 8 * 2 ** 20,
   maxBatchBytes: 2 * 2 ** 20,
   maxPendingBytes: 64 * 2 ** 20,

@@ -36,7 +36,7 @@ export interface OpenSnapshot {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-export const SNAPSHOT_STORE_DEFAULTS: Required<SnapshotStoreOptions> = { keep: 2, sliceMs: 1 }
+const SNAPSHOT_STORE_DEFAULTS: Required<SnapshotStoreOptions> = { keep: 2, sliceMs: 1 }
 
 const NAME = /^(\d{16})\.snapshot$/
 const UNFINISHED = /^\d{16}\.snapshot\.new$|^arriving-\d+$/
