@@ -14,8 +14,7 @@ export type DubboErrorCode =
   | 'DUBBO_MESSAGE_INVALID'
   | 'DUBBO_SIGNATURE_MISSING'
 
-/** Errors of calls to and from Dubbo. */
-/** @public The generator of the errors page reads this table. */
+/** Errors of calls to and from Dubbo. @public The errors page is generated from it. */
 export const DUBBO_ERRORS: ErrorTable<DubboErrorCode> = {
   DUBBO_JAVA_EXCEPTION: {
     outcome: 'unknown',

@@ -19,8 +19,7 @@ export type MqClientErrorCode =
   | 'MQ_PARTITIONS_MISMATCH'
   | 'MQ_SUBSCRIPTION_CONFLICT'
 
-/** Error codes of the message client. Refusals by the broker have the codes of `MQ_ERRORS`. */
-/** @public The generator of the errors page reads this table. */
+/** Error codes of the message client. Refusals by the broker have the codes of `MQ_ERRORS`. @public The errors page is generated from it. */
 export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   MQ_CLOSED: {
     outcome: 'not-executed',

@@ -9,8 +9,7 @@ export type RegistryErrorCode =
   | 'REGISTRY_CACHE_CORRUPT'
   | 'REGISTRY_CACHE_FAILED'
 
-/** Errors of service registration and discovery. */
-/** @public The generator of the errors page reads this table. */
+/** Errors of service registration and discovery. @public The errors page is generated from it. */
 export const REGISTRY_ERRORS: ErrorTable<RegistryErrorCode> = {
   REGISTRY_URL_INVALID: {
     outcome: 'not-executed',
