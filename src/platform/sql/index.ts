@@ -13,6 +13,7 @@ export {
   SCHEMA_NAME,
   schemaParameterOf,
   type TableDefinition,
+  upgradeSql,
 } from './tables/definitions.ts'
 export { findOrCreateMysqlTables } from './tables/mysql-creation.ts'
 export {

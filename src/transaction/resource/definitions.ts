@@ -3,11 +3,12 @@
 import type { SqlDialect } from '../../platform/engines/index.ts'
 import type { ModuleTables, TableDefinition } from '../../platform/sql/index.ts'
 import { indexed, inEachDialect } from '../../platform/sql/index.ts'
-import { failureColumns, TABLE_SQL } from '../../platform/sql/internal.ts'
+import { TABLE_SQL } from '../../platform/sql/internal.ts'
 import { LOG_TABLES as MYSQL_LOG } from '../log/mysql/tables.ts'
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'
 import { LOG_TABLES as SQLITE_LOG } from '../log/sqlite/decision-log.ts'
 import { IDENTITY_TABLE as SQLITE_LOG_IDENTITY } from '../log/sqlite/identity.ts'
+import { outboxTables } from '../outbox/tables.ts'
 import { BRANCH_TABLE } from '../remote/remote-branches.ts'
 import { KEY_TABLE } from '../run/idempotency-keys.ts'
 import { BARRIER_TABLE } from '../saga/barrier.ts'
@@ -40,17 +41,6 @@ export const LOG_TABLES: ModuleTables = {
   postgres: POSTGRES_LOG,
   mysql: MYSQL_LOG,
   sqlite: [...SQLITE_LOG, SQLITE_LOG_IDENTITY],
-}
-
-function outboxTables(dialect: SqlDialect): readonly TableDefinition[] {
-  const { events, keyedEvents } = TABLE_SQL[dialect]
-  const { counterColumns } = keyedEvents
-  return [
-    indexed(dialect, 'fenbu_outbox', events.columns, 'due_ms'),
-    indexed(dialect, 'fenbu_event', keyedEvents.columns, 'due_ms'),
-    ...(counterColumns ? [indexed(dialect, 'fenbu_event_key', counterColumns, 'seq')] : []),
-    indexed(dialect, 'fenbu_outbox_failure', failureColumns(TABLE_SQL[dialect]), 'since_ms'),
-  ]
 }
 
 function expiring(dialect: SqlDialect, table: TableColumns): TableDefinition {

@@ -10,8 +10,16 @@ export interface TableDefinition {
   readonly create: readonly string[]
   /** PostgreSQL: the module finds the table in any schema, so a second one must not be created. */
   readonly isOnePerDatabase?: true
-  /** Columns that an earlier version of the table lacks, each with the statements that add it. */
-  readonly upgrades?: readonly { readonly column: string; readonly statements: readonly string[] }[]
+  /** Additions since the first version of the table, oldest first. */
+  readonly upgrades?: readonly Upgrade[]
+}
+
+/** The columns that one release has added to a table. */
+export interface Upgrade {
+  readonly release: string
+  /** Each as in `create table`: the name, a space and the type. */
+  readonly columns: readonly string[]
+  readonly statements?: readonly string[]
 }
 
 /** The tables of one module, for each dialect that it supports. */
@@ -31,13 +39,37 @@ export function inEachDialect(tablesOf: (dialect: SqlDialect) => readonly TableD
   return { postgres: tablesOf('postgres'), mysql: tablesOf('mysql'), sqlite: tablesOf('sqlite') }
 }
 
-/** The same table and index names as `TableSql.createTable` produces. */
-export function indexed(dialect: SqlDialect, name: string, columns: string, column: string): TableDefinition {
-  const table = `create table if not exists ${name} (${columns}`
+/** A table with one secondary index, on the columns `index`. `keys` follow all columns, as SQLite requires. */
+export function indexed(
+  dialect: SqlDialect,
+  name: string,
+  columns: string,
+  index: string,
+  { upgrades = [], keys = [] }: { upgrades?: readonly Upgrade[]; keys?: readonly string[] } = {},
+): TableDefinition {
+  const parts = [columns, ...upgrades.flatMap((upgrade) => upgrade.columns), ...keys]
+  const table = `create table if not exists ${name} (${parts.join(',\n  ')}`
   if (dialect === 'mysql')
-    return { name, create: [`${table}, index (${column})) engine = InnoDB row_format = dynamic`] }
-  const index = dialect === 'postgres' ? `${name}_${column.replaceAll(', ', '_')}_idx` : `${name}_index`
-  return { name, create: [`${table})`, `create index if not exists ${index} on ${name} (${column})`] }
+    return { name, upgrades, create: [`${table}, index (${index})) engine = InnoDB row_format = dynamic`] }
+  const indexName = dialect === 'postgres' ? `${name}_${index.replaceAll(', ', '_')}_idx` : `${name}_index`
+  return {
+    name,
+    upgrades,
+    create: [`${table})`, `create index if not exists ${indexName} on ${name} (${index})`],
+  }
+}
+
+/** The statements that add those columns of the upgrades that are not `present`. */
+export function upgradeSql(
+  table: string,
+  upgrades: readonly Upgrade[],
+  present: readonly string[],
+): readonly string[] {
+  return upgrades.flatMap(({ columns, statements = [] }) => {
+    const missing = columns.filter((column) => !present.includes(column.split(' ')[0]!))
+    const added = missing.map((column) => `alter table ${table} add column ${column}`)
+    return added.length > 0 ? [...added, ...statements] : []
+  })
 }
 
 /** The form of a schema name that the application may give. */

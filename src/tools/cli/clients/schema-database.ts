@@ -11,7 +11,7 @@ import { mysqlSetup, openMysqlPool } from '../../../platform/engines/mysql/index
 import { openPostgres } from '../../../platform/engines/postgres/index.ts'
 import { sqliteOf } from '../../../platform/engines/sqlite/index.ts'
 import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { createSchemaSql, creationLock, warningOfWait } from '../../../platform/sql/index.ts'
+import { createSchemaSql, creationLock, upgradeSql, warningOfWait } from '../../../platform/sql/index.ts'
 
 export interface TableStatus {
   readonly table: string
@@ -67,9 +67,7 @@ export class SchemaDatabase {
   ): Promise<{ state: TableStatus['state']; statements: readonly string[] }> {
     const columns = (await this.#explained(this.#connection.columnsOf(table))).map(({ name }) => name)
     if (columns.length === 0) return { state: 'missing', statements: table.create }
-    const statements = (table.upgrades ?? []).flatMap((each) =>
-      columns.includes(each.column) ? [] : each.statements,
-    )
+    const statements = upgradeSql(table.name, table.upgrades ?? [], columns)
     return { state: statements.length > 0 ? 'outdated' : 'current', statements }
   }
 

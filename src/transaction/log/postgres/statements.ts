@@ -25,7 +25,7 @@ export const LOG_TABLES: readonly TableDefinition[] = [
 )`,
       ...UPGRADE,
     ],
-    upgrades: [{ column: 'lease_ms', statements: UPGRADE }],
+    upgrades: [{ release: '0.2.0', columns: ['lease_ms bigint'], statements: UPGRADE.slice(1) }],
   },
   {
     name: 'fenbu_decision',

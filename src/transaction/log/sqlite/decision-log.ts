@@ -25,9 +25,7 @@ export const LOG_TABLES: readonly TableDefinition[] = [
   name text primary key, epoch integer not null, databases text not null, lease_ends_ms integer, lease_ms integer
 )`,
     ],
-    upgrades: [
-      { column: 'lease_ms', statements: ['alter table fenbu_coordinator add column lease_ms integer'] },
-    ],
+    upgrades: [{ release: '0.2.0', columns: ['lease_ms integer'] }],
   },
   {
     name: 'fenbu_decision',
