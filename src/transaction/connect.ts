@@ -3,7 +3,13 @@ import { invalidOption, isFenbuError, shownError, sleep } from '../platform/base
 import { classifySqlError } from '../platform/engines/index.ts'
 import { sqlitePathOf } from '../platform/engines/sqlite/index.ts'
 import { createSchema, lacksPrivilege } from '../platform/sql/index.ts'
-import { checkSchemaOption, txError, warnOfTablesLeftBehind, withSession } from '../platform/sql/internal.ts'
+import {
+  checkNoRowsLeftBehind,
+  checkSchemaOption,
+  checkTables,
+  txError,
+  withSession,
+} from '../platform/sql/internal.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'
 import { isPostgresLog, openDecisionLog } from './log/open.ts'
@@ -13,6 +19,7 @@ import {
   resolveTransactionsOptions,
   type TransactionsOptions,
 } from './options.ts'
+import { outboxPrivileges, outboxTables } from './outbox/tables.ts'
 import { isPostgres, resourceManagersOf } from './resource/databases.ts'
 import { withCheckedPrepare } from './resource/mysql/checked-prepare.ts'
 import { checkCanPrepare, preparedIn } from './resource/operations.ts'
@@ -45,12 +52,14 @@ const POLL_MS = 20
  *
  * Fails with `TX_PREPARE_DISABLED` if a server cannot prepare transactions, with `TX_WRONG_DATABASE` if the log knows
  * another database under one of the names, with `TX_LOG_COPIED` if the log is a copy of one that may be in use, with
- * `OPTION_INVALID` if the log in use is in another schema, and with `ENGINE_…` if the log is unreachable.
+ * `OPTION_INVALID` if the log in use is in another schema, with `ENGINE_TABLE_MISSING` if it may not create or upgrade a
+ * table, and with another `ENGINE_…` if the log is unreachable.
  */
 export async function connect(options: TransactionsOptions): Promise<Transactions> {
   const resolved = resolveTransactionsOptions(await withMembers(options))
   const { createTables, schema } = resolved
-  const databases = new Map(await resourceManagersOf(resolved.databases, createTables, schema))
+  const setup = { createsTables: createTables, schema, recoveryMs: recoveryMsOf(resolved) }
+  const databases = new Map(await resourceManagersOf(resolved.databases, setup))
   if (databases.size === 1)
     for (const [handle, database] of databases) databases.set(handle, withCheckedPrepare(database))
   const all = [...databases.values()]
@@ -58,6 +67,7 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   checkThatLogIsApart(resolved)
   checkThatLogHasConnection(resolved, all)
   if (all.length > 1) await Promise.all(all.map((database) => checkCanPrepare(database)))
+  await Promise.all(all.map((database) => checkTablesOf(database, resolved)))
   await Promise.all(all.map(createIdentity))
   const identities = await identitiesOf(resolved.log, all)
   const decisionLog = await openDecisionLog(resolved.log, identities, resolved.leaseMs, {
@@ -74,6 +84,7 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
     const coordinators = await decisionLog.coordinators(identities)
     checkIdentities(coordinators, identities)
     await Promise.all(all.filter(isPostgres).map(openSchema))
+    // It recovers in the background while it migrates, so a prepared branch of a dead coordinator only delays the migration.
     await transactions.open()
     const files = all.filter(({ dialect }) => dialect instanceof SqliteDialect)
     await Promise.all(files.map((file) => awaitRecovery(file, coordinators, resolved)))
@@ -94,15 +105,20 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
 async function awaitRecovery(
   file: ResourceManager,
   coordinators: readonly CoordinatorInfo[],
-  { leaseMs, commitTimeoutMs }: ResolvedTransactionsOptions,
+  options: ResolvedTransactionsOptions,
 ): Promise<void> {
   const [found] = await preparedIn(file)
   if (!found || !coordinators.some(({ name, missing }) => name === found.coordinator && missing.length === 0))
     return
   const { clock } = NODE_FILE_WORLD
-  const untilMs = clock.monotonicMs() + 2 * leaseMs + commitTimeoutMs
+  const untilMs = clock.monotonicMs() + recoveryMsOf(options)
   while (clock.monotonicMs() < untilMs && (await preparedIn(file))[0]?.transaction === found.transaction)
     await sleep(NODE_FILE_WORLD.timers, POLL_MS)
+}
+
+/** Time within which a running process recovers the branches of a coordinator that has just died, in ms. */
+function recoveryMsOf({ leaseMs, commitTimeoutMs }: ResolvedTransactionsOptions): number {
+  return 2 * leaseMs + commitTimeoutMs
 }
 
 /** SQLite has one writer per file, so writing a decision would deadlock with the branch that waits for it. */
@@ -126,12 +142,27 @@ function resolvedPath(path: string): string {
   return existsSync(path) ? realpathSync(path) : path
 }
 
+/** Refuses a start that would fail at the outbox, or hide rows, before the start has created a table or taken a lease. */
+function checkTablesOf(database: ResourceManager, options: ResolvedTransactionsOptions): Promise<void> {
+  return usingSchema(database, async () => {
+    if (isPostgres(database))
+      await withSession(database, (session) => checkNoRowsLeftBehind(session, database.schema, 'transaction'))
+    if (options.topics.length === 0) return
+
+    const tables = outboxTables(database.dialect.tables!.dialect)
+    await checkTables(database, 'transaction', tables, { privileges: outboxPrivileges(options.relay) })
+  })
+}
+
 async function openSchema(database: ResourceManager): Promise<void> {
-  const { name, schema, createsTables } = database
+  const { schema, createsTables } = database
+  if (schema !== undefined && createsTables)
+    await usingSchema(database, () => withSession(database, (session) => createSchema(session, schema)))
+}
+
+async function usingSchema({ name }: ResourceManager, action: () => Promise<void>): Promise<void> {
   try {
-    if (schema !== undefined && createsTables)
-      await withSession(database, (session) => createSchema(session, schema))
-    await warnOfTablesLeftBehind(database)
+    await action()
   } catch (cause) {
     if (isFenbuError(cause)) throw cause
     const advice = lacksPrivilege(cause) ? '; if the role may not create it, run fenbu schema migrate' : ''

@@ -2,6 +2,7 @@ import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
 import { connect, listInDoubt, openInbox, openOutbox } from '../../src/transaction/index.ts'
+import { openWorkflows } from '../../src/workflow/index.ts'
 import { closing, recordingTopic } from '../platform/orm/databases.ts'
 import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { openFileBank } from './file-bank.ts'
@@ -91,38 +92,80 @@ describe.each([
   [undefined, 'fenbu'],
   ['fenbu', undefined],
 ])('a change of the schema from %s to %s with stored rows', (before, after) => {
-  it('makes openOutbox and openInbox warn, each of its own rows', async () => {
-    const { shop, rows, warnings } = await openShop()
-    const open = async (schema) => {
-      await (await openOutbox(shop, { topics: [recordingTopic()], schema })).close()
-      return closing(openInbox(shop, { schema }))
-    }
-    const old = before ?? 'public'
-    await (await open(before)).idempotent('delivery', async () => {})(1, { messageId: 'm' })
-    await rows(`insert into ${old}.fenbu_outbox values ('a/1', 'other', '1')`)
-    await open(before)
-    expect(warnings).toEqual([])
-    await open(after)
-    expect(warnings).toEqual([
-      expect.stringContaining(`has rows in ${old}.fenbu_outbox, which`),
-      expect.stringContaining(`has rows in ${old}.fenbu_barrier, which`),
+  const [old, target] = [before ?? 'public', after ?? 'public']
+  const flags = after ? ['--schema', after] : []
+
+  /** Expects a refusal that names the table, and returns the statements that it advises. */
+  async function adviceOf(starting, table, module) {
+    const { code, message } = await starting.catch((error) => error)
+    expect([code, message]).toEqual([
+      'ENGINE_TABLE_MISSING',
+      expect.stringContaining(`rows in ${old}.${table}.`),
     ])
+    expect(message).toContain(['run once: fenbu schema migrate URL --for', module, ...flags].join(' '))
+    return /move the tables: (.*)\. Only if/.exec(message)[1]
+  }
+
+  it.each(['fenbu_event', 'fenbu_outbox'])(
+    'openOutbox refuses to hide rows of %s, until the tables are moved',
+    async (table) => {
+      const { shop, rows, schemas } = await openShop()
+      const open = async (schema, more = {}) =>
+        (await openOutbox(shop, { topics: [recordingTopic()], schema, ...more })).close()
+      await open(before)
+      await rows(
+        `create table if not exists ${old}.fenbu_outbox (message_id text primary key, topic text, event text, due_ms bigint)`,
+      )
+      await rows(
+        `insert into ${old}.${table} values ('a/1', 'other', '1', 0${table === 'fenbu_event' ? `, '{}'` : ''})`,
+      )
+
+      await adviceOf(open(after, { createTables: false }), table, 'outbox')
+      const move = await adviceOf(open(after), table, 'outbox')
+      expect(await schemas()).toEqual([old])
+      await rows(move)
+      await open(after)
+      expect(await schemas()).toEqual([target])
+    },
+  )
+
+  it('openWorkflows refuses to hide runs', async () => {
+    const { shop } = await openShop()
+    const workflows = await openWorkflows(shop, { schema: before, concurrency: 0 })
+    await workflows.define('job', () => 'done').start(undefined, { id: 'a' })
+    await workflows.close()
+    await adviceOf(openWorkflows(shop, { schema: after }), 'fenbu_workflow', 'workflow')
   })
 
-  it('warns of the rows that stay behind, until their tables are moved', async () => {
-    const { shop, start, rows, warnings } = await openShop()
+  it('connect and openInbox refuse to hide handled messages, until the tables are moved', async () => {
+    const { shop, start, rows, schemas, warnings } = await openShop()
     const handler = vi.fn(async () => {})
     const deliver = async (transactions) => {
       await transactions.idempotent('delivery', shop, handler)(1, { messageId: 'm' })
       await transactions.close()
     }
     await deliver(await start(before))
-    await (await start(after)).close()
-    const table = `${before ?? 'public'}.fenbu_barrier`
-    expect(warnings.splice(0)).toEqual([expect.stringContaining(`shop has rows in ${table}`)])
-    await rows(`alter table ${table} set schema ${after ?? 'public'}`)
+    await adviceOf(openInbox(shop, { schema: after }), 'fenbu_barrier', 'inbox')
+    const move = await adviceOf(start(after), 'fenbu_barrier', 'transaction')
+    expect(await schemas()).toEqual([old])
+    await rows(move)
     await deliver(await start(after))
-    expect([handler.mock.calls.length, warnings]).toEqual([1, []])
+    expect([handler.mock.calls.length, await schemas(), warnings]).toEqual([1, [target], []])
+  })
+
+  it('a second service starts after fenbu schema migrate, which names the rows that it does not move', async () => {
+    const { log, shop, warnings } = await openShop()
+    const handler = vi.fn(async () => {})
+    const deliver = async (schema) =>
+      (await closing(openInbox(shop, { schema }))).idempotent('delivery', handler)(1, { messageId: 'm' })
+    await deliver(before)
+    expect(await fenbu('schema', 'migrate', log, '--for', 'inbox', ...flags)).toMatchObject({
+      exitCode: EXIT.OK,
+      stderr: expect.stringContaining(`alter table ${old}.fenbu_barrier set schema ${target}`),
+    })
+    await deliver(after)
+    await deliver(before)
+    expect([handler.mock.calls.length, warnings]).toEqual([2, []])
   })
 })
 
@@ -132,7 +175,7 @@ it('lets two services share a database, each with its own schema, without a warn
   for (const schema of ['orders', 'billing', 'orders', 'billing']) {
     await start(schema, { databases: { [schema]: shop } })
     await (await openOutbox(shop, { topics: [recordingTopic()], schema })).close()
-    await rows(`insert into ${schema}.fenbu_outbox values (gen_random_uuid(), 'other', '1')`)
+    await rows(`insert into ${schema}.fenbu_event values (gen_random_uuid(), 'other', '1', 0, '{}')`)
     await (await closing(openInbox(shop, { schema }))).idempotent('delivery', handler)(1, { messageId: 'm' })
   }
   expect([handler.mock.calls.length, warnings]).toEqual([2, []])
@@ -140,8 +183,7 @@ it('lets two services share a database, each with its own schema, without a warn
   await expect(start('stock', { databases: { orders: shop } })).rejects.toThrow(
     'give the databases other names',
   )
-  await closing(openInbox(shop))
-  expect(warnings).toEqual([expect.stringContaining('If they belong to another service, leave them alone')])
+  await expect(openInbox(shop)).rejects.toThrow('Only if they belong to another service')
 })
 
 it('leaves alone the log of other databases, and only warns of one that a search_path has chosen', async () => {

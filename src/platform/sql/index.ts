@@ -4,6 +4,8 @@ export { MYSQL_IS_READ_ONLY } from '../engines/index.ts'
 export { CLOCK_MS, MYSQL_NOW_US, NOW_MS, STATEMENT_MS, STATEMENT_US } from './clock.ts'
 export { warningOfWait } from './lock-wait.ts'
 export { lacksPrivilege, rethrowXaRecoverError } from './privileges.ts'
+export { PRIVILEGES, type Privilege } from './tables/catalog.ts'
+export { DDL, LOCK_WAIT_S, MYSQL_LOCK_SETTINGS } from './tables/ddl.ts'
 export {
   checkSchemaName,
   indexed,
@@ -13,9 +15,9 @@ export {
   SCHEMA_NAME,
   schemaParameterOf,
   type TableDefinition,
-  upgradeSql,
 } from './tables/definitions.ts'
-export { findOrCreateMysqlTables } from './tables/mysql-creation.ts'
+export { Migration, type SessionSource } from './tables/migration.ts'
+export { ensureMysqlTables } from './tables/mysql-creation.ts'
 export {
   createOnce,
   createSchema,

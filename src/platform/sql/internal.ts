@@ -57,8 +57,15 @@ export { sharesPool } from './pool/pool-settings.ts'
 export { type SharedPool, sharePool, withinShare } from './pool/shared-pool.ts'
 export type { LocalSession, OnRows, Session } from './session.ts'
 export { type SessionDialect, type TableDatabase, withSession } from './table-database.ts'
-export { ensureTables } from './tables/ensure-tables.ts'
-export { checkSchemaOption, IS_DEDICATED, IS_READABLE, warnOfTablesLeftBehind } from './tables/schemas.ts'
+export { checkTables, ensureTables } from './tables/ensure-tables.ts'
+export {
+  checkNoRowsLeftBehind,
+  checkSchemaOption,
+  IS_DEDICATED,
+  IS_READABLE,
+  rowsLeftBehind,
+  type StoringModule,
+} from './tables/schemas.ts'
 export { ensureTable, locateTables, tableIn } from './tables/table-names.ts'
 export { CLOSE_GRACE_MS, closeTask, IN_PROBLEM_LIST, PollDelay, RUN_TIMEOUT_MS } from './tasks.ts'
 export { WritableCheck } from './writable-check.ts'

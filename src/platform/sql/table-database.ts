@@ -15,6 +15,8 @@ export interface TableDatabase {
   readonly pool?: ApplicationPool | undefined
   /** False if a missing table is an error. Default true. */
   readonly createsTables?: boolean
+  /** Time within which this process recovers the prepared branch of a dead coordinator, in ms. A migration waits that much longer. */
+  readonly recoveryMs?: number
   /** PostgreSQL: the schema of the tables, if the application has chosen one. */
   readonly schema?: string | undefined
   /** `signal` is for a session that takes a connection for each statement, so that `release` cannot destroy it. */

@@ -91,7 +91,7 @@ export async function openInbox<Client extends object>(
 ): Promise<Inbox<Client>> {
   const where = 'openInbox'
   checkKnownOptions(where, options, LOCAL_OPTIONS)
-  const database = await LocalDatabase.open(where, client, options, ['fenbu_barrier'])
+  const database = await LocalDatabase.open(where, client, options, 'inbox')
   const barrier = new Barrier(database, NODE_WORLD, new TaskLog('inbox sweep'))
   await reaching(where, () => barrier.table.open())
 

@@ -162,7 +162,7 @@ export async function openOutbox<Client extends object>(
   const pollMs = wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, TIMER_MS_MAX)
   const leaseMs = wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 5_000, 120_000)
   const settings = { pollMs, leaseMs, maxEventBytes, ...resolveRelayOptions(where, options, BATCH_SIZE) }
-  const database = await LocalDatabase.open(where, client, options, ['fenbu_outbox', 'fenbu_event'])
+  const database = await LocalDatabase.open(where, client, options, 'outbox')
   await reaching(where, () => checkReadsEvents(database))
 
   const byName = new Map<string, EventTopic>(topics.map((topic) => [topic.name, topic]))

@@ -1,6 +1,9 @@
 import type { SqlDialect } from '../../platform/engines/index.ts'
-import { indexed, type TableDefinition } from '../../platform/sql/index.ts'
+import { indexed, PRIVILEGES, type Privilege, type TableDefinition } from '../../platform/sql/index.ts'
 import { TABLE_SQL } from '../../platform/sql/internal.ts'
+
+/** The first release with `fenbu_event`. */
+const SINCE = '0.1.1'
 
 /**
  * The tables of the outbox. `fenbu_event` has a row for each waiting event. `fenbu_event_key` has a counter for each key, whose
@@ -34,10 +37,15 @@ export function outboxTables(dialect: SqlDialect): readonly TableDefinition[] {
       },
     ],
   })
-  if (dialect === 'sqlite') return [events]
+  if (dialect === 'sqlite') return [{ ...events, since: SINCE }]
 
   return [
-    events,
+    { ...events, since: SINCE },
     indexed(dialect, 'fenbu_event_key', `key_hash ${hash} primary key, seq bigint not null`, 'seq'),
   ]
+}
+
+/** The privileges without which an outbox does not start. A process that does not relay may have a role that only inserts. */
+export function outboxPrivileges(isRelaying: boolean): Readonly<Record<string, readonly Privilege[]>> {
+  return isRelaying ? { fenbu_event: PRIVILEGES, fenbu_event_key: PRIVILEGES } : { fenbu_event: ['insert'] }
 }

@@ -8,7 +8,7 @@ import {
   ormOf,
   unsupported,
 } from '../../platform/orm/internal.ts'
-import type { Session } from '../../platform/sql/internal.ts'
+import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
 import {
   ApplicationPool,
   inContext,
@@ -36,8 +36,11 @@ import { SqliteFile } from './sqlite/sqlite-file.ts'
 /** Like `databasesOf`, and also for clients of ORMs, some of which must be asked for their dialect. */
 export async function resourceManagersOf(
   handles: Readonly<Record<string, DatabaseHandle>>,
-  createsTables = true,
-  schema?: string,
+  {
+    createsTables = true,
+    schema,
+    recoveryMs = 0,
+  }: Pick<TableDatabase, 'createsTables' | 'schema' | 'recoveryMs'> = {},
 ): Promise<ReadonlyMap<DatabaseHandle, ResourceManager>> {
   const orms = new Map<DatabaseHandle, Orm | undefined>()
   for (const [name, handle] of Object.entries(handles))
@@ -52,8 +55,14 @@ export async function resourceManagersOf(
   const databases = [...databasesOf(handles, orms)]
   const configured = (database: ResourceManager): ResourceManager =>
     schema !== undefined && isPostgres(database)
-      ? { ...database, createsTables, schema, markers: new CommitMarkers(postgresMarkers(schema)) }
-      : { ...database, createsTables }
+      ? {
+          ...database,
+          createsTables,
+          recoveryMs,
+          schema,
+          markers: new CommitMarkers(postgresMarkers(schema)),
+        }
+      : { ...database, createsTables, recoveryMs }
   return new Map(databases.map(([handle, database]) => [handle, configured(database)]))
 }
 

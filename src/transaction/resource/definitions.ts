@@ -2,7 +2,7 @@
 
 import type { SqlDialect } from '../../platform/engines/index.ts'
 import type { ModuleTables, TableDefinition } from '../../platform/sql/index.ts'
-import { indexed, inEachDialect } from '../../platform/sql/index.ts'
+import { inEachDialect } from '../../platform/sql/index.ts'
 import { TABLE_SQL } from '../../platform/sql/internal.ts'
 import { LOG_TABLES as MYSQL_LOG } from '../log/mysql/tables.ts'
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'
@@ -12,7 +12,7 @@ import { outboxTables } from '../outbox/tables.ts'
 import { BRANCH_TABLE } from '../remote/remote-branches.ts'
 import { KEY_TABLE } from '../run/idempotency-keys.ts'
 import { BARRIER_TABLE } from '../saga/barrier.ts'
-import { columnsOf, type TableColumns } from './expiring-table.ts'
+import { definitionOf } from './expiring-table.ts'
 import { MARKER_TABLE as MYSQL_MARKERS } from './mysql/commit-markers.ts'
 import { IDENTITY_TABLE as MYSQL_IDENTITY } from './mysql/dialect.ts'
 import { MARKER_TABLE as POSTGRES_MARKERS } from './postgres/commit-markers.ts'
@@ -28,21 +28,19 @@ const XA_TABLES: Readonly<Record<SqlDialect, readonly TableDefinition[]>> = {
 
 export const OUTBOX_TABLES: ModuleTables = inEachDialect(outboxTables)
 
-export const INBOX_TABLES: ModuleTables = inEachDialect((dialect) => [expiring(dialect, BARRIER_TABLE)])
+export const INBOX_TABLES: ModuleTables = inEachDialect((dialect) => [
+  definitionOf(BARRIER_TABLE, TABLE_SQL[dialect]),
+])
 
 /** The tables of a database that is passed to `connect`. */
 export const TRANSACTION_TABLES: ModuleTables = inEachDialect((dialect) => [
   ...XA_TABLES[dialect],
   ...outboxTables(dialect),
-  ...[BARRIER_TABLE, KEY_TABLE, BRANCH_TABLE].map((table) => expiring(dialect, table)),
+  ...[BARRIER_TABLE, KEY_TABLE, BRANCH_TABLE].map((table) => definitionOf(table, TABLE_SQL[dialect])),
 ])
 
 export const LOG_TABLES: ModuleTables = {
   postgres: POSTGRES_LOG,
   mysql: MYSQL_LOG,
   sqlite: [...SQLITE_LOG, SQLITE_LOG_IDENTITY],
-}
-
-function expiring(dialect: SqlDialect, table: TableColumns): TableDefinition {
-  return indexed(dialect, table.name, columnsOf(table, TABLE_SQL[dialect]), 'made_ms')
 }

@@ -4,11 +4,12 @@ import {
   type TaskReporter,
   type TaskWorld,
 } from '../../platform/base/index.ts'
+import { indexed, type TableDefinition } from '../../platform/sql/index.ts'
 import type { Session, TableDatabase, TableSql } from '../../platform/sql/internal.ts'
 import {
   admitted,
   closeTask,
-  ensureTable,
+  ensureTables,
   IN_PROBLEM_LIST,
   inContext,
   isNested,
@@ -16,7 +17,6 @@ import {
   RUN_TIMEOUT_MS,
   tableIn,
   txError,
-  withSession,
 } from '../../platform/sql/internal.ts'
 import { checkNotHeld } from '../run/propagation.ts'
 import { createSweep } from './sweep.ts'
@@ -89,7 +89,7 @@ export class ExpiringTable {
 
   /** Creates the table if it is absent. */
   create(signal: AbortSignal): Promise<void> {
-    return withSession(this.#database, (session) => this.#ensure(session), signal)
+    return this.#ensure({ signal })
   }
 
   /** Stops the sweep. */
@@ -115,26 +115,27 @@ export class ExpiringTable {
     this.#sweep.wake()
   }
 
-  #ensure(session: Session): Promise<void> {
-    const [{ name }, { module }] = [this, this.#definition]
-    const columns = columnsOf(this.#definition, this.#database.dialect.tables!)
-    return ensureTable(this.#database, session, { name, columns, index: '(made_ms)', module })
+  #ensure(options: { session: Session } | { signal: AbortSignal }): Promise<void> {
+    const table = definitionOf(this.#definition, this.#database.dialect.tables!)
+    return ensureTables(this.#database, this.#definition.module, [table], options)
   }
 
   /** Also recreates a table that was dropped, as by the reset of a development database. */
   async #removeBatch(session: Session): Promise<boolean> {
     const { key, retentionMs } = this.#definition
     const { removeExpired, nowMs } = this.#database.dialect.tables!
-    await this.#ensure(session)
+    await this.#ensure({ session })
     return removeExpired(session, this.name, { key, column: 'made_ms', before: `${nowMs} - ${retentionMs}` })
   }
 }
 
-export function columnsOf({ key, values }: TableColumns, { nowMs, types }: TableSql): string {
-  return [
-    ...key.map((column) => `${column} ${types.key}`),
-    ...values.map((column) => `${column} ${types.text}`),
-    `made_ms bigint not null default (${nowMs})`,
-    `primary key (${key.join(', ')})`,
-  ].join(', ')
+export function definitionOf({ name, key, values }: TableColumns, sql: TableSql): TableDefinition {
+  const columns = [
+    ...key.map((column) => `${column} ${sql.types.key}`),
+    ...values.map((column) => `${column} ${sql.types.text}`),
+    `made_ms bigint not null default (${sql.nowMs})`,
+  ]
+  return indexed(sql.dialect, name, columns.join(', '), 'made_ms', {
+    keys: [`primary key (${key.join(', ')})`],
+  })
 }

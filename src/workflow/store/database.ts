@@ -18,7 +18,7 @@ import {
 import { driverErrorOf } from '../../platform/orm/internal.ts'
 import {
   checkReadsEvents,
-  ensureTable,
+  ensureTables,
   isConflict,
   LocalDatabase,
   type LocalOptions,
@@ -26,10 +26,11 @@ import {
   RUN_TIMEOUT_MS,
   reaching,
   TABLE_SQL,
+  tableIn,
 } from '../../platform/sql/internal.ts'
 import { workflowError } from '../core/index.ts'
 import { DatabaseClock } from './clock.ts'
-import { columnsOf, INDEXED_COLUMNS, TABLE } from './table.ts'
+import { TABLE, WORKFLOW_TABLES } from './table.ts'
 
 export type Query = <Row>(text: string, values?: readonly string[]) => Promise<readonly Row[]>
 
@@ -61,19 +62,15 @@ export class WorkflowDatabase {
     options: LocalOptions,
     clock: DatabaseClock = new DatabaseClock(nodeClock),
   ): Promise<WorkflowDatabase> {
-    const local = await LocalDatabase.open(where, client, options, [TABLE])
+    const local = await LocalDatabase.open(where, client, options, 'workflow')
     const { dialect } = local.orm
 
     const prepare = async (signal: AbortSignal): Promise<WorkflowDatabase> => {
       await checkReadsEvents(local)
 
-      // The schema is fixed now, because the application may change the `search_path` of a connection later.
-      const session = await local.open(signal)
-      const schema = local.schema ? `"${local.schema}"` : await TABLE_SQL[dialect].schemaOf?.(session, TABLE)
-      const database = new WorkflowDatabase(local, schema ? `${schema}.${TABLE}` : TABLE, clock)
-
-      const table = { name: database.table, columns: columnsOf(dialect), index: `(${INDEXED_COLUMNS})` }
-      await database.retrying(() => ensureTable(local, session, { ...table, module: 'workflow' }), signal)
+      const database = new WorkflowDatabase(local, tableIn(local, TABLE), clock)
+      const tables = WORKFLOW_TABLES[dialect]!
+      await database.retrying(() => ensureTables(local, 'workflow', tables, { signal }), signal)
       await database.readTime(signal)
       return database
     }

@@ -22,7 +22,6 @@ import {
 } from '../core/index.ts'
 
 export const TABLE = 'fenbu_workflow'
-export const INDEXED_COLUMNS = 'state, due_ms'
 /** The beginning of the values of `throttledQueueOf`. */
 export const THROTTLED = 'throttled'
 /** Number of queues that a worker polls for each definition. */
@@ -34,11 +33,11 @@ const INPUT_LENGTH_MAX = 512 * 1024
 
 /** The table as `fenbu schema` prints and creates it. */
 export const WORKFLOW_TABLES: ModuleTables = inEachDialect((dialect) => [
-  indexed(dialect, TABLE, columnsOf(dialect), INDEXED_COLUMNS),
+  indexed(dialect, TABLE, columnsOf(dialect), 'state, due_ms'),
 ])
 
 /** The unique constraint is the index in which workers find due runs. The id only makes it unique. */
-export function columnsOf(dialect: SqlDialect): string {
+function columnsOf(dialect: SqlDialect): string {
   const { key, text } = TABLE_SQL[dialect].types
   return `name ${key} not null, id ${key} not null, version integer not null, format integer not null,
   state ${key} not null, outcome ${key}, queue ${key}, due_ms bigint not null, owner ${key}, stamp ${key} not null,

@@ -80,7 +80,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
       stderr: expect.stringContaining('CLI_SCHEMA_OUTDATED'),
     })
 
-    expect((await fenbu('schema', 'migrate', database.url)).stdout).toContain('fenbu_outbox\tcreated')
+    expect((await fenbu('schema', 'migrate', database.url)).stdout).toContain('fenbu_event\tcreated')
     expect((await fenbu('schema', 'migrate', log.url, '--for', 'log')).exitCode).toBe(EXIT.OK)
     const url = await restrictedUrl(dialect, database)
     const logUrl = await restrictedUrl(dialect === 'sqlite' ? dialect : 'postgres', log)
@@ -123,19 +123,6 @@ it('connect() of fenbu passes createTables on to locks and transactions', async 
   })
 })
 
-it('migrate upgrades a decision log of an earlier version, and keeps its rows', async () => {
-  const { url, query } = await openDatabase('postgres')
-  await query(`create table fenbu_coordinator (name text primary key, epoch bigint not null, databases text[] not null, lease_ends timestamptz);
-    insert into fenbu_coordinator values ('a', 1, '{}', null)`)
-  expect((await fenbu('schema', 'status', url, '--for', 'log')).stdout).toContain(
-    'fenbu_coordinator\toutdated',
-  )
-  expect((await fenbu('schema', 'migrate', url, '--for', 'log')).stdout).toContain(
-    'fenbu_coordinator\tupgraded',
-  )
-  expect(await query('select name, lease_ms from fenbu_coordinator')).toEqual([{ name: 'a', lease_ms: null }])
-})
-
 it('migrate uses the schema that is named, and creates no second set of lock tables', async () => {
   const { url, query } = await openDatabase('postgres')
   await query((await fenbu('schema', 'sql', url, '--for', 'inbox', '--schema', 'My-1')).stdout)
@@ -165,7 +152,7 @@ it('status does not create a missing SQLite file, and migrate does', async () =>
   const schema = (command) => fenbu('schema', command, `sqlite:${directory}/shop.db`, '--for', 'outbox')
   expect(await schema('status')).toMatchObject({
     exitCode: EXIT.FAILED,
-    stdout: expect.stringContaining('fenbu_outbox\tmissing'),
+    stdout: expect.stringContaining('fenbu_event\tmissing'),
   })
   expect(readdirSync(directory)).toEqual([])
   await schema('migrate')
@@ -178,7 +165,7 @@ it('reports a role that may not create tables, without its password', async () =
   expect([exitCode, stderr]).toEqual([EXIT.FAILED, expect.stringContaining('permission denied')])
   expect(stderr).not.toContain(':pw')
   const { client } = await closing(Promise.resolve(openClient('driver', url)))
-  await expect(openInbox(client)).rejects.toMatchObject({ ...MISSING, code: 'TX_UNAVAILABLE' })
+  await expect(openInbox(client)).rejects.toMatchObject(MISSING)
 })
 
 it.each([

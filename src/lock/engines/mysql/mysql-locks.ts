@@ -12,7 +12,7 @@ import {
   type MysqlEngine,
 } from '../../../platform/engines/index.ts'
 import { openMysql } from '../../../platform/engines/mysql/index.ts'
-import { findOrCreateMysqlTables } from '../../../platform/sql/index.ts'
+import { ensureMysqlTables } from '../../../platform/sql/index.ts'
 import { lockError, type RecordStore } from '../../core/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { SqlQueues } from '../sql/sql-queues.ts'
@@ -53,7 +53,7 @@ export class MysqlLocks implements LockDriver {
 
     // Each session looks for the tables again, because they may have been dropped.
     const wanted = { module: 'lock', tables: MYSQL_LOCK_TABLES, createsTables: this.#createsTables }
-    await findOrCreateMysqlTables(commands, wanted).catch(rethrowDenial)
+    await ensureMysqlTables(commands, wanted).catch(rethrowDenial)
     await queues.domain.load()
     return new SqlLockSession(queues, recordsIn(table, commands.url), ttlMs)
   }

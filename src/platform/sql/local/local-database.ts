@@ -34,7 +34,7 @@ import type { LocalSession, Session, StatementSession } from '../session.ts'
 import type { TableDatabase } from '../table-database.ts'
 import { SCHEMA_NAME } from '../tables/definitions.ts'
 import { createSchema } from '../tables/postgres-creation.ts'
-import { warnOfTablesLeftBehind } from '../tables/schemas.ts'
+import { checkNoRowsLeftBehind, type StoringModule } from '../tables/schemas.ts'
 import { locateTables } from '../tables/table-names.ts'
 import { keepAliveDuring, limitedTransaction } from './limited-transaction.ts'
 import { commitOf, queryOf, withRoleAdvice } from './local-queries.ts'
@@ -122,12 +122,12 @@ export class LocalDatabase implements TableDatabase {
     this.dialect = { tables: TABLE_SQL[orm.dialect], isRefusal: () => false }
   }
 
-  /** `tables`: those whose rows must not be left in another schema without a warning. */
+  /** `module`: the one whose rows must not be left in another schema. */
   static async open(
     where: string,
     client: unknown,
     options: LocalOptions,
-    tables: readonly string[] = [],
+    module?: StoringModule,
   ): Promise<LocalDatabase> {
     const createTables = booleanOption(where, 'createTables', options.createTables, true)
     const sessionSettings = booleanOption(where, 'sessionSettings', options.sessionSettings, true)
@@ -150,9 +150,10 @@ export class LocalDatabase implements TableDatabase {
     await reaching(where, async () => {
       if (orm.dialect === 'postgres') await database.#readPrivileges()
       if (orm.dialect === 'mysql') await database.#checkProxy(where, options)
+      if (orm.dialect === 'postgres' && module)
+        await checkNoRowsLeftBehind(await database.open(), schema, module)
       if (schema !== undefined && createTables) await createSchema(await database.open(), schema)
       await locateTables(database)
-      if (orm.dialect === 'postgres' && tables.length > 0) await warnOfTablesLeftBehind(database, tables)
     })
     return database
   }

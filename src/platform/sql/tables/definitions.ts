@@ -10,29 +10,35 @@ export interface TableDefinition {
   readonly create: readonly string[]
   /** PostgreSQL: the module finds the table in any schema, so a second one must not be created. */
   readonly isOnePerDatabase?: true
-  /** Additions since the first version of the table, oldest first. */
+  /** The release that has added the table. Absent if that is 0.6.0 or earlier, and the table has no `upgrades`. */
+  readonly since?: string
+  /** Additions since the first version of the table, oldest first. `create` includes them; see `indexed`. */
   readonly upgrades?: readonly Upgrade[]
 }
 
 /** The columns that one release has added to a table. */
 export interface Upgrade {
   readonly release: string
-  /** Each as in `create table`: the name, a space and the type. */
+  /** Each as in `create table`: the name, a space and the type. It is nullable or has a constant default. */
   readonly columns: readonly string[]
-  readonly statements?: readonly string[]
 }
 
 /** The tables of one module, for each dialect that it supports. */
 export type ModuleTables = Partial<Readonly<Record<SqlDialect, readonly TableDefinition[]>>>
 
 /** The error for a table that is missing while `createTables` is false. `module` is its name in `fenbu schema`. */
-export function missingTable(table: string, module: string): Error {
-  const schema = /^"((?:[^"]|"")+)"\./.exec(table)?.[1]?.replaceAll('""', '"')
-  const command = commandHint('fenbu schema migrate URL', [], { for: module, schema })
+export function missingTable(table: string, module: string | undefined): Error {
   return engineError(
     'ENGINE_TABLE_MISSING',
-    `the table ${table} is missing or outdated, and createTables is false: add the output of fenbu schema sql to your migrations, or run: ${command}`,
+    `the table ${table} is missing or outdated, and createTables is false: add the output of fenbu schema sql to your migrations, or run: ${migrateCommand(table, module)}`,
   )
+}
+
+/** The command that creates or upgrades `table`, whose name may be qualified. */
+export function migrateCommand(table: string, module: string | undefined): string {
+  const [, quoted, plain] = /^(?:"((?:[^"]|"")+)"|(\w+))\./.exec(table) ?? []
+  const schema = quoted?.replaceAll('""', '"') ?? (plain === 'public' ? undefined : plain)
+  return commandHint('fenbu schema migrate URL', [], { for: module, schema })
 }
 
 export function inEachDialect(tablesOf: (dialect: SqlDialect) => readonly TableDefinition[]): ModuleTables {
@@ -57,19 +63,6 @@ export function indexed(
     upgrades,
     create: [`${table})`, `create index if not exists ${indexName} on ${name} (${index})`],
   }
-}
-
-/** The statements that add those columns of the upgrades that are not `present`. */
-export function upgradeSql(
-  table: string,
-  upgrades: readonly Upgrade[],
-  present: readonly string[],
-): readonly string[] {
-  return upgrades.flatMap(({ columns, statements = [] }) => {
-    const missing = columns.filter((column) => !present.includes(column.split(' ')[0]!))
-    const added = missing.map((column) => `alter table ${table} add column ${column}`)
-    return added.length > 0 ? [...added, ...statements] : []
-  })
 }
 
 /** The form of a schema name that the application may give. */

@@ -1,32 +1,59 @@
-import { type TableDatabase, withSession } from '../table-database.ts'
-import { missingTable, type TableDefinition, upgradeSql } from './definitions.ts'
-import { tableIn } from './table-names.ts'
+// Migrations on a database of the application, at the start of a module.
 
-const COLUMNS = {
-  postgres: 'select attname::text as name from pg_attribute where attrelid = to_regclass($1)',
-  mysql: `select concat(column_name) as name from information_schema.columns
-where table_schema = database() and table_name = substring_index($1, '.', -1)`,
-  sqlite: 'select name from pragma_table_info($1)',
+import type { Session } from '../session.ts'
+import { type TableDatabase, withSession } from '../table-database.ts'
+import type { TableDefinition } from './definitions.ts'
+import { MIGRATION_WAIT_MS, Migration, type MigrationOptions } from './migration.ts'
+import { schemaIn } from './table-names.ts'
+
+interface EnsureOptions extends Pick<MigrationOptions, 'privileges' | 'signal'> {
+  /** A session of the database that the caller holds. Without it, each step borrows one. */
+  readonly session?: Session
 }
 
-/** Creates the missing tables and adds the missing columns, or fails. `module` is the name in `fenbu schema`. */
-export function ensureTables(
+/**
+ * Creates the missing tables and adds the missing columns, or fails with `ENGINE_TABLE_MISSING`. `module` is the name in
+ * `fenbu schema`. Current tables cost one query, and need no right to DDL.
+ */
+export async function ensureTables(
   database: TableDatabase,
   module: string,
   tables: readonly TableDefinition[],
+  options: EnsureOptions = {},
 ): Promise<void> {
-  const { dialect } = database.dialect.tables!
-  return withSession(database, async (session) => {
-    for (const { name, create, upgrades = [] } of tables) {
-      const table = tableIn(database, name)
-      const rows = await session.query<{ name: string }>(COLUMNS[dialect], [table])
-      const present = rows.map((row) => row.name)
-      const statements =
-        rows.length === 0
-          ? create.map((text) => text.replace(` ${name} (`, () => ` ${table} (`))
-          : upgradeSql(table, upgrades, present)
-      if (statements.length > 0 && database.createsTables === false) throw missingTable(table, module)
-      for (const text of statements) await session.query(text)
-    }
+  await migrationOf(database, module, tables, options).run()
+}
+
+/** Fails like `ensureTables`, as far as the catalog tells, and changes nothing. */
+export async function checkTables(...given: Parameters<typeof ensureTables>): Promise<void> {
+  await migrationOf(...given).check()
+}
+
+function migrationOf(
+  database: TableDatabase,
+  module: string,
+  tables: readonly TableDefinition[],
+  { privileges, signal, session: held }: EnsureOptions = {},
+): Migration {
+  const { dialect, queryAlone } = database.dialect.tables!
+  const borrow = <Result>(work: (session: Session) => Promise<Result>): Promise<Result> =>
+    held ? work(held) : withSession(database, work, signal)
+  return new Migration({
+    dialect,
+    module,
+    tables: tables.map((table) => ({ ...table, schema: schemaIn(database, table.name) })),
+    createsTables: database.createsTables !== false,
+    privileges,
+    signal,
+    waitMs: MIGRATION_WAIT_MS + (database.recoveryMs ?? 0),
+    // Without `autocommit`, a query on MySQL would leave a transaction open.
+    read: (work) =>
+      borrow((session) =>
+        work(dialect === 'mysql' ? { query: (text) => queryAlone(session, text, []) } : session),
+      ),
+    change: (work) =>
+      borrow((session) =>
+        dialect === 'mysql' && session.onConnection ? session.onConnection(work) : work(session),
+      ),
   })
 }

@@ -27,7 +27,11 @@ export function createTablesSql(tables: readonly TableDefinition[], setup: reado
  * avoided because `create index` and `alter table` lock the table before they check. They would wait for prepared
  * branches, and block all other writers of the table meanwhile.
  */
-export async function createOnce(session: Session, table: string, statements: string): Promise<void> {
+export async function createOnce(
+  session: Pick<Session, 'query'>,
+  table: string,
+  statements: string,
+): Promise<void> {
   const text = `do $$ begin
   perform ${creationLock(table.split('.').at(-1)!)};
   ${statements};

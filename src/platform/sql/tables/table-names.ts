@@ -3,17 +3,18 @@ import type { TableDatabase } from '../table-database.ts'
 import { withSession } from '../table-database.ts'
 import { missingTable } from './definitions.ts'
 
-/** The tables that hold events and deduplication rows. */
-export const TABLES: readonly string[] = [
+/** The tables that hold events, deduplication rows and runs. */
+const TABLES: readonly string[] = [
   'fenbu_outbox',
   'fenbu_event',
   'fenbu_event_key',
   'fenbu_key',
   'fenbu_barrier',
   'fenbu_part',
+  'fenbu_workflow',
 ]
 
-const qualifiedNames = new WeakMap<TableDatabase, ReadonlyMap<string, string>>()
+const schemas = new WeakMap<TableDatabase, ReadonlyMap<string, string>>()
 
 /**
  * Fixes the schema of fenbu's tables at the start. The application may later change the `search_path` or the current database
@@ -29,15 +30,21 @@ export async function locateTables(
   await withSession(database, async (session) => {
     for (const name of TABLES) {
       const schema = named ?? (await schemaOf(session, name))
-      if (schema !== undefined) names.set(name, `${schema}.${name}`)
+      if (schema !== undefined) names.set(name, schema)
     }
   })
-  qualifiedNames.set(database, names)
+  schemas.set(database, names)
+}
+
+/** The quoted schema of one of those tables; undefined where there are no schemas, or the connection decides. */
+export function schemaIn(database: TableDatabase, name: string): string | undefined {
+  return schemas.get(database)?.get(name) ?? (database.schema && `"${database.schema}"`)
 }
 
 /** The name by which statements refer to one of those tables. */
 export function tableIn(database: TableDatabase, name: string): string {
-  return qualifiedNames.get(database)?.get(name) ?? name
+  const schema = schemaIn(database, name)
+  return schema === undefined ? name : `${schema}.${name}`
 }
 
 /** Creates one of fenbu's tables if absent. Fails with `ENGINE_TABLE_MISSING` instead if `createTables` is false. */

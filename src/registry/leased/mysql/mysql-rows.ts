@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { type EngineCallOptions, isDeniedObject, type MysqlEngine } from '../../../platform/engines/index.ts'
 import { openMysql } from '../../../platform/engines/mysql/index.ts'
-import { findOrCreateMysqlTables, NOW_MS } from '../../../platform/sql/index.ts'
+import { ensureMysqlTables, NOW_MS } from '../../../platform/sql/index.ts'
 import type { ResolvedRegistryOptions } from '../../options.ts'
 import { EMPTY_FINGERPRINT, type InstanceKey, type RegistryRows, SWEEP_ROWS } from '../sql/registry-rows.ts'
 import { TableLookup } from '../sql/table-lookup.ts'
@@ -56,7 +56,7 @@ export async function openMysqlRows(
   const reads = await openMysql(url, READ_CONNECTIONS)
   const writes = await openMysql(url, 1)
   const wanted = { module: 'registry', tables: [TABLE], createsTables: createTables }
-  const table = new TableLookup('mysql', () => findOrCreateMysqlTables(reads, wanted))
+  const table = new TableLookup('mysql', () => ensureMysqlTables(reads, wanted))
 
   const read = <Row>(
     engine: MysqlEngine,

@@ -1,74 +1,83 @@
 import { existsSync } from 'node:fs'
 import { isFenbuError, shownError, withoutCredentials } from '../../../platform/base/index.ts'
-import {
-  engineError,
-  isSocketError,
-  mysqlRows,
-  mysqlStatement,
-  type SqlDialect,
-} from '../../../platform/engines/index.ts'
+import { engineError, isSocketError, mysqlRows, type SqlDialect } from '../../../platform/engines/index.ts'
 import { mysqlSetup, openMysqlPool } from '../../../platform/engines/mysql/index.ts'
 import { openPostgres } from '../../../platform/engines/postgres/index.ts'
 import { sqliteOf } from '../../../platform/engines/sqlite/index.ts'
-import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { createSchemaSql, creationLock, upgradeSql, warningOfWait } from '../../../platform/sql/index.ts'
+import { Migration, type SessionSource, type TableDefinition } from '../../../platform/sql/index.ts'
+import { rowsLeftBehind, type Session, type StoringModule } from '../../../platform/sql/internal.ts'
 
 export interface TableStatus {
   readonly table: string
   readonly state: 'current' | 'missing' | 'outdated' | 'created' | 'upgraded'
 }
 
-interface Connection {
-  /** Empty if the table is missing. */
-  columnsOf(table: TableDefinition): Promise<readonly { readonly name: string }[]>
-  /** Runs the statements, in one transaction where DDL is transactional. */
-  apply(statements: readonly string[]): Promise<unknown>
+/** One connection, on which each statement commits by itself. */
+interface Connection extends Pick<Session, 'query'> {
   close(): unknown
 }
 
-/** Time limit of the statements for one table, in ms. An upgrade waits for the transactions that use it. */
+/** Time limit of a statement, and of the attempts to lock one table, in ms. */
 const APPLY_MS = 60_000
+/** Time that a statement waits for another writer of an SQLite file, in ms. */
+const BUSY_MS = 1_000
 
-/** A database whose tables `fenbu schema` checks and creates. */
+const MIGRATED = { current: 'current', missing: 'created', outdated: 'upgraded' } as const
+
+/** A database whose tables `fenbu schema` checks, creates and upgrades. */
 export class SchemaDatabase {
+  readonly #dialect: SqlDialect
   readonly #connection: Connection
   readonly #url: string
+  readonly #schema: string | undefined
 
-  private constructor(connection: Connection, url: string) {
+  private constructor(dialect: SqlDialect, connection: Connection, url: string, schema: string | undefined) {
+    this.#dialect = dialect
     this.#connection = connection
     this.#url = withoutCredentials(url)
+    this.#schema = schema
   }
 
   static async open(dialect: SqlDialect, url: string, schema: string | undefined): Promise<SchemaDatabase> {
-    return new SchemaDatabase(await { postgres, mysql, sqlite }[dialect](url, schema), url)
+    return new SchemaDatabase(dialect, await { postgres, mysql, sqlite }[dialect](url), url, schema)
   }
 
-  async statusOf(table: TableDefinition): Promise<TableStatus> {
-    return { table: table.name, state: (await this.#plan(table)).state }
+  async statusOf(tables: readonly TableDefinition[]): Promise<readonly TableStatus[]> {
+    const plans = await this.#explained(this.#migrationOf(tables, undefined).plan())
+    return plans.map(({ table, state }) => ({ table: table.name, state }))
   }
 
-  /** Leaves a current table alone: even `if not exists` would wait for its locks. */
-  async migrate(table: TableDefinition): Promise<TableStatus> {
-    const { state, statements } = await this.#plan(table)
-    if (state === 'current') return { table: table.name, state }
-    const holder = 'another transaction that holds the creation lock, or uses the table'
-    await this.#explained(
-      warningOfWait(this.#connection.apply(statements), `the migration of ${table.name}`, holder),
-    )
-    return { table: table.name, state: state === 'missing' ? 'created' : 'upgraded' }
+  /** `modules`: the value of `--for`, for the command in an error. */
+  async migrate(
+    tables: readonly TableDefinition[],
+    modules: string | undefined,
+  ): Promise<readonly TableStatus[]> {
+    const plans = await this.#explained(this.#migrationOf(tables, modules).run())
+    return plans.map(({ table, state }) => ({ table: table.name, state: MIGRATED[state] }))
+  }
+
+  /** The rows in another schema that new tables of the module would hide. */
+  async rowsLeftBehind(module: StoringModule): ReturnType<typeof rowsLeftBehind> {
+    if (this.#dialect !== 'postgres') return undefined
+    return this.#explained(rowsLeftBehind(this.#connection, this.#schema, module))
   }
 
   async close(): Promise<void> {
     await this.#connection.close()
   }
 
-  async #plan(
-    table: TableDefinition,
-  ): Promise<{ state: TableStatus['state']; statements: readonly string[] }> {
-    const columns = (await this.#explained(this.#connection.columnsOf(table))).map(({ name }) => name)
-    if (columns.length === 0) return { state: 'missing', statements: table.create }
-    const statements = upgradeSql(table.name, table.upgrades ?? [], columns)
-    return { state: statements.length > 0 ? 'outdated' : 'current', statements }
+  #migrationOf(tables: readonly TableDefinition[], module: string | undefined): Migration {
+    const schema = this.#schema && `"${this.#schema}"`
+    const use: SessionSource = (work) => work(this.#connection)
+    return new Migration({
+      dialect: this.#dialect,
+      module,
+      tables: tables.map((table) => ({ ...table, schema })),
+      createsTables: true,
+      waitMs: APPLY_MS,
+      read: use,
+      change: use,
+    })
   }
 
   #explained<Result>(result: Promise<Result>): Promise<Result> {
@@ -80,40 +89,18 @@ export class SchemaDatabase {
   }
 }
 
-async function postgres(url: string, schema: string | undefined): Promise<Connection> {
+async function postgres(url: string): Promise<Connection> {
   const engine = await openPostgres(url)
-  const enterSchema =
-    schema === undefined
-      ? []
-      : [createSchemaSql(schema), `select set_config('search_path', '"${schema}"', true)`]
   return {
-    columnsOf({ name, isOnePerDatabase }) {
-      const inPlace = isOnePerDatabase ? `relpersistence <> 't'` : 'pg_table_is_visible(pg_class.oid)'
-      const text = `select attname::text as name from pg_class
-join pg_namespace on pg_namespace.oid = relnamespace join pg_attribute on attrelid = pg_class.oid
-where relname = $1 and not attisdropped and ${schema === undefined ? inPlace : `nspname = '${schema}'`}`
-      return engine.query(text, [name])
-    },
-    // The statements of one message are one transaction. The lock serialises concurrent migrations.
-    apply: (statements) =>
-      engine.query(
-        [`select ${creationLock('fenbu_schema')}`, ...enterSchema, ...statements].join(';\n'),
-        [],
-        { timeoutMs: APPLY_MS },
-      ),
+    query: (text, values = []) => engine.query(text, values, { timeoutMs: APPLY_MS }),
     close: () => engine.close(),
   }
 }
 
 async function mysql(url: string): Promise<Connection> {
   const pool = await openMysqlPool(url, { connectionLimit: 1 }, mysqlSetup(APPLY_MS))
-  const text =
-    'select column_name as name from information_schema.columns where table_schema = database() and table_name = $1'
   return {
-    columnsOf: async ({ name }) => mysqlRows((await pool.query(mysqlStatement(text, [name])))[0]),
-    async apply(statements) {
-      for (const sql of statements) await pool.query({ sql, timeout: APPLY_MS })
-    },
+    query: async (sql) => mysqlRows((await pool.query({ sql, timeout: APPLY_MS }))[0]),
     close: () => pool.end().catch(() => {}),
   }
 }
@@ -121,19 +108,16 @@ async function mysql(url: string): Promise<Connection> {
 async function sqlite(url: string): Promise<Connection> {
   const { path, connect } = await sqliteOf(url)
   let connection: ReturnType<typeof connect> | undefined
-  // Connecting creates a missing file, which only `apply` may do.
-  const connected = (): ReturnType<typeof connect> => {
-    if (connection === undefined) {
-      connection = connect()
-      connection.exec(`pragma busy_timeout = ${APPLY_MS}`)
-    }
-    return connection
-  }
-  const text = 'select name from pragma_table_info($1)'
   return {
-    columnsOf: async ({ name }) =>
-      existsSync(path) ? connected().query<{ name: string }>(text, [name]).rows : [],
-    apply: async (statements) => connected().exec(['begin immediate', ...statements, 'commit'].join(';\n')),
+    async query<Row>(text: string) {
+      // Connecting creates a missing file, which only a change may do.
+      if (text.startsWith('select ') && !existsSync(path)) return []
+      if (connection === undefined) {
+        connection = connect()
+        connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
+      }
+      return connection.query<Row>(text).rows
+    },
     close: () => connection?.close(),
   }
 }

@@ -8,12 +8,14 @@ import type { SchemaDatabase, TableStatus } from '../clients/schema-database.ts'
 import { cliError } from '../errors.ts'
 import { type TlsFlags, withTlsFlags } from '../input/tls.ts'
 import { oneUrl } from '../input/url-flag.ts'
-import { print, printJson, printTable, printText } from '../output/output.ts'
+import { print, printJson, printMessage, printTable, printText } from '../output/output.ts'
+import { creationScript, type Modules, tablesOf, upgradeScript } from '../output/schema-script.ts'
 
 interface Flags extends TlsFlags {
   readonly url?: string
   readonly for?: string
   readonly schema?: string
+  readonly from?: string
   readonly json?: true
 }
 
@@ -40,13 +42,12 @@ const DIALECTS: Readonly<Record<string, SqlDialect>> = {
   sqlite: 'sqlite',
 }
 
-// `reset` would discard a search_path that the migration tool has set for its connection.
-const SAVE_SEARCH_PATH = `select set_config('fenbu.search_path', current_setting('search_path'), false)`
-const RESTORE_SEARCH_PATH = `select set_config('search_path', current_setting('fenbu.search_path'), false)`
+const STORING_MODULES = ['transaction', 'outbox', 'inbox', 'workflow'] as const
 
 const EXAMPLES = `
 Examples:
   fenbu schema sql postgres --for outbox,inbox > migration.sql
+  fenbu schema sql mysql --for outbox --from 0.6.0 > upgrade.sql
   fenbu schema migrate postgres://owner@localhost/shop --for transaction,log
   fenbu schema status mysql://localhost/shop --for outbox     the exit code is 1 if a table is missing or outdated
 
@@ -71,6 +72,7 @@ export function schemaCommand(): Command {
     .addCommand(
       subcommand('sql', 'Print the statements that create the tables, without connecting.')
         .argument('<dialect>', 'postgres, mysql, mariadb or sqlite, or a URL of one of them')
+        .option('--from <release>', 'print only the changes since this release of fenbu, such as 0.6.0')
         .action(printSql),
     )
     .addCommand(
@@ -83,21 +85,17 @@ export function schemaCommand(): Command {
 
 async function printSql(target: string, flags: Flags): Promise<void> {
   const dialect = dialectOf(target, flags)
-  const { schema } = flags
-  const groups = (await tablesOf(dialect, flags)).map(({ create }) => create)
-  const all =
-    schema === undefined
-      ? groups
-      : [
-          [`create schema if not exists "${schema}"`, SAVE_SEARCH_PATH, `set search_path to "${schema}"`],
-          ...groups,
-          [RESTORE_SEARCH_PATH],
-        ]
-  printText(all.map((statements) => statements.map((text) => `${text};`).join('\n')).join('\n\n'))
+  const { schema, from } = flags
+  const modules = await modulesOf(dialect, flags)
+  printText(
+    from === undefined
+      ? creationScript(tablesOf(modules), schema)
+      : upgradeScript(dialect, modules, schema, from),
+  )
 }
 
 async function showStatus(url: string | undefined, flags: Flags): Promise<void> {
-  const found = await forEachTable(url, flags, (database, table) => database.statusOf(table))
+  const found = await withDatabase(url, flags, (database, modules) => database.statusOf(tablesOf(modules)))
   show(found, flags)
 
   const lacking = found.filter(({ state }) => state !== 'current').map(({ table }) => table)
@@ -105,7 +103,19 @@ async function showStatus(url: string | undefined, flags: Flags): Promise<void> 
 }
 
 async function migrate(url: string | undefined, flags: Flags): Promise<void> {
-  const found = await forEachTable(url, flags, (database, table) => database.migrate(table))
+  const found = await withDatabase(url, flags, async (database, modules) => {
+    // A start no longer looks for these rows once the tables exist.
+    const storing = STORING_MODULES.filter((name) => modules.has(name))
+    const covered = modules.has('transaction') ? ['outbox', 'inbox'] : []
+    for (const name of storing.filter((each) => !covered.includes(each))) {
+      const left = await database.rowsLeftBehind(name)
+      if (left === undefined) continue
+      printMessage(
+        `Warning: ${left.problem}. If they belong to this service, drop the new tables before it starts, and run: ${left.move}`,
+      )
+    }
+    return database.migrate(tablesOf(modules), flags.for)
+  })
   show(found, flags)
   if (!flags.json && found.every(({ state }) => state === 'current')) print('Nothing was changed.')
 }
@@ -119,10 +129,10 @@ function show(found: readonly TableStatus[], { json }: Flags): void {
     )
 }
 
-async function forEachTable(
+async function withDatabase(
   argument: string | undefined,
   flags: Flags,
-  action: (database: SchemaDatabase, table: TableDefinition) => Promise<TableStatus>,
+  action: (database: SchemaDatabase, modules: Modules) => Promise<readonly TableStatus[]>,
 ): Promise<readonly TableStatus[]> {
   const url = oneUrl(flags.url, 'the argument', argument)
   if (url === undefined)
@@ -136,13 +146,11 @@ async function forEachTable(
       'CLI_ARGUMENT_INVALID',
       `${shown(url)} is no URL; write for example postgres://localhost/shop`,
     )
-  const tables = await tablesOf(dialect, flags)
+  const modules = await modulesOf(dialect, flags)
   const { SchemaDatabase } = await import('../clients/schema-database.ts')
   const database = await SchemaDatabase.open(dialect, withDatabaseTls(url, flags), flags.schema)
   try {
-    const found: TableStatus[] = []
-    for (const table of tables) found.push(await action(database, table))
-    return found
+    return await action(database, modules)
   } finally {
     await database.close()
   }
@@ -164,9 +172,8 @@ function dialectOf(target: string, { schema }: Flags): SqlDialect {
   return dialect
 }
 
-/** Modules share some tables. Each is listed once. */
-async function tablesOf(dialect: SqlDialect, flags: Flags): Promise<readonly TableDefinition[]> {
-  const tables = new Map<string, TableDefinition>()
+async function modulesOf(dialect: SqlDialect, flags: Flags): Promise<Modules> {
+  const modules = new Map<string, readonly TableDefinition[]>()
   for (const name of flags.for?.split(',').map((each) => each.trim()) ?? Object.keys(MODULES)) {
     if (!Object.hasOwn(MODULES, name))
       throw cliError(
@@ -179,7 +186,7 @@ async function tablesOf(dialect: SqlDialect, flags: Flags): Promise<readonly Tab
         'CLI_ARGUMENT_INVALID',
         `--for names ${name}, which does not run on ${dialect}; leave it out`,
       )
-    for (const table of own ?? []) tables.set(table.name, table)
+    if (own !== undefined) modules.set(name, own)
   }
-  return [...tables.values()]
+  return modules
 }

@@ -1,5 +1,5 @@
 import { classifySqlError, type MysqlEngine, mysqlTableOf } from '../../../platform/engines/index.ts'
-import { findOrCreateMysqlTables, NOW_MS } from '../../../platform/sql/index.ts'
+import { ensureMysqlTables, NOW_MS } from '../../../platform/sql/index.ts'
 import type { MysqlClient } from '../../resource/handle.ts'
 import type { CommitRecord, CoordinatorInfo, CoordinatorLease, DecisionLog } from '../decision-log.ts'
 import { isReusable, newCoordinatorId, nextEpoch } from '../epochs.ts'
@@ -91,7 +91,7 @@ export class MysqlDecisionLog implements DecisionLog {
   ): Promise<MysqlDecisionLog> {
     const engine = await openLogEngine(to, LEASE_CONNECTIONS)
     try {
-      await findOrCreateMysqlTables(engine, { module: 'log', tables: LOG_TABLES, createsTables })
+      await ensureMysqlTables(engine, { module: 'log', tables: LOG_TABLES, createsTables })
       if (typeof to !== 'string') await checkMayDelete(engine)
       const isPrivileged = await ignoresReadOnly(engine)
       const sagaEngine = typeof to === 'string' ? await openLogEngine(to, SAGA_CONNECTIONS) : engine

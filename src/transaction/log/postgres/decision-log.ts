@@ -1,8 +1,7 @@
-import { isFenbuError } from '../../../platform/base/index.ts'
 import type { PostgresClient } from '../../../platform/engines/index.ts'
 import { openPostgres } from '../../../platform/engines/postgres/index.ts'
-import { createSchema, creating, lacksPrivilege, missingTable } from '../../../platform/sql/index.ts'
-import { checkSchemaOption, selectJson, txError } from '../../../platform/sql/internal.ts'
+import { Migration, type SessionSource } from '../../../platform/sql/index.ts'
+import { checkSchemaOption, selectJson } from '../../../platform/sql/internal.ts'
 import type { TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
 import { selectOnPrimary } from '../../resource/postgres/primary.ts'
@@ -83,9 +82,8 @@ export class PostgresDecisionLog implements DecisionLog {
     setup: PostgresLogSetup = {},
   ): Promise<PostgresDecisionLog> {
     const { schema } = setup
-    const engine = await openEngine(to, schema, databases)
+    const engine = await openEngine(to, schema, databases, (opened) => createTables(opened, setup))
     try {
-      await createTables(engine, setup)
       return new PostgresDecisionLog(engine, await ConnectionPool.open(to, schema), databases, leaseMs)
     } catch (error) {
       await engine.close()
@@ -208,10 +206,12 @@ async function openEngine(
   to: string | PostgresClient,
   schema: string | undefined,
   databases: readonly string[] | undefined,
+  prepare?: (engine: LogEngine) => Promise<void>,
 ): Promise<LogEngine> {
   const engine = await openPostgres(to)
   try {
     if (databases) await checkNoLogLeftBehind(engine, schema, databases)
+    await prepare?.(engine)
     return inSchema(withPoolerAdvice(engine), schema)
   } catch (error) {
     await engine.close()
@@ -223,22 +223,15 @@ async function createTables(
   engine: LogEngine,
   { createTables = true, schema }: PostgresLogSetup,
 ): Promise<void> {
-  // Checks first, so that a role without the right to create tables can use existing ones.
-  const [found] = await selectJson<{ there: boolean }>(engine, statements.IS_THERE)
-  if (found!.there) return
-  if (!createTables)
-    throw missingTable(`${schema === undefined ? '' : `"${schema}".`}fenbu_coordinator`, 'log')
-  try {
-    if (schema !== undefined) await createSchema(engine, schema)
-    await creating('the decision log', engine.query(statements.SCHEMA))
-  } catch (cause) {
-    if (!isFenbuError(cause, 'ENGINE_REFUSED')) throw cause
-    const detail = lacksPrivilege(cause)
-      ? ': connect once with a role that may create and alter them'
-      : ', and the database has refused to create or alter them'
-    const text = `the tables of the log are missing or of an earlier version${detail} (${cause.message})`
-    throw txError('TX_UNAVAILABLE', text, { cause })
-  }
+  const use: SessionSource = (work) => work(engine)
+  await new Migration({
+    dialect: 'postgres',
+    module: 'log',
+    tables: statements.LOG_TABLES.map((table) => ({ ...table, schema: schema && `"${schema}"` })),
+    createsTables: createTables,
+    read: use,
+    change: use,
+  }).run()
 }
 
 function sagasOf(connections: LogQueries, leaseMs: number): SagaLog {

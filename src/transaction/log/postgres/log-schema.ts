@@ -17,8 +17,8 @@ interface FoundLog {
   readonly isDedicated: boolean
 }
 
-/** The names of the log's tables in a statement, but not that of the advisory lock. */
-const TABLE = /(?<!hashtext\(')\bfenbu_(?:coordinator|decision|saga)\b/g
+/** The names of the log's tables in a statement. */
+const TABLE = /\bfenbu_(?:coordinator|decision|saga)\b/g
 
 /** It changes the table that each renewal changes too, so it needs no further privilege and waits for no further lock. */
 const WRITABLE = 'with writable as (update fenbu_coordinator set lease_ends = null where false)'

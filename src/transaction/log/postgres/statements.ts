@@ -1,13 +1,8 @@
 import { POSTGRES_ON_DISK } from '../../../platform/engines/index.ts'
 import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { CLOCK_MS, createTablesSql, STATEMENT_MS } from '../../../platform/sql/index.ts'
+import { CLOCK_MS, STATEMENT_MS } from '../../../platform/sql/index.ts'
 import { isReusableSql, nextEpochSql } from '../epochs.ts'
 import { SAGA_COLUMNS, type SagaSql } from '../saga-table.ts'
-
-const UPGRADE = [
-  'alter table fenbu_coordinator add column if not exists lease_ms bigint',
-  'create unique index if not exists fenbu_coordinator_epoch on fenbu_coordinator (name, epoch)',
-]
 
 /**
  * A null `lease_ends` means released with nothing to recover. The unique index makes the epoch a key for row locks: a process of
@@ -21,11 +16,11 @@ export const LOG_TABLES: readonly TableDefinition[] = [
   name text primary key check (name ~ '^\\w+$'),
   epoch bigint not null,
   databases text[] not null,
-  lease_ends timestamptz
+  lease_ends timestamptz,
+  lease_ms bigint
 )`,
-      ...UPGRADE,
+      'create unique index if not exists fenbu_coordinator_epoch on fenbu_coordinator (name, epoch)',
     ],
-    upgrades: [{ release: '0.2.0', columns: ['lease_ms bigint'], statements: UPGRADE.slice(1) }],
   },
   {
     name: 'fenbu_decision',
@@ -46,16 +41,6 @@ export const LOG_TABLES: readonly TableDefinition[] = [
     ],
   },
 ]
-
-export const SCHEMA: string = createTablesSql(LOG_TABLES)
-
-/** Checks for the latest additions to the schema. */
-export const IS_THERE = `select exists (
-  select from pg_index join pg_class on pg_class.oid = indexrelid
-  where indrelid = to_regclass('fenbu_coordinator') and relname = 'fenbu_coordinator_epoch'
-) and exists (
-  select from pg_attribute where attrelid = to_regclass('fenbu_coordinator') and attname = 'lease_ms'
-) as there`
 
 export const SAGA_SQL: SagaSql = {
   nowMs: CLOCK_MS,

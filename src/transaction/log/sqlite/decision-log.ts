@@ -1,6 +1,6 @@
 import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
 import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { NOW_MS } from '../../../platform/sql/index.ts'
+import { Migration, NOW_MS } from '../../../platform/sql/index.ts'
 import type { CoordinatorRecord, TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
 import { openSqlite, type SqliteFile } from '../../resource/sqlite/sqlite-file.ts'
@@ -25,7 +25,6 @@ export const LOG_TABLES: readonly TableDefinition[] = [
   name text primary key, epoch integer not null, databases text not null, lease_ends_ms integer, lease_ms integer
 )`,
     ],
-    upgrades: [{ release: '0.2.0', columns: ['lease_ms integer'] }],
   },
   {
     name: 'fenbu_decision',
@@ -45,10 +44,6 @@ export const LOG_TABLES: readonly TableDefinition[] = [
     ],
   },
 ]
-
-const SCHEMA = LOG_TABLES.flatMap(({ create }) => create).join(';\n')
-
-const HAS_LEASE_MS = `select 1 from pragma_table_info('fenbu_coordinator') where name = 'lease_ms'`
 
 const LEASE_ENDS = `${NOW_MS.sqlite} + $2`
 
@@ -145,8 +140,7 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
     const file = typeof log === 'string' ? await openSqlite(log) : log
     const decisionLog = new SqliteDecisionLog(file, typeof log === 'string', databases, leaseMs)
     try {
-      await file.make(SCHEMA)
-      if ((await file.query(HAS_LEASE_MS)).rowCount === 0) await file.write(addLeaseMs)
+      await createTables(file)
       return decisionLog
     } catch (error) {
       await decisionLog.close()
@@ -233,10 +227,15 @@ function recordOf({ gid, databases }: DecisionRow): CommitRecord {
   return { type: 'commit', transaction: gid, participants: JSON.parse(databases) as NodeId[] }
 }
 
-/** Migrates a log with an earlier schema, unless another process has done so. */
-function addLeaseMs(connection: SqliteConnection): void {
-  if (connection.query(HAS_LEASE_MS).rowCount === 0)
-    connection.exec('alter table fenbu_coordinator add column lease_ms integer')
+async function createTables(file: SqliteFile): Promise<void> {
+  await new Migration({
+    dialect: 'sqlite',
+    module: 'log',
+    tables: LOG_TABLES,
+    createsTables: true,
+    read: (work) => work({ query: async <Row>(text: string) => (await file.query<Row>(text)).rows }),
+    change: (work) => work({ query: (text) => file.make(text).then(() => []) }),
+  }).run()
 }
 
 class SqliteLease implements CoordinatorLease {
