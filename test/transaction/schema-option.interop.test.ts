@@ -132,7 +132,7 @@ describe.each([
   it('openWorkflows refuses to hide runs', async () => {
     const { shop } = await openShop()
     const workflows = await openWorkflows(shop, { schema: before, concurrency: 0 })
-    await workflows.define('job', () => 'done').start(undefined, { id: 'a' })
+    await workflows.define('job', () => 'done').start('a', 1)
     await workflows.close()
     await adviceOf(openWorkflows(shop, { schema: after }), 'fenbu_workflow', 'workflow')
   })

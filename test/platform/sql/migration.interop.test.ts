@@ -1,6 +1,5 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
 import { randomUUID } from 'node:crypto'
-import Libsql from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -39,8 +38,8 @@ async function block(dialect, kind, { url, query }) {
   const gid = `'test-${randomUUID()}'`
   const isPrepared = kind === 'prepared'
   if (dialect === 'sqlite') {
-    const db = new Libsql(url.slice('sqlite:'.length))
-    onTestFinished(() => void db.close())
+    // Two copies of SQLite in one process would not see each other's locks.
+    const { client: db } = await closing(Promise.resolve(openClient('driver', url)))
     for (const text of ['begin immediate', INSERT_EVENT('blocker')]) db.exec(text)
     return async () => void db.exec('commit')
   }
