@@ -1,8 +1,9 @@
 import type { AsyncClosable } from '../platform/base/index.ts'
 import type { Channel, ChannelHandlers } from './connection/channel.ts'
 import type { ConnectionState } from './connection/recovering-connection.ts'
-import type { Queue, QueueOptions } from './queue.ts'
-import type { Topic, TopicOptions } from './topic.ts'
+import type { JsonForm, NameIfDated } from './messages/json-form.ts'
+import type { JsonQueue, Queue, QueueOptions } from './queue.ts'
+import type { JsonTopic, Topic, TopicOptions } from './topic.ts'
 import type { Definitions, DefinitionsOptions } from './topology/definitions.ts'
 
 export interface WaitOptions {
@@ -60,10 +61,31 @@ export interface ConsumerStatus {
  * automatically, restoring queues, consumers and unconfirmed messages.
  */
 export interface MqClient extends AsyncClosable {
+  /** Returns a typed handle of a point-to-point queue, on which each `Date` arrives as a string. Does no I/O. Throws `OPTION_…`. */
+  queue<Body, Reply = unknown>(
+    name: NameIfDated<[Body, Reply]>,
+    options?: QueueOptions<Body> & { readonly schema?: never; readonly codec?: never },
+  ): JsonQueue<Body, Reply>
+  /** A schema does not apply to replies, so each `Date` of a reply arrives as a string. */
+  queue<Body, Reply = unknown, Received = Body>(
+    name: NameIfDated<Reply>,
+    options: QueueOptions<Body, Received> & { readonly codec?: never },
+  ): Queue<Body, Reply, Received, JsonForm<Reply>>
   /** Returns a typed handle of a point-to-point queue. Does no I/O. Throws `OPTION_…`. */
-  queue<Body, Reply = unknown>(name: string, options?: QueueOptions<Body>): Queue<Body, Reply>
+  queue<Body, Reply = unknown, Received = Body>(
+    name: string,
+    options?: QueueOptions<Body, Received>,
+  ): Queue<Body, Reply, Received>
+  /** Returns a typed handle of a publish/subscribe topic, on which each `Date` arrives as a string. Does no I/O. Throws `OPTION_…`. */
+  topic<Event>(
+    name: NameIfDated<Event>,
+    options?: TopicOptions<Event> & { readonly schema?: never; readonly codec?: never },
+  ): JsonTopic<Event>
   /** Returns a typed handle of a publish/subscribe topic. Does no I/O. Throws `OPTION_…`. */
-  topic<Event>(name: string, options?: TopicOptions<Event>): Topic<Event>
+  topic<Event, Received = Event>(
+    name: string,
+    options?: TopicOptions<Event, Received>,
+  ): Topic<Event, Received>
   /**
    * Opens a raw AMQP 0-9-1 channel, for what queues and topics do not cover. It does not recover after a failure, and
    * closes with the client.

@@ -59,7 +59,7 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   MQ_BODY_INVALID: {
     outcome: 'not-executed',
     meaning:
-      'A message was not sent: it fails its schema, the codec cannot encode it, or its headers are too large.',
+      'A message was not sent: it fails its schema, JSON would damage it, the codec cannot encode it, or its headers are too large.',
     remedy: 'Correct the body or the headers as the error message describes.',
   },
   MQ_MESSAGE_REFUSED: {

@@ -6,6 +6,7 @@ import { checkedHandler } from './consuming/checked-handler.ts'
 import type { Delivery, MessageContext } from './consuming/delivery.ts'
 import type { DeadLetter, DeadLetterMethods } from './dead-letters.ts'
 import { nonRetryable } from './failures/retry-errors.ts'
+import type { JsonForm } from './messages/json-form.ts'
 import { type DeliveryHandler, MessageFormat } from './messages/message-format.ts'
 import {
   type ConsumeOptions,
@@ -36,7 +37,9 @@ export type MessageHandler<Body, Reply = unknown> = (
 ) => Promise<Reply> | Reply
 
 /** Options of a queue. */
-export interface QueueOptions<Body = unknown> extends MessageOptions<Body>, LayoutOptions {
+export interface QueueOptions<Body = unknown, Received = Body>
+  extends MessageOptions<Body, Received>,
+    LayoutOptions {
   /**
    * Each message needs a `key`. Messages of one key are handled in order, one at a time, across consumers and retries.
    * Default false.
@@ -58,8 +61,12 @@ export interface QueueOptions<Body = unknown> extends MessageOptions<Body>, Layo
   readonly bindings?: readonly QueueBinding[]
 }
 
-/** A point-to-point queue: one consumer handles each message, and messages wait while there is no consumer. */
-export interface Queue<Body, Reply = unknown> extends DeadLetterMethods<Body> {
+/**
+ * A point-to-point queue: one consumer handles each message, and messages wait while there is no consumer. `Received` and
+ * `ReceivedReply` are the types with which a body and a reply arrive.
+ */
+export interface Queue<Body, Reply = unknown, Received = Body, ReceivedReply = Reply>
+  extends DeadLetterMethods<Received> {
   readonly name: string
   /**
    * Resolves when the broker has confirmed the message, which is then on disk. Rejects with `MQ_UNCONFIRMED`,
@@ -71,12 +78,15 @@ export interface Queue<Body, Reply = unknown> extends DeadLetterMethods<Body> {
    * Sends a message and resolves with its handler's return value. Rejects as `send` does, and with `MQ_REPLY_TIMEOUT`
    * and `MQ_REQUEST_FAILED`, whose `cause.code` is the code of the handler's error.
    */
-  request(body: Body, options?: SendOptions): Promise<Reply>
+  request(body: Body, options?: SendOptions): Promise<ReceivedReply>
   /** Starts a consumer, which then recovers by itself. Rejects with the broker's refusal or `MQ_UNREACHABLE`. */
-  consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<Consumer<Body>>
+  consume(handler: MessageHandler<Received, Reply>, options?: ConsumeOptions): Promise<Consumer<Received>>
   /** As `consume`, with several messages for each call of the handler. In an ordered queue they have different keys. */
-  consumeBatches(handler: BatchHandler<Body>, options?: BatchOptions): Promise<Consumer<Body>>
+  consumeBatches(handler: BatchHandler<Received>, options?: BatchOptions): Promise<Consumer<Received>>
 }
+
+/** A queue without a schema or codec, on which each `Date` of a body or reply arrives as a string. */
+export type JsonQueue<Body, Reply = unknown> = Queue<Body, Reply, JsonForm<Body>, JsonForm<Reply>>
 
 /** Length of the longest suffix of a derived queue name: `.retry.2147483647`. */
 const SUFFIX_BYTES_MAX = 17

@@ -9,6 +9,7 @@ import {
 import type { ClientCore, Consumer } from './client-core.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './consuming/batcher.ts'
 import { checkedHandler } from './consuming/checked-handler.ts'
+import type { JsonForm } from './messages/json-form.ts'
 import { type DeliveryHandler, MessageFormat } from './messages/message-format.ts'
 import {
   type ConsumeOptions,
@@ -29,7 +30,9 @@ import { GRACE_MS_MIN, type Lifetime, temporaryDeadQueue } from './topology/temp
 import { ROUTE_OPTIONS, type RouteOptions, TopicRoute } from './topology/topic-route.ts'
 
 /** Options of a topic. */
-export interface TopicOptions<Event = unknown> extends MessageOptions<Event>, RouteOptions {
+export interface TopicOptions<Event = unknown, Received = Event>
+  extends MessageOptions<Event, Received>,
+    RouteOptions {
   /**
    * Each event needs a `key`, and each subscription that is made through this handle handles the events of one key in order.
    * Default false.
@@ -66,8 +69,8 @@ export interface SubscribeOptions extends ConsumeOptions, LayoutOptions {
   readonly bindings?: readonly QueueBinding[]
 }
 
-/** A publish/subscribe topic: each subscriber gets a copy of each message. */
-export interface Topic<Event> {
+/** A publish/subscribe topic: each subscriber gets a copy of each message. `Received` is the type with which it arrives. */
+export interface Topic<Event, Received = Event> {
   /**
    * Dot-separated words, such as `order.created`. For subscribers on a topic exchange, `*` matches one word and `#` any number of words.
    */
@@ -86,16 +89,19 @@ export interface Topic<Event> {
    */
   subscribe(
     subscriber: string,
-    handler: MessageHandler<Event>,
+    handler: MessageHandler<Received>,
     options?: SubscribeOptions,
-  ): Promise<Consumer<Event>>
+  ): Promise<Consumer<Received>>
   /** As `subscribe`, with several events for each call of the handler. */
   subscribeBatches(
     subscriber: string,
-    handler: BatchHandler<Event>,
+    handler: BatchHandler<Received>,
     options?: SubscribeOptions & BatchOptions,
-  ): Promise<Consumer<Event>>
+  ): Promise<Consumer<Received>>
 }
+
+/** A topic without a schema or codec, on which each `Date` of an event arrives as a string. */
+export type JsonTopic<Event> = Topic<Event, JsonForm<Event>>
 
 /** Bytes reserved for `:` and for the suffix of a derived queue name. */
 const SUFFIX_BYTES_MAX = 18

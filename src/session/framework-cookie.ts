@@ -22,7 +22,8 @@ export function withCookie(fields: Map<string, string>, cookie: unknown, loaded?
   attributes.expires &&= null
   attributes.originalExpires &&= undefined
   const before = loaded?.fields.get(COOKIE_FIELD)
-  let json = serializeField('cookie', attributes)!
+  // A `maxAge` of `Infinity` or `NaN` is saved as null, as other stores save it.
+  let json = serializeField('cookie', attributes, () => {})!
   if (before !== undefined && json !== before) {
     const { originalMaxAge } = (JSON.parse(before) ?? {}) as Cookie
     if (hasDrifted(originalMaxAge, given.originalMaxAge))

@@ -20,7 +20,7 @@ import {
   opensSocket,
   requestOf,
 } from './framework-request.ts'
-import { checkSavedObject, type Problems } from './problems.ts'
+import type { Problems } from './problems.ts'
 import type { Repository } from './repository.ts'
 import { isSessionId, SESSION_ID_FORM, type WithRepository } from './session.ts'
 import { type EarlierLogin, loginsOf, NO_LOGINS, seenBy, type View } from './view.ts'
@@ -309,10 +309,7 @@ export class SessionStore extends Emitter {
   #snapshotOf(id: string, session: Foreign, seen?: Snapshot): Snapshot {
     const skipped = generationOf(session, id) === id ? NOT_FIELDS_OF_FIRST_GENERATION : NOT_FIELDS
     // Middleware relies on `JSON.stringify`, as other stores use it: connect-flash, for one, is given errors.
-    const fields = serializeFields(session, skipped, {
-      onLoss: session.cookie ? this.#onLoss : undefined,
-      onObject: checkSavedObject,
-    })
+    const fields = serializeFields(session, skipped, session.cookie ? this.#onLoss : undefined)
     return withCookie(fields, session.cookie, seen)
   }
 

@@ -1,5 +1,5 @@
 import { describeError, isFenbuError, propertyOf } from '../platform/base/index.ts'
-import { warn, warnOfLostMessage } from '../platform/telemetry/index.ts'
+import { warn } from '../platform/telemetry/index.ts'
 
 /** The same problem tends to occur in every request. */
 const REPEAT_MS = 60_000
@@ -63,9 +63,4 @@ export class Problems {
     this.#reportedAtMs.set(kind, nowMs)
     return true
   }
-}
-
-/** The `onObject` of `serializeFields`. */
-export function checkSavedObject(name: string, value: unknown, json: string): void {
-  warnOfLostMessage(`the session field ${name}`, value, json)
 }

@@ -10,7 +10,6 @@ import {
   serializeFields,
 } from './core/index.ts'
 import type { SessionData } from './options.ts'
-import { checkSavedObject } from './problems.ts'
 import type { Repository } from './repository.ts'
 import { loginsOf, seenBy, type View } from './view.ts'
 
@@ -179,7 +178,7 @@ export class Session<Data extends object = SessionData> {
     // In a regeneration, only a changed field may count as a login.
     const assigned = isRegenerated ? undefined : assignedIn(this.data)
     return {
-      fields: serializeFields(this.data, [], { onObject: checkSavedObject }),
+      fields: serializeFields(this.data),
       cookieExpiresAtMs: this.#cookieExpiry(isRegenerated),
       assigned,
     }

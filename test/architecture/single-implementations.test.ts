@@ -230,11 +230,6 @@ describe('the source', () => {
     ])
   })
 
-  it("looks for a lost message wherever it writes the application's values as JSON", () => {
-    const checking = filesWith(/warnOfLostMessage\(|onObject\?\.\(|function stringifyJson/)
-    expect(checking).toEqual(expect.arrayContaining(filesWith(/\bstringifyJson\(/)))
-  })
-
   it('finds the strings of SQL only with the lexer', () => {
     const files = Object.keys(findings((file) => file.quotePatterns()))
     expect(files.filter((file) => SQL_MODULES.test(file))).toEqual([])

@@ -127,7 +127,7 @@ describe("the broker's log", () => {
 
 it('JSON bodies of all sizes stay intact while they wait for their confirms', () => {
   const values = Array.from({ length: 200 }, (_, at) => `${at}${'a分😀'.repeat(at * 4)}`)
-  const bodies = values.map((value) => encodeBody('queue', jsonCodec, value))
+  const bodies = values.map((value) => encodeBody(jsonCodec, value))
   expect(bodies.map((body) => jsonCodec.decode(body))).toEqual(values)
 })
 

@@ -91,11 +91,11 @@ describe.each(['messagepack', 'json'] as const)('%s', (codec) => {
 
 describe.each([
   ['a queue body', (value) => new TextDecoder().decode(jsonCodec.encode(value))],
-  ['a step input or outbox event', (value) => jsonOf('run', 'input', value)],
+  ['an outbox event', (value) => jsonOf('run', 'event', value, 'paid')],
 ])('%s', (_what, write) => {
   it.each([...OPAQUE, ['a Map', () => new Map([[1, 2]])], ['a Set', () => new Set([1])]])(
     'is refused if it holds %s',
-    (_name, make) => expect(() => write({ nested: make() })).toThrow('at "nested" would be written as {}'),
+    (_name, make) => expect(() => write({ nested: make() })).toThrow('at "nested" would lose its content'),
   )
 
   it('may hold entities, decimals and empty objects', () => {

@@ -9,7 +9,6 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../platform/base/index.ts'
-import { warnOfLostMessage } from '../../platform/telemetry/index.ts'
 import type { KeyRange } from '../../protocols/data-sets/index.ts'
 import {
   KEY_BYTES_MAX,
@@ -103,13 +102,11 @@ export class ValueFormat<Value> {
     let text: string | undefined
     try {
       text = stringifyJson(value)
-      if (text?.includes('null')) JSON.stringify(value, refuseNonFinite)
     } catch (cause) {
       throw this.#invalid(key, `cannot be written as JSON: ${shownError(cause)}`, cause)
     }
     if (text === undefined) throw this.#invalid(key, `is ${shown(value)}, which JSON cannot hold`)
     if (this.#schema) await this.decode(key, text)
-    warnOfLostMessage(`data set ${this.#name}`, value, text)
     return text
   }
 
@@ -138,9 +135,4 @@ export class ValueFormat<Value> {
       cause === undefined ? {} : { cause },
     )
   }
-}
-
-function refuseNonFinite(_key: string, value: unknown): unknown {
-  if (typeof value === 'number' && !Number.isFinite(value)) throw new TypeError(`${value} would become null`)
-  return value
 }

@@ -1,5 +1,5 @@
 import { type JsonSender, parseExactJson, stringifyJson } from '../../platform/base/index.ts'
-import { UserHook, warnOfLostMessage } from '../../platform/telemetry/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
 
 const ENCODE = new UserHook('codec.encode')
 
@@ -24,7 +24,10 @@ let poolMemory = new ArrayBuffer(0)
 let pool = Buffer.from(poolMemory)
 let poolUsed = 0
 
-/** The default codec: JSON in UTF-8. It decodes an integer that a `number` would round as a `bigint`. */
+/**
+ * The default codec: JSON in UTF-8. It refuses values that JSON would damage, such as `NaN`, bytes and errors, and decodes an
+ * integer that a `number` would round as a `bigint`.
+ */
 export const jsonCodec: MessageCodec = {
   contentType: 'application/json',
   encode: encodeJson,
@@ -39,8 +42,8 @@ export function decodeBody(codec: MessageCodec, bytes: Uint8Array, sender: JsonS
  * Encodes a body that only the client sees. Small JSON bodies share a buffer, which saves an allocation outside the heap.
  * Another codec may return memory that it or the caller reuses.
  */
-export function encodeBody(where: string, codec: MessageCodec, value: unknown): Uint8Array {
-  if (isJsonCodec(codec)) return pooled(jsonText(where, value))
+export function encodeBody(codec: MessageCodec, value: unknown): Uint8Array {
+  if (isJsonCodec(codec)) return pooled(jsonText(value))
   // Unlike the `slice` of a `Buffer`, this one shares no memory. It throws a `TypeError` for anything but a typed array.
   return Uint8Array.prototype.slice.call(ENCODE.value(codec.encode, codec.encode(value)))
 }
@@ -70,12 +73,11 @@ function decodeJson(bytes: Uint8Array): unknown {
 }
 
 function encodeJson(value: unknown): Uint8Array {
-  return encoder.encode(jsonText('jsonCodec', value))
+  return encoder.encode(jsonText(value))
 }
 
-function jsonText(where: string, value: unknown): string {
+function jsonText(value: unknown): string {
   const text = stringifyJson(value)
   if (text === undefined) throw new TypeError(`JSON has no ${typeof value}`)
-  warnOfLostMessage(where, value, text)
   return text
 }

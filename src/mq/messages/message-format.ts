@@ -1,23 +1,19 @@
 import {
   abortable,
   copyOf,
-  describeError,
   invalidOption,
   isThenable,
   type JsonSender,
   type SchemaIssue,
   type SchemaResult,
-  type StandardSchema,
   shownError,
 } from '../../platform/base/index.ts'
-import { warnOfValue } from '../../platform/telemetry/index.ts'
 import { EMPTY_TABLE, type MessageProperties } from '../../protocols/amqp/index.ts'
 import type { ReceivedMessage } from '../connection/content.ts'
 import type { Delivery, MessageContext } from '../consuming/delivery.ts'
-import { type MqClientErrorCode, mqClientError } from '../errors.ts'
+import { mqClientError } from '../errors.ts'
 import { slotOf } from '../topology/partitions.ts'
 import { decodeBody, encodeBody, isJsonCodec, jsonCodec } from './codec.ts'
-import { hasNewConversion } from './json-conversions.ts'
 import type { KeyAndDelay } from './key-and-delay.ts'
 import { HEADER, ROUTE_HEADERS, withHeaders } from './message-headers.ts'
 import {
@@ -46,6 +42,8 @@ export type HandlerLimit = <Body>(handler: DeliveryHandler<Body>) => DeliveryHan
 const PERSISTENT = 2
 const TRANSIENT = 1
 const ISSUES_SHOWN = 5
+/** The end of a `Date` in JSON text. */
+const JSON_DATE = /T\d\d:\d\d:\d\d\.\d{3}Z"/
 /** The form of the ids that `Stamp.nextMessageId` returns. Messages that wait in a broker have it, so it must not change. */
 const GENERATED_ID = /^[0-9a-z]{16,28}-\d+$/
 
@@ -75,42 +73,21 @@ export class MessageFormat {
   }
 
   /**
-   * Validates an outgoing body as it is now; `body` is its encoded form. Throws `MQ_BODY_INVALID`, or rejects with
-   * it if the schema is asynchronous.
+   * Validates an outgoing body as it is now; `body` is its encoded form. A JSON body is validated in the form in which its
+   * consumer will get it. Throws `MQ_BODY_INVALID`, or rejects with it if the schema is asynchronous.
    */
   check(value: unknown, body: Uint8Array): Promise<void> | undefined {
-    const { schema } = this.#options
+    const { schema, codec } = this.#options
     if (schema === undefined) return undefined
 
-    const result = schema['~standard'].validate(copyOf(value))
+    // Another `decode` may restore what JSON has converted.
+    const isJson = body.length > 0 && isJsonCodec(codec) && codec.decode === jsonCodec.decode
+    const result = schema['~standard'].validate(isJson ? jsonCodec.decode(body) : copyOf(value))
     if (result === undefined) return undefined
     const accept = (settled: SchemaResult<unknown>): undefined => {
-      this.#accept(settled)
-      if (this.#isJson(body) && hasNewConversion(schema, value)) void this.#checkJsonForm(schema, body)
+      this.#accept(settled, isJson ? body : '')
     }
     return 'then' in result ? Promise.resolve(result).then(accept) : accept(result)
-  }
-
-  /** False for another `decode`, which may restore what JSON has converted. */
-  #isJson(body: Uint8Array): boolean {
-    const { codec } = this.#options
-    return body.length > 0 && isJsonCodec(codec) && codec.decode === jsonCodec.decode
-  }
-
-  /** Warns if a consumer with this schema will refuse the body. Never rejects. */
-  async #checkJsonForm(schema: StandardSchema, body: Uint8Array): Promise<void> {
-    let reason: string
-    try {
-      const { issues } = await schema['~standard'].validate(jsonCodec.decode(body))
-      if (issues === undefined) return
-      reason = describeError(issuesText(issues))
-    } catch (error) {
-      reason = describeError(error)
-    }
-    warnOfValue(
-      `${this.#where}: a message was sent whose JSON form does not match the schema`,
-      `(${reason}), so a consumer with this schema dead-letters it; make the schema accept that form, as z.coerce.date() does for a Date, or use another codec`,
-    )
   }
 
   /** See `TopicCheck.bodyBytes`. */
@@ -119,7 +96,7 @@ export class MessageFormat {
     if (isJson && !this.hasSchema) return Buffer.byteLength(json)
     const value: unknown = JSON.parse(json)
     const sizeIfValid = (result: { readonly issues?: readonly SchemaIssue[] | undefined }): number => {
-      this.#accept(result)
+      this.#accept(result, json)
       return isJson ? Buffer.byteLength(json) : this.encode(value).length
     }
     const result = this.#options.schema?.['~standard'].validate(value) ?? { issues: undefined }
@@ -175,7 +152,7 @@ export class MessageFormat {
   encode(value: unknown): Uint8Array {
     if (value === undefined) return EMPTY_BODY
     try {
-      return encodeBody(this.#where, this.#options.codec, value)
+      return encodeBody(this.#options.codec, value)
     } catch (cause) {
       const what = `${this.#where}: the body cannot be encoded: ${shownError(cause)}`
       throw mqClientError('MQ_BODY_INVALID', what, { cause })
@@ -280,15 +257,25 @@ export class MessageFormat {
   async #checked(value: unknown): Promise<unknown> {
     const result = await this.#options.schema!['~standard'].validate(value)
     if (result.issues === undefined) return result.value
-    throw this.#mismatch(result.issues, 'MQ_MESSAGE_REFUSED')
+    throw mqClientError('MQ_MESSAGE_REFUSED', this.#mismatch(result.issues))
   }
 
-  #accept({ issues }: { readonly issues?: readonly SchemaIssue[] | undefined }): void {
-    if (issues !== undefined) throw this.#mismatch(issues, 'MQ_BODY_INVALID')
+  /** `json` is the text of the validated value, or empty if the schema got the value as it was given. */
+  #accept(
+    { issues }: { readonly issues?: readonly SchemaIssue[] | undefined },
+    json: string | Uint8Array,
+  ): void {
+    if (issues === undefined) return
+    const text = typeof json === 'string' ? json : new TextDecoder().decode(json)
+    const advice = JSON_DATE.test(text)
+      ? '; the schema gets a Date as its ISO text, which z.coerce.date() accepts and z.date() does not'
+      : ''
+    throw mqClientError('MQ_BODY_INVALID', this.#mismatch(issues) + advice)
   }
 
-  #mismatch(all: readonly SchemaIssue[], code: MqClientErrorCode): Error {
-    return mqClientError(code, `${this.#where}: the body does not match the schema: ${issuesText(all)}`)
+  #mismatch(issues: readonly SchemaIssue[]): string {
+    const text = issues.slice(0, ISSUES_SHOWN).map(issueText).join('; ')
+    return `${this.#where}: the body does not match the schema: ${text}`
   }
 }
 
@@ -337,10 +324,6 @@ function delayed(
   }
   const kept = [...headers].filter(([name]) => !ROUTE_HEADERS.includes(name))
   return { ...properties, headers: new Map([...kept, [HEADER.DUE_AT, dueMs]]) }
-}
-
-function issuesText(issues: readonly SchemaIssue[]): string {
-  return issues.slice(0, ISSUES_SHOWN).map(issueText).join('; ')
 }
 
 function issueText({ path = [], message }: SchemaIssue): string {

@@ -16,11 +16,12 @@ import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions } from './key-and-delay.
 import { HEADER, resolveHeaders } from './message-headers.ts'
 
 /** Options for all messages of a queue or topic. */
-export interface MessageOptions<Body = unknown> {
+export interface MessageOptions<Body = unknown, Received = Body> {
   /**
    * Validates each body before it is sent and before it is handled. Any Standard Schema works, such as zod or valibot.
+   * With the default codec it gets the JSON form on both sides, in which a `Date` is a string. A handler gets its output.
    */
-  readonly schema?: StandardSchema<Body>
+  readonly schema?: StandardSchema<Body, Received> | StandardSchema<unknown, Received>
   /** Encoding of bodies. Default JSON. */
   readonly codec?: MessageCodec
   /** Default true: messages are persistent, and one that reaches no queue is an error. */

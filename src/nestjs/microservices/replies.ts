@@ -2,7 +2,7 @@ import type { WritePacket } from '@nestjs/microservices'
 import type { Observable } from 'rxjs'
 import type { Delivery, RawQueue } from '../../mq/internal.ts'
 import { describeError } from '../../platform/base/index.ts'
-import { UserHook, warnOfLostMessage } from '../../platform/telemetry/index.ts'
+import { UserHook } from '../../platform/telemetry/index.ts'
 import { propertiesOf } from './amqplib-format.ts'
 import type { DispatchOptions } from './options.ts'
 import { warnOfTransport } from './settlement.ts'
@@ -104,9 +104,8 @@ export class Replies {
       // A serializer returns the properties of the message in `options`.
       const { options } = serialized
       if (options !== undefined) delete serialized.options
-      const json = JSON.stringify(serialized)
-      const body = Buffer.from(json)
-      warnOfLostMessage(where, serialized.response, json)
+      // Unchecked, as in `Transport.RMQ`: the handler has done its work, and Nest's clients expect forms such as that of a Buffer.
+      const body = Buffer.from(JSON.stringify(serialized))
       const properties = {
         ...(options && propertiesOf(options)),
         correlationId: correlationId ?? options?.correlationId,

@@ -58,7 +58,7 @@ export { FILE_ERRORS, type FileErrorCode, fileError } from './file-errors.ts'
 export { isHttpAnswer } from './http-exception.ts'
 export { LinkedList, type ListNode } from './linked-list.ts'
 export { MinHeap } from './min-heap.ts'
-export { builtInTypeOf, opaqueTypeOf, stringifyJson } from './opaque.ts'
+export { builtInTypeOf, opaqueTypeOf } from './opaque.ts'
 export {
   booleanOption,
   checkFunction,
@@ -101,6 +101,7 @@ export {
   type SchemaResult,
   type StandardSchema,
 } from './standard-schema.ts'
+export { stringifyJson } from './stringify-json.ts'
 export {
   isUrlObject,
   normalizeUrl,

@@ -46,23 +46,6 @@ export function builtInTypeOf(value: object): string {
   return Object.prototype.toString.call(value).slice(8, -1)
 }
 
-/** `JSON.stringify`, but throws a `TypeError` for an object that would be written as `{}` and lose its content. */
-export function stringifyJson(value: unknown): string | undefined {
-  const text: string | undefined = JSON.stringify(value)
-  // A replacer is several times slower, so it runs only if the text has an empty object.
-  return text?.includes('{}') ? JSON.stringify(value, refuseEmptied) : text
-}
-
-function refuseEmptied(key: string, value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
-  const type = opaqueTypeOf(value)
-  if (type === undefined || JSON.stringify(value) !== '{}') return value
-  const where = key === '' ? '' : ` at ${JSON.stringify(key)}`
-  throw new TypeError(
-    `the ${type}${where} would be written as {}; convert it to plain data or give it toJSON()`,
-  )
-}
-
 /** True for Sequelize's `{ [Op.gt]: 5 }`, for example: as `{}` it would be another condition. */
 function hasOnlySymbolKeys(value: object): boolean {
   return !hasEnumerableField(value) && Object.getOwnPropertySymbols({ ...value }).length > 0

@@ -272,10 +272,6 @@ export const WARNING_TYPES = {
     meaning: 'This version of an ORM lacks a member on which fenbu relies.',
     remedy: 'Use a version that the ORM guide lists as tested.',
   },
-  FenbuValue: {
-    meaning: 'JSON changes a value that is sent or stored, such as an `Error`, which loses its message.',
-    remedy: 'Pass plain data.',
-  },
   FenbuWorkflow: {
     meaning:
       'A run, a schedule or a worker needs attention, as with a stuck run or a late renewal of a lease.',

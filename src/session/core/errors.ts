@@ -22,7 +22,8 @@ export const SESSION_ERRORS: ErrorTable<SessionErrorCode> = {
   },
   SESSION_VALUE_INVALID: {
     outcome: 'not-executed',
-    meaning: 'A field of the session cannot be written as JSON. The stored session is unchanged.',
+    meaning:
+      'A field of the session cannot be written as JSON, or JSON would damage it. The stored session is unchanged.',
     remedy: 'Convert the field that the message names to plain data, or give it a toJSON method.',
   },
   SESSION_TOO_LARGE: {

@@ -15,20 +15,14 @@ export const EMPTY_BODY = '{}'
 /** JSON text has no raw line breaks, so a body splits into fields without being parsed. */
 const SEPARATOR = ',\n'
 
-/** Receives the error for a value whose content JSON drops, such as a `Map`. The value is then written as JSON writes it. */
+/** Receives the error for a value that JSON damages, such as a `Map` or `NaN`. The value is then written as JSON writes it. */
 export type OnLoss = (error: Error) => void
-
-interface FieldListeners {
-  readonly onLoss?: OnLoss | undefined
-  /** Receives each object that was written without such a loss. */
-  readonly onObject?: (name: string, value: unknown, json: string) => void
-}
 
 /** Serializes each field of `data`, except those in `skipped`. Throws `SESSION_VALUE_INVALID`. */
 export function serializeFields(
   data: object,
   skipped: readonly string[] = [],
-  listeners: FieldListeners = {},
+  onLoss?: OnLoss,
 ): Map<string, string> {
   const fields = new Map<string, string>()
   for (const name of Object.keys(data)) {
@@ -36,28 +30,20 @@ export function serializeFields(
     const value = (data as Record<string, unknown>)[name]
     // Middleware wraps methods such as `session.destroy` by assignment, which makes them enumerable.
     if (typeof value === 'function' && name in (Object.getPrototypeOf(data) ?? {})) continue
-    const json = serializeField(name, value, listeners)
+    const json = serializeField(name, value, onLoss)
     if (json !== undefined) fields.set(JSON.stringify(name), json)
   }
   return fields
 }
 
 /** Returns undefined for a value that JSON omits. Throws `SESSION_VALUE_INVALID`. */
-export function serializeField(
-  name: string,
-  value: unknown,
-  { onLoss, onObject }: FieldListeners = {},
-): string | undefined {
+export function serializeField(name: string, value: unknown, onLoss?: OnLoss): string | undefined {
   // Frameworks copy fields by assignment, which would replace the session's prototype.
   if (name === '__proto__') throw invalidValue(name, new TypeError('the name is reserved'))
   try {
     if (typeof value === 'function' || typeof value === 'symbol')
       throw new TypeError(`JSON cannot hold a ${typeof value}`)
-    if (typeof value !== 'object') return JSON.stringify(value)
-
-    const json = stringifyJson(value)
-    if (json !== undefined) onObject?.(name, value, json)
-    return json
+    return stringifyJson(value)
   } catch (cause) {
     const error = invalidValue(name, cause)
     if (onLoss === undefined) throw error

@@ -25,7 +25,8 @@ export interface Transaction {
   publish<Event>(destination: OutboxDestination<Event>, event: Event, options?: PublishOptions): Promise<void>
   /**
    * Runs the action of a saga or TCC step, which commits at once, and resolves with its result. If the transaction
-   * rolls back, the step is compensated. A failed step makes the transaction roll back. The input must be a JSON value.
+   * rolls back, the step is compensated. A failed step makes the transaction roll back. The input must be a JSON value,
+   * so a `Date` is refused.
    */
   call<Input, Result>(step: Step<Input, Result>, input: Input): Promise<Result>
 }

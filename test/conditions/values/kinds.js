@@ -1,7 +1,7 @@
 // The kinds of rows. `open()` of each returns a function that sends something and resolves with what arrives.
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
-import { reports, uniqueName } from '../cell.js'
+import { uniqueName } from '../cell.js'
 
 /** The expected result of a value that the sender refuses. */
 export const REFUSED = Symbol('refused')
@@ -39,15 +39,22 @@ export const BINARY = { 'an object with toJSON': '19.90', 'half an emoji': 'a\uf
 export const JSON_TEXT = {
   'a Date': DATE.toISOString(),
   'a bigint': REFUSED,
-  'a Buffer': BYTES.toJSON(),
+  'a Buffer': REFUSED,
   'a Map': REFUSED,
   'a Set': REFUSED,
-  NaN: null,
+  NaN: REFUSED,
   'an object with toJSON': '19.90',
+  [ERROR]: REFUSED,
+}
+/** For places that write values as `JSON.stringify` does, because their peers do. */
+export const UNCHECKED_JSON = {
+  ...JSON_TEXT,
+  'a Buffer': BYTES.toJSON(),
+  'a Map': {},
+  'a Set': {},
+  NaN: null,
   [ERROR]: { code: 'E1' },
 }
-
-const warnings = () => reports.filter(({ type }) => type === 'FenbuValue').map(({ problem }) => problem)
 
 async function orRefused(send) {
   try {
@@ -71,16 +78,10 @@ export const carrier = (covers, format, open, more) => ({
     const value = VALUES[condition]
     const expected = condition in format ? format[condition] : value
     assert.deepEqual([await arrivalOf(value), await arrivalOf(value)], [expected, expected])
-
-    const losesMessage = condition === ERROR && expected !== REFUSED
-    assert.deepEqual(
-      warnings().map((text) => /field.*error\.message/.test(text)),
-      losesMessage ? [true] : [],
-    )
   },
 })
 
-/** For each schema, the value that is sent and the one that is read. The last is absent if JSON breaks the match. */
+/** For each schema, the value that is sent and the one that is read. The last is absent if JSON breaks the match, which the writer refuses. */
 const SCHEMAS = {
   'z.date()': (z) => [z.date(), DATE],
   'an asynchronous z.date()': (z) => [z.date().refine(async () => true), DATE],
@@ -89,8 +90,8 @@ const SCHEMAS = {
   'a transform': (z) => [z.number().transform((euros) => euros * 100), 5, 500],
 }
 
-/** A place whose writer and reader share the schema that `open` gets. `mismatch` is `warns`, `refuses` or `none`. */
-export const validated = (mismatch, open, more) => ({
+/** A place whose writer and reader share the schema that `open` gets. `format` is `JSON_TEXT` or `BINARY`. */
+export const validated = (format, open, more) => ({
   conditions: Object.keys(SCHEMAS),
   ...more,
   async check(condition) {
@@ -99,16 +100,11 @@ export const validated = (mismatch, open, more) => ({
     const carry = await open(z.object({ field: type.optional() }))
     assert.deepEqual(await carry({}), {}, 'control')
 
-    const effect = read === undefined ? mismatch : 'none'
     for (const _ of ['first', 'second']) {
-      if (effect === 'none') assert.deepEqual(await carry({ field }), { field: read ?? field })
-      else
-        await assert.rejects(carry({ field }), { code: effect === 'warns' ? /MQ_MESSAGE_REFUSED/ : REFUSAL })
+      if (format === JSON_TEXT && read === undefined)
+        await assert.rejects(carry({ field }), { code: REFUSAL })
+      else assert.deepEqual(await carry({ field }), { field: read ?? field })
     }
-    assert.deepEqual(
-      warnings().map((text) => /field: .*z\.coerce\.date/.test(text)),
-      effect === 'warns' ? [true] : [],
-    )
   },
 })
 

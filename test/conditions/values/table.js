@@ -1,4 +1,4 @@
-// A value or key arrives equal or converted as documented, or else its sender gets a refusal or one warning.
+// A value or key arrives equal or converted as documented, or else its sender gets a refusal.
 // `kinds.js` has the conditions and the check of each kind of row.
 
 export const isPlace = ({ isInput, isData }) => isInput && isData
@@ -30,6 +30,8 @@ export const reasons = {
     'id *',
     'kv ApOptions.type',
     'mq Channel.*',
+    'mq MqClient.queue(name)',
+    'mq MqClient.topic(name)',
     'nestjs FenbuTransport.on(_listener)',
     'rpc AnyErrorDefinition.*',
     'rpc callback(definition)',

@@ -1,8 +1,7 @@
 import { forEach } from '../../cell.js'
 import { openApp } from '../../setups/app.js'
-import { carrier, ERROR, JSON_TEXT, keyed, REFUSED, validated } from '../kinds.js'
+import { carrier, ERROR, JSON_TEXT, keyed, validated } from '../kinds.js'
 
-const FORMAT = { ...JSON_TEXT, NaN: REFUSED }
 const MAPS = { CpDataSet: { consistency: 'cp' }, ApMap: { consistency: 'ap', type: 'map' } }
 
 const open = async (options) => (await openApp()).kv('prices', options)
@@ -18,16 +17,16 @@ async function storing(options) {
 
 export const rows = {
   ...forEach(Object.entries(MAPS), ([type, options]) => ({
-    [type]: carrier([`kv ${type}.put(value)`], FORMAT, () => storing(options), {
+    [type]: carrier([`kv ${type}.put(value)`], JSON_TEXT, () => storing(options), {
       gate: type === 'ApMap' ? [ERROR] : [],
     }),
-    [`schema of ${type}`]: validated('refuses', (schema) => storing({ ...options, schema })),
+    [`schema of ${type}`]: validated(JSON_TEXT, (schema) => storing({ ...options, schema })),
     [`key of ${type}`]: keyed(async () => {
       const map = await open(options)
       return async (key) => (await map.get(key).finally(() => map.put(key, 1))) === undefined
     }),
   })),
-  ApRegister: carrier(['kv ApRegister.set(value)'], FORMAT, async () => {
+  ApRegister: carrier(['kv ApRegister.set(value)'], JSON_TEXT, async () => {
     const register = await open({ consistency: 'ap', type: 'register' })
     return (value) => register.set(value).then(() => register.get())
   }),

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { forEach, reports, uniqueName } from '../../cell.js'
+import { forEach, uniqueName } from '../../cell.js'
 import { brokerUrl, openConsumer, openMq } from '../../setups/mq.js'
 import { askConsole } from '../../setups/tools.js'
 import { carrier, ERROR, JSON_TEXT, label, validated } from '../kinds.js'
@@ -39,26 +39,21 @@ export const rows = {
       }
     }),
   })),
-  'schema of a queue': validated('warns', (schema) => delivering('Queue.consume', { schema }), {
+  'schema of a queue': validated(JSON_TEXT, (schema) => delivering('Queue.consume', { schema }), {
     gate: ['z.date()'],
   }),
-  'schema of a topic': validated('warns', (schema) => delivering('Topic.subscribe', { schema })),
+  'schema of a topic': validated(JSON_TEXT, (schema) => delivering('Topic.subscribe', { schema })),
   'validations of a sender': {
-    conditions: ['many dates'],
-    gate: ['many dates'],
+    conditions: ['one, of the JSON form'],
+    gate: ['one, of the JSON form'],
     async check() {
       const seen = []
       const schema = {
         '~standard': { version: 1, vendor: 'test', validate: (value) => seen.push(value) && { value } },
       }
       const queue = (await openMq()).queue(uniqueName(), { schema })
-      const sendTen = async (body) => {
-        await Promise.all(Array.from({ length: 10 }, () => queue.send(body)))
-        return seen.splice(0).length
-      }
-      assert.equal(await sendTen({ items: [{ at: 1 }] }), 10, 'control')
-      assert.equal(await sendTen({ items: [{ at: new Date() }, { at: new Date() }] }), 11)
-      assert.deepEqual(reports, [])
+      await queue.send({ at: new Date(0) })
+      assert.deepEqual(seen, [{ at: new Date(0).toISOString() }])
     },
   },
   'message id': labelled(

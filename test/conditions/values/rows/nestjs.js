@@ -1,5 +1,5 @@
 import { openTransport, serveInNest } from '../../setups/nestjs.js'
-import { BINARY, carrier, JSON_TEXT } from '../kinds.js'
+import { BINARY, carrier, JSON_TEXT, UNCHECKED_JSON } from '../kinds.js'
 
 const echo = () => serveInNest((value) => value, { root: { pipeline: true } })
 
@@ -12,7 +12,7 @@ export const rows = {
   // Replies are written as `Transport.RMQ` writes them.
   'reply of the transport': carrier(
     [],
-    { ...JSON_TEXT, 'a Map': {}, 'a Set': {}, 'a bigint': 'Internal server error' },
+    { ...UNCHECKED_JSON, 'a bigint': 'Internal server error' },
     async () => {
       let reply
       const { request } = await openTransport(() => reply)

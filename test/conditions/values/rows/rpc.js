@@ -59,7 +59,7 @@ export const rows = {
       return response.ok ? body : Promise.reject(body)
     },
   ),
-  schema: validated('none', async (schema) => {
+  schema: validated(BINARY, async (schema) => {
     const definition = defineService(SERVICE, {
       version: '1.0.0',
       methods: { run: { input: [schema], output: ANY } },

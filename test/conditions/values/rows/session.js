@@ -2,10 +2,7 @@ import { connect } from 'fenbu/session'
 import { closing, forEach, given } from '../../cell.js'
 import { openApp } from '../../setups/app.js'
 import { FRAMEWORKS } from '../../setups/frameworks.js'
-import { carrier, ERROR, JSON_TEXT, keyed } from '../kinds.js'
-
-/** The stores of the frameworks save these as other stores do, with a warning of their own. */
-const LENIENT = { ...JSON_TEXT, 'a Map': {}, 'a Set': {} }
+import { carrier, ERROR, JSON_TEXT, keyed, UNCHECKED_JSON } from '../kinds.js'
 
 const open = async (engine) => (engine ? closing(await connect(given[engine])) : (await openApp()).sessions())
 
@@ -63,7 +60,8 @@ export const rows = {
   ...forEach(Object.entries(FRAMEWORKS), ([name, start]) => ({
     [name]: carrier(
       ['session SessionStore.set(session)'],
-      name === 'hono' ? JSON_TEXT : LENIENT,
+      // The stores of the frameworks save damaged values as other stores do, and warn.
+      name === 'hono' ? JSON_TEXT : UNCHECKED_JSON,
       () => throughRequests(start),
       { needs: ['packages'] },
     ),

@@ -10,7 +10,7 @@ import {
   openTransactions,
   SQL_SERVERS,
 } from '../../setups/sql.js'
-import { BINARY, carrier, ERROR, isRun, JSON_TEXT, keyed, label, validated } from '../kinds.js'
+import { BINARY, carrier, ERROR, isRun, JSON_TEXT, keyed, label, REFUSED, validated } from '../kinds.js'
 
 /** Returns a function that publishes an event, and resolves with what `read` takes from the handler's arguments. */
 async function relaying(open, options, read = (body) => body) {
@@ -28,8 +28,8 @@ async function openPublisher(topic) {
 
 export const rows = {
   'tx.publish': carrier(['transaction Transaction.publish(event)'], JSON_TEXT, () => relaying(openPublisher)),
-  'schema of tx.publish': validated('refuses', (schema) => relaying(openPublisher, { schema })),
-  'schema of an outbox': validated('refuses', (schema) => relaying(openOutbox, { schema })),
+  'schema of tx.publish': validated(JSON_TEXT, (schema) => relaying(openPublisher, { schema })),
+  'schema of an outbox': validated(JSON_TEXT, (schema) => relaying(openOutbox, { schema })),
   Kafka: carrier(
     [],
     JSON_TEXT,
@@ -57,7 +57,7 @@ export const rows = {
     return {
       [`input of a step on ${engine}`]: carrier(
         ['transaction Transaction.call(input)'],
-        JSON_TEXT,
+        { ...JSON_TEXT, 'a Date': REFUSED, 'an object with toJSON': REFUSED },
         async () => {
           const { transactions } = await openTransactions(engine)
           const inputs = []
