@@ -62,7 +62,7 @@ describe('the type of a Date', () => {
   })
 
   it('is a Date for the outbox', () => {
-    const publish = (outbox: Outbox<unknown>, tx: never) =>
+    const publish = (outbox: Outbox<object>, tx: object) =>
       Promise.all([
         outbox.publish(tx, mq.topic<Sent>('dates'), { at: new Date() }),
         outbox.publish(tx, mq.queue<Sent>('dates'), { at: new Date() }),

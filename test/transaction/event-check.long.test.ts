@@ -74,7 +74,7 @@ describe.each(Object.entries(OUTBOXES))('publish of %s', (_, open) => {
         ['TX_EVENT_TOO_LARGE', plain, '键'.repeat(13)],
         ['TX_EVENT_TOO_LARGE', wrapper, 'x'.repeat(39)],
         ['TX_EVENT_TOO_LARGE', coded, { text: 'x'.repeat(21) }],
-        ['MQ_BODY_INVALID', slow, Number.NaN],
+        ['MQ_BODY_INVALID', slow, 1.5],
         ['OPTION_INVALID', plain, { id: 1n }],
         ['OPTION_INVALID', wildcard, 1],
         ['OPTION_INVALID', long, 1, { delayMs: 60_000 }],
@@ -113,14 +113,19 @@ describe.each(Object.entries(OUTBOXES))('publish of %s', (_, open) => {
     expect(stored).toEqual(['forwarded'])
   })
 
-  it('accepts NaN, Infinity, an invalid Date and binary data in their JSON form', async () => {
+  it('refuses values that JSON would damage, also for another codec, and stores a Date as text', async () => {
     const [plain, coded] = await topicsOf({ plain: {}, coded: { codec: textCodec } })
     const run = await open({ topics: [plain, coded] })
     const stored = await run(async (publish) => {
-      await publish(plain, [Number.NaN, Number.POSITIVE_INFINITY, new Date(Number.NaN)])
-      await publish(coded, { text: '', data: Buffer.of(1) })
+      for (const topic of [plain, coded])
+        for (const data of [Number.NaN, new Date(Number.NaN), Buffer.of(1), new Error('declined')])
+          await expect(publish(topic, { text: '', data })).rejects.toMatchObject({
+            code: 'OPTION_INVALID',
+            message: expect.stringContaining('at "data"'),
+          })
+      await publish(plain, { at: new Date(0) })
     })
-    expect(stored).toEqual([[null, null, null], { text: '', data: { type: 'Buffer', data: [1] } }])
+    expect(stored).toEqual([{ at: '1970-01-01T00:00:00.000Z' }])
   })
 
   it('keeps the order of a key when an asynchronous schema answers out of order', async () => {
