@@ -136,7 +136,7 @@ async function open(
   if (options.transactions) {
     options.signal?.throwIfAborted()
     const opening = openTransactions(
-      { createTables: options.createTables, ...options.transactions },
+      { createTables: options.createTables, service: options.name, ...options.transactions },
       engines.mq?.client,
     )
     // After an abort the opening may never end, and the other engines must not wait for it.

@@ -152,8 +152,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     }
     const check: QueueCheck = {
       isOrdered,
-      route: name,
-      hasCustomRoute: false,
+      route: { queue: name },
       connectionProblem: () => core.publishing.problem,
       bodyBytes: (json, keyAndDelay) => {
         // Refuses a name that is too long for the queues of a delay.

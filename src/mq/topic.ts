@@ -163,7 +163,6 @@ export class TopicHandle<Event> implements Topic<Event> {
     }
     const check: TopicCheck = {
       route: this.#route.identity,
-      hasCustomRoute: this.#route.isCustom,
       connectionProblem: () => core.publishing.problem,
       bodyBytes: (json, keyAndDelay, headers) => {
         if (this.#route.hasWildcard) throw this.#wildcardError()

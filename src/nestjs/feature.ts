@@ -196,7 +196,7 @@ function outboxProvider(
     inject: [Lifecycle, clientDependency(client), ...topicTokens],
     useFactory: async (lifecycle: Lifecycle, orm: object, ...topics: OutboxDestination[]) => {
       const { openOutbox } = await import('../transaction/index.ts')
-      const outbox = await openOutbox(orm, { ...options, topics })
+      const outbox = await openOutbox(orm, { service: lifecycle.service, ...options, topics })
       lifecycle.addOutboxMetrics(orm, options.schema, outbox.metrics)
       return lifecycle.closeAfterDrain(outbox)
     },

@@ -26,6 +26,8 @@ import type { WorkflowLifecycle } from './workflows/workflow-lifecycle.ts'
 export class Lifecycle
   implements OnApplicationBootstrap, OnModuleDestroy, BeforeApplicationShutdown, OnApplicationShutdown
 {
+  /** The name of the application, which is the default `service` of its outboxes. */
+  readonly service: string | undefined
   readonly #app: App
   readonly #discovery: DiscoveryService
   readonly #config: ApplicationConfig
@@ -45,15 +47,16 @@ export class Lifecycle
     config: ApplicationConfig,
     pipeline: Pipeline | undefined,
     workflows: WorkflowLifecycle | undefined,
-    serves: boolean,
+    { serve = true, name }: { readonly serve?: boolean | undefined; readonly name?: string | undefined },
   ) {
+    this.service = name
     this.#app = app
     this.#discovery = discovery
     this.#config = config
     this.#pipeline = pipeline
     this.#handlers = this.#pipeline ?? DIRECT_HANDLERS
     this.#workflows = workflows
-    this.#serves = serves
+    this.#serves = serve
 
     // A test may have replaced the workflows or the application with a partial substitute.
     const metrics = workflows?.workflows.metrics

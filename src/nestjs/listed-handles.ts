@@ -43,13 +43,10 @@ export function checkListedTopics(wrappers: readonly Wrapper[], app: App): void 
       ...inModules.filter(hasExchange),
       ...(inTransactions === app.topic(instance.name) ? [inTransactions] : []),
     ]
-    const routes = others.map(checkOf).filter((other) => other?.route !== checkOf(instance)?.route)
-    if (routes.length === 0) continue
+    if (others.every((other) => isDeepStrictEqual(checkOf(other)?.route, checkOf(instance)?.route))) continue
 
     const problem = `forFeature lists ${String(token)} without the exchange that it has elsewhere, so it would use another one; if transactions.topics has the topic, list only its name, and otherwise give every entry the same exchange and routing options`
-    if ([...routes, checkOf(instance)].some((each) => each?.hasCustomRoute))
-      throw optionError('OPTION_INVALID', problem)
-    warn(problem, { type: 'FenbuNestOptions' })
+    throw optionError('OPTION_INVALID', problem)
   }
 }
 

@@ -179,7 +179,7 @@ function lifecycleProvider(): FactoryProvider {
       const ofWorkflows = isSameObject(NO_WORKFLOWS, workflows)
         ? undefined
         : new WorkflowLifecycle(workflows, root.workflows, http, options.drainTimeoutMs)
-      return new Lifecycle(app, discovery, config, pipeline, ofWorkflows, options.serve ?? true)
+      return new Lifecycle(app, discovery, config, pipeline, ofWorkflows, options)
     },
   }
 }

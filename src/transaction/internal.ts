@@ -9,6 +9,7 @@ export {
   markRepaired,
   rollBackUnknown,
 } from './coordinator/in-doubt.ts'
+export { parseDestination } from './outbox/destination.ts'
 export { type WaitingEvent, WaitingEvents } from './outbox/waiting-events.ts'
 export { databaseOf } from './resource/databases.ts'
 export { INBOX_TABLES, LOG_TABLES, OUTBOX_TABLES, TRANSACTION_TABLES } from './resource/definitions.ts'

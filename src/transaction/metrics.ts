@@ -1,6 +1,6 @@
 import type { Clock } from '../platform/base/index.ts'
 import type { MetricFamily } from '../platform/telemetry/index.ts'
-import type { TopicBacklog } from './outbox/event-store.ts'
+import type { TopicBacklog } from './outbox/backlog-monitor.ts'
 import type { PreparedBranch } from './resource/resource-manager.ts'
 
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]

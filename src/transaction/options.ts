@@ -10,8 +10,8 @@ import {
 import type { PostgresClient } from '../platform/engines/index.ts'
 import { isSameObject } from '../platform/frameworks/index.ts'
 import { checkLog } from './log/clients.ts'
+import { type RoutedTopic, routeTopics } from './outbox/destination.ts'
 import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
-import type { EventTopic } from './outbox/event-topic.ts'
 import { type OutboxDestination, resolveTopics } from './outbox/queue-topic.ts'
 import { RELAY_OPTIONS, resolveRelayOptions } from './outbox/relay-options.ts'
 import type { DatabaseHandle, MysqlClient } from './resource/handle.ts'
@@ -58,6 +58,11 @@ export interface TransactionsOptions {
    * then relay these topics. Default true.
    */
   readonly relay?: boolean
+  /**
+   * The name of this service, the same in all its processes. It is required for a Kafka topic or an `EventTopic` of your own,
+   * whose events only the relays of this service then publish. Default: the `name` of the application, if one opens this.
+   */
+  readonly service?: string | undefined
   /** Whether missing tables are created. Default true. If false, they are reported with `ENGINE_TABLE_MISSING`. */
   readonly createTables?: boolean
   /**
@@ -115,7 +120,8 @@ export interface RunOptions {
 
 export interface ResolvedTransactionsOptions
   extends Required<Omit<TransactionsOptions, 'keys' | 'schema' | 'topics'>> {
-  readonly topics: readonly EventTopic[]
+  /** By name. */
+  readonly topics: ReadonlyMap<string, RoutedTopic>
   readonly schema?: string | undefined
   readonly keys?: Required<KeysOptions>
 }
@@ -151,15 +157,16 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
       throw invalidOption(WHERE, 'the name of a database', name, 'up to 60 letters, digits, _ and -')
   const topics = resolveTopics(WHERE, destinations, 0)
   checkTopicNames(WHERE, topics)
+  const relay = resolveRelayOptions(WHERE, options, BATCH_SIZE)
   const time = (name: keyof typeof TIMES, min: number): number =>
     wholeNumberOption(WHERE, name, options[name], TIMES[name], min, TIMER_MS_MAX)
   return {
     log,
     schema: options.schema,
     databases,
-    topics,
+    topics: routeTopics(WHERE, topics, relay.service),
     maxEventBytes: resolveMaxEventBytes(WHERE, options.maxEventBytes),
-    ...resolveRelayOptions(WHERE, options, BATCH_SIZE),
+    ...relay,
     createTables: booleanOption(WHERE, 'createTables', options.createTables, true),
     ...(options.keys !== undefined && { keys: resolveKeys(options.keys, databases) }),
     timeoutMs: time('timeoutMs', 1),

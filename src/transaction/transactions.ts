@@ -22,7 +22,6 @@ import type { DecisionLog } from './log/decision-log.ts'
 import { admissionOfLog } from './log/shared-pool.ts'
 import { InDoubtBranches, outboxMetrics, problemMetric } from './metrics.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
-import type { EventTopic } from './outbox/event-topic.ts'
 import { TableRelay } from './outbox/table-relay.ts'
 import { type ParticipantMethods, type ParticipantOf, participantOf } from './remote/participant.ts'
 import type { Participant } from './remote/protocol.ts'
@@ -80,7 +79,6 @@ export class Transactions implements AsyncClosable {
   readonly #pivots: Pivots
   readonly #steps: Steps
   readonly #keys: IdempotencyKeys | undefined
-  readonly #topics: ReadonlyMap<string, EventTopic>
   /** By database. Empty if no topics are configured. */
   readonly #outboxes: ReadonlyMap<string, TableRelay>
   readonly #remoteBranches: RemoteBranches[] = []
@@ -132,14 +130,13 @@ export class Transactions implements AsyncClosable {
     )
     this.#keys =
       keys && new IdempotencyKeys(valueFor(databases, keys.database)!, keys.retentionMs, timeoutMs, world)
-    this.#topics = new Map(options.topics.map((topic) => [topic.name, topic]))
-    const publishing = options.topics.length > 0 ? all : []
+    const publishing = options.topics.size > 0 ? all : []
     this.#outboxes = new Map(
       publishing.map((database) => [
         database.name,
         new TableRelay(
           database,
-          this.#topics,
+          options.topics,
           { pollMs: POLL_MS, leaseMs, batchSize, batchBytes, relay },
           world,
         ),
@@ -152,7 +149,7 @@ export class Transactions implements AsyncClosable {
       commitTimeoutMs: options.commitTimeoutMs,
       timers: world.timers,
       open: (gid, coordinator) =>
-        new OpenTransaction(gid, coordinator, databases, this.#topics, this.#steps, options),
+        new OpenTransaction(gid, coordinator, databases, options.topics, this.#steps, options),
     })
   }
 
@@ -465,7 +462,7 @@ export class Transactions implements AsyncClosable {
           name,
           undefined,
           this.#databases,
-          this.#topics,
+          this.#options.topics,
           this.#steps,
           this.#options,
           holder,

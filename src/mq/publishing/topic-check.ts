@@ -15,10 +15,14 @@ export const IS_VALIDATED: unique symbol = Symbol.for('fenbu.mq.isValidated')
 
 /** Validates an event that is stored as JSON and published later. It needs no connection. */
 export interface TopicCheck {
-  /** Identifies the exchange, routing key and routing headers, or the queue. */
-  readonly route: string
-  /** False for a topic that publishes under its own name to a topic exchange, and for a queue. */
-  readonly hasCustomRoute: boolean
+  /** Where the events go, without the broker's address. */
+  readonly route:
+    | { readonly queue: string }
+    | {
+        readonly exchange: string
+        readonly routingKey: string
+        readonly routingHeaders: Readonly<Record<string, unknown>>
+      }
   /** The reason why the client's connection for publishing is down or blocked. */
   connectionProblem(): string | undefined
   /**

@@ -5,6 +5,7 @@ import { isDeliveryHeader, ROUTE_HEADERS, TOPIC_EXCHANGE_DEFAULT } from '../mess
 import type { SendOptions } from '../messages/message-options.ts'
 import { tableOption } from '../messages/table-option.ts'
 import { shortText } from '../options.ts'
+import type { TopicCheck } from '../publishing/topic-check.ts'
 import {
   type Binding,
   type ExchangeType,
@@ -54,9 +55,7 @@ export class TopicRoute implements Binding {
   /** The routing key and headers as JSON; undefined if the name of the topic alone selects its messages. */
   readonly selector: string | undefined
   /** See `TopicCheck.route`. */
-  readonly identity: string
-  /** See `TopicCheck.hasCustomRoute`. */
-  readonly isCustom: boolean
+  readonly identity: TopicCheck['route']
   /**
    * The prefix of the delay queues. Each topic and route has its own, because RabbitMQ keeps the unroutable events of one in
    * them, where they would stall the others.
@@ -89,8 +88,7 @@ export class TopicRoute implements Binding {
     const headers = [...this.arguments].sort(([a], [b]) => (a < b ? -1 : 1))
     const isByName = routingKey === name && headers.length === 0
     this.selector = isByName ? undefined : JSON.stringify([routingKey, headers])
-    this.identity = JSON.stringify([exchange, routingKey, headers])
-    this.isCustom = !isByName || type !== 'topic'
+    this.identity = { exchange, routingKey, routingHeaders: Object.fromEntries(headers) }
     const suffix = this.selector === undefined ? '' : `.${checksumOf(this.selector)}`
     this.ladderName = `${name}@${exchange}${suffix}`
   }

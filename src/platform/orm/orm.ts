@@ -23,8 +23,6 @@ export interface Orm {
   readonly insertIn?: ((transaction: object) => Promise<Query>) | undefined
   /** True if a transaction object refuses every statement once the application has ended it. */
   readonly refusesAfterEnd?: boolean
-  /** With `sharesConnection`: runs a statement in the open transaction before the call returns. */
-  readonly queryAtOnce?: Query
   /** SQLite: true if the result of `queryIn` refuses statements after SQLite has rolled the transaction back. */
   readonly noticesRollback?: boolean
   /** SQLite: true if a transaction is the client's only connection, which accepts statements after a rollback too. */

@@ -64,7 +64,6 @@ export function sqliteOrm(database: SqliteHandle): Orm {
     dialect: 'sqlite',
     noticesRollback: true,
     sharesConnection: true,
-    queryAtOnce: queryIfOpen,
     queryIn: async (transaction) =>
       isSameObject(database, transaction) && isBusy() ? queryIfOpen : undefined,
     queryAlone: (text, values, signal) =>

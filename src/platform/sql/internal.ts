@@ -19,16 +19,9 @@ export {
 } from './dialects/postgres-queries.ts'
 export { sqliteTables } from './dialects/sqlite.ts'
 export {
-  type EventRow,
-  failureColumns,
   KEY_BYTES_MAX,
-  KEYED_EVENT_COLUMNS,
-  type KeyedEventRow,
-  type KeyedTableNames,
-  rowSql,
   type Statement,
   type TableSql,
-  valuesSql,
 } from './dialects/table-sql.ts'
 export {
   isConflict,

@@ -22,11 +22,6 @@ export const LOG_EVENTS = {
     level: 'warn',
     message: 'transactions with steps use two-phase commit, because fenbu_barrier cannot be written',
   },
-  'outbox.fallback': {
-    level: 'warn',
-    message:
-      'the attempts of failed events are counted in memory, because fenbu_outbox_failure cannot be used',
-  },
   'workflow.attempt.failed': {
     level: 'warn',
     message: 'an attempt of a step, a transaction or a compensation failed',

@@ -215,7 +215,6 @@ export class Inspector {
       events: found.flatMap(({ events }) => events).sort((a, b) => b.ageMs - a.ageMs),
       topics: found.flatMap(({ topics }) => topics),
       waiting: found.reduce((sum, { waiting }) => sum + waiting, 0),
-      withoutFailures: found.flatMap(({ withoutFailures }) => withoutFailures),
     }
   }
 
@@ -341,7 +340,7 @@ export class Inspector {
       openOutboxDatabase(this.outboxNamed(database), this.settings.schema, this.#actionMs),
       async (opened) => {
         const events = await opened.events()
-        const found = await events.list(messageIds ? { messageIds } : { hasFailed: true })
+        const found = await events.list({ messageIds, hasFailed: messageIds === undefined })
         const missing = messageIds?.find((id) => !found.some(({ messageId }) => messageId === id))
         if (missing !== undefined)
           throw inspectError(

@@ -465,8 +465,6 @@ export interface OutboxList extends Page<OutboxEvent> {
   readonly waiting: number
   /** Events that have failed or are overdue, but are beyond the limit of this list. */
   readonly unlisted: number
-  /** Databases without the table of failures, whose attempts and errors are not known. */
-  readonly withoutFailures: readonly string[]
   /** Names the databases that did not answer, whose events are missing. */
   readonly failure?: Failure
 }

@@ -22,11 +22,17 @@ import {
 } from '../../platform/sql/internal.ts'
 import type { MetricSource } from '../../platform/telemetry/index.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
-import { checkEvent, checkEvents, checkTopicNames, resolveMaxEventBytes } from '../outbox/event-check.ts'
-import { type EventTopic, haveDifferentRoutes } from '../outbox/event-topic.ts'
+import { type RoutedTopic, routeTopics } from '../outbox/destination.ts'
+import {
+  checkEvent,
+  checkEvents,
+  checkTopicNames,
+  type PublishOptions,
+  resolveMaxEventBytes,
+} from '../outbox/event-check.ts'
+import { haveDifferentRoutes } from '../outbox/event-topic.ts'
 import { asTopic, type OutboxDestination, resolveTopics } from '../outbox/queue-topic.ts'
 import { RELAY_OPTIONS, resolveRelayOptions } from '../outbox/relay-options.ts'
-import type { PublishOptions } from '../outbox/stored-event.ts'
 import { TableRelay } from '../outbox/table-relay.ts'
 import { stuckWorkTask } from '../stuck-work-logger.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
@@ -63,6 +69,11 @@ export interface OutboxOptions extends LocalOptions {
    * then relay these topics. Default true.
    */
   readonly relay?: boolean
+  /**
+   * The name of this service, the same in all its processes. It is required for a Kafka topic or an `EventTopic` of your own,
+   * whose events only the relays of this service then publish. Default: the `name` of the application, if one opens this.
+   */
+  readonly service?: string | undefined
 }
 
 /** A transactional outbox in the application's own transactions, with its relay. */
@@ -116,7 +127,7 @@ export interface OutboxEvent<Event> extends PublishOptions {
 
 interface Registration {
   readonly schema: string | undefined
-  readonly topics: readonly EventTopic[]
+  readonly topics: readonly RoutedTopic[]
 }
 
 /** Delay of the first poll, in ms, so that the application's first statement need not wait for a connection. */
@@ -126,7 +137,7 @@ const CLOSE_MS = 2_000
 /** Longest interval at which `problems` is checked for the log, in ms. */
 const LOG_MS = 1_000
 
-/** The open outboxes of each client. Those in one schema share their tables, and so relay each other's events. */
+/** The open outboxes of each client. Those in one schema share their tables, and relay each other's events of the same destination. */
 const openOutboxes = new WeakMap<object, Set<Registration>>()
 
 /**
@@ -162,13 +173,13 @@ export async function openOutbox<Client extends object>(
   const pollMs = wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, TIMER_MS_MAX)
   const leaseMs = wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 5_000, 120_000)
   const settings = { pollMs, leaseMs, maxEventBytes, ...resolveRelayOptions(where, options, BATCH_SIZE) }
+  const byName = routeTopics(where, topics, settings.service)
   const database = await LocalDatabase.open(where, client, options, 'outbox')
   await reaching(where, () => checkReadsEvents(database))
 
-  const byName = new Map<string, EventTopic>(topics.map((topic) => [topic.name, topic]))
   const outbox = new LocalOutbox(database, byName, settings, NODE_WORLD)
   try {
-    outbox.onClosed = registerOutbox(where, client, { schema: options.schema, topics })
+    outbox.onClosed = registerOutbox(where, client, { schema: options.schema, topics: [...byName.values()] })
   } catch (error) {
     database.close()
     throw error
@@ -183,7 +194,15 @@ export async function openOutbox<Client extends object>(
 function registerOutbox(where: string, client: object, entry: Registration): () => void {
   const { schema, topics } = entry
   const open = openOutboxes.get(identityOf(client)) ?? new Set()
-  for (const other of open) if (other.schema === schema) checkTopicNames(where, topics, other.topics)
+  const others = [...open].flatMap((other) => (other.schema === schema ? other.topics : []))
+  for (const { topic, destination } of topics) {
+    const same = others.filter((other) => other.destination === destination)
+    checkTopicNames(
+      where,
+      [topic],
+      same.map((other) => other.topic),
+    )
+  }
 
   openOutboxes.set(identityOf(client), open.add(entry))
   return () => void open.delete(entry)
@@ -195,14 +214,14 @@ export class LocalOutbox implements Outbox<unknown> {
   readonly #database: LocalDatabase
   readonly #relay: TableRelay
   readonly #logging: BackgroundTask
-  readonly #topics: ReadonlyMap<string, EventTopic>
+  readonly #topics: ReadonlyMap<string, RoutedTopic>
   readonly #writer: EventWriter
   readonly #maxEventBytes: number
   #closing: Promise<void> | undefined
 
   constructor(
     database: LocalDatabase,
-    topics: ReadonlyMap<string, EventTopic>,
+    topics: ReadonlyMap<string, RoutedTopic>,
     {
       pollMs,
       leaseMs,
@@ -210,7 +229,7 @@ export class LocalOutbox implements Outbox<unknown> {
       batchSize,
       batchBytes,
       relay,
-    }: Required<Omit<OutboxOptions, 'topics' | keyof LocalOptions>>,
+    }: Required<Omit<OutboxOptions, 'topics' | 'service' | keyof LocalOptions>>,
     world: TransactionWorld,
   ) {
     this.#database = database
@@ -239,10 +258,10 @@ export class LocalOutbox implements Outbox<unknown> {
   ): Promise<void> {
     const where = 'outbox.publish'
     const topic = this.#knownTopic(where, destination)
-    const checked = checkEvent(where, topic, event, options, this.#maxEventBytes)
+    const checked = checkEvent(where, topic.topic, event, options, this.#maxEventBytes)
 
     await this.#writer.write(where, tx, topic, [checked])
-    this.#relay.expectEvent(checked.stored !== undefined)
+    this.#relay.expectEvent()
   }
 
   async publishAll<Event>(
@@ -252,15 +271,14 @@ export class LocalOutbox implements Outbox<unknown> {
   ): Promise<void> {
     const where = 'outbox.publishAll'
     const topic = this.#knownTopic(where, destination)
-    const checked = checkEvents(where, topic, events, this.#maxEventBytes)
+    const checked = checkEvents(where, topic.topic, events, this.#maxEventBytes)
 
     await this.#writer.write(where, tx, topic, checked)
-    for (const hasOptions of new Set(checked.map(({ stored }) => stored !== undefined)))
-      this.#relay.expectEvent(hasOptions)
+    this.#relay.expectEvent()
   }
 
   /** The handle of that name that was passed to `openOutbox`. */
-  #knownTopic(where: string, destination: OutboxDestination): EventTopic {
+  #knownTopic(where: string, destination: OutboxDestination): RoutedTopic {
     const topic = asTopic(destination)
     const known = this.#topics.get(topic?.name)
     if (known === undefined)
@@ -270,9 +288,9 @@ export class LocalOutbox implements Outbox<unknown> {
         topic?.name ?? topic,
         `the handle of one of ${[...this.#topics.keys()].map((name) => shown(name)).join(', ')}`,
       )
-    if (haveDifferentRoutes(topic, known)) {
+    if (haveDifferentRoutes(topic, known.topic)) {
       const allowed =
-        'a handle with the Kafka producer and serialize function, or the broker, exchange and routing options of the one of that name that was passed to openOutbox'
+        'a handle with the Kafka producer and serialize function, or the exchange and routing options of the one of that name that was passed to openOutbox'
       throw invalidOption(where, 'topic', topic.name, withReloadAdvice(allowed))
     }
     return known

@@ -1,45 +1,43 @@
 import { BackgroundTask, shown } from '../../platform/base/index.ts'
+import { commandHint } from '../../platform/base/internal.ts'
 import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
 import type { TransactionWorld } from '../world.ts'
-import type { EventStore, EventTableName, TopicBacklog } from './event-store.ts'
-import type { EventTopic } from './event-topic.ts'
+import type { RoutedTopic } from './destination.ts'
+import { type Backlog, type EventStore, OVERDUE_MS } from './event-store.ts'
 import type { FailedEvents } from './failed-events.ts'
-import { relayedTopicsOf, topicNameOf, withTopicName } from './stored-topic.ts'
+import { type OldRows, topicNameOf } from './old-rows.ts'
+
+/** The waiting events of one topic. */
+export interface TopicBacklog extends Omit<Backlog, 'destination'> {
+  readonly topic: string
+}
+
+interface Setup {
+  readonly store: EventStore
+  readonly oldRows: OldRows
+  readonly failures: FailedEvents
+  /** By name. */
+  readonly topics: ReadonlyMap<string, RoutedTopic>
+  /** Whether this process publishes the events of a destination. */
+  isRelayed(destination: string): boolean
+}
 
 /** Interval of the measurement, in ms. */
 const MEASURE_MS = 10_000
 /** Least time between two measurements, in ms, however often the metrics are read. */
 const GAP_MS = 1_000
-/** Age from which the events of a topic that this process does not relay are reported, in ms. */
-const OVERDUE_MS = 60_000
 
-/** Measures the waiting events of one database, and deletes the failures of events that are gone. */
+/** Measures the waiting events of one database, and reports those that no process publishes. */
 export class BacklogMonitor {
-  readonly #store: EventStore
-  readonly #failures: FailedEvents
-  readonly #tables: () => readonly EventTableName[]
-  readonly #topics: readonly EventTopic[]
-  readonly #isRelaying: boolean
+  readonly #setup: Setup
   readonly #world: TransactionWorld
   readonly #task: BackgroundTask
   #measured: readonly TopicBacklog[] = []
-  /** Names of the topics with overdue events that this process does not relay. */
-  #overdue: ReadonlySet<string> = new Set()
+  /** The destinations with overdue events that this process does not relay. */
+  #overdue: readonly string[] = []
 
-  /** `tables` returns those that exist. */
-  constructor(
-    store: EventStore,
-    failures: FailedEvents,
-    tables: () => readonly EventTableName[],
-    topics: readonly EventTopic[],
-    isRelaying: boolean,
-    world: TransactionWorld,
-  ) {
-    this.#store = store
-    this.#failures = failures
-    this.#tables = tables
-    this.#topics = topics
-    this.#isRelaying = isRelaying
+  constructor(setup: Setup, world: TransactionWorld) {
+    this.#setup = setup
     this.#world = world
     this.#task = new BackgroundTask(world, {
       run: (signal) => this.#run(signal),
@@ -51,14 +49,16 @@ export class BacklogMonitor {
     })
   }
 
-  /** The error of the last measurement, or the overdue events of other topics, such as one that was renamed. */
+  /** The error of the last measurement, or the overdue events of other destinations, as after a topic has got another exchange. */
   get problem(): unknown {
-    if (this.#task.problem !== undefined) return this.#task.problem
+    const [first] = this.#overdue
+    if (this.#task.problem !== undefined || first === undefined) return this.#task.problem
 
-    if (this.#overdue.size === 0) return undefined
-
-    const names = [...this.#overdue].map((topic) => shown(topic)).join(', ')
-    const text = `no process has published the events of ${names} within ${OVERDUE_MS} ms, and this one does not relay them: add the name to the option topics of a process that runs a relay, with the routing options of its publisher, or see fenbu outbox list`
+    const own = this.#setup.topics.get(topicNameOf(first))?.destination
+    const to = own === undefined || own === first ? 'DESTINATION' : own
+    const command = commandHint('fenbu outbox redirect --url URL', [], { destination: first, to })
+    const names = [...new Set(this.#overdue.map((each) => shown(topicNameOf(each))))].join(', ')
+    const text = `no process has published the events of ${names} within ${OVERDUE_MS} ms, and this one does not relay their destination: run a relay of that destination, or give them another one with: ${command}`
     return txError('TX_UNAVAILABLE', text)
   }
 
@@ -77,30 +77,38 @@ export class BacklogMonitor {
   }
 
   async #run(signal: AbortSignal): Promise<number> {
-    const [store, failures, tables] = [this.#store, this.#failures, this.#tables()]
-    await failures.forgetResolved(tables, signal)
-    // An unusable table is tried again only while events wait, because each try is an error in the database's log.
-    if (failures.hasTable || this.#measured.some(({ events }) => events > 0))
-      await failures.withTable(() => store.removeResolvedFailures(tables, signal), signal)
-    const stored: TopicBacklog[] = []
-    for (const table of tables) stored.push(...(await store.backlog(table, failures.hasTable, signal)))
+    const { store, oldRows, failures, topics, isRelayed } = this.#setup
+    await failures.forgetResolved(signal)
+    await oldRows.find(signal)
+    const backlogs = await store.backlog(oldRows.tables, signal)
 
-    const byTopic = new Map(this.#topics.map(({ name }) => [name, { topic: name, events: 0, ageMs: 0 }]))
-    const ages = failures.ages()
-    for (const { topic, events, ageMs } of stored.map(withTopicName)) {
-      const before = byTopic.get(topic)
-      byTopic.set(topic, {
-        topic,
-        events: events + (before?.events ?? 0),
-        ageMs: Math.max(ageMs, before?.ageMs ?? 0, ages.get(topic) ?? 0),
-      })
-    }
-    this.#measured = [...byTopic.values()]
-
-    // The relay reports the failures of this process's own topics.
-    const relayed = this.#isRelaying ? this.#topics.flatMap(relayedTopicsOf) : []
-    const overdue = stored.filter(({ topic, ageMs }) => ageMs > OVERDUE_MS && !relayed.includes(topic))
-    this.#overdue = new Set(overdue.map(({ topic }) => topicNameOf(topic)))
+    const empty = [...topics.values()].map(({ destination }) => ({
+      destination,
+      events: 0,
+      stuck: 0,
+      ageMs: 0,
+    }))
+    this.#measured = byTopic([...empty, ...backlogs])
+    // The relay reports the failures of this process's own destinations.
+    this.#overdue = backlogs.flatMap(({ destination, ageMs }) =>
+      ageMs > OVERDUE_MS && !isRelayed(destination) ? destination : [],
+    )
     return MEASURE_MS
   }
+}
+
+/** Adds up the destinations that have the same name. */
+export function byTopic(backlogs: readonly Backlog[]): readonly TopicBacklog[] {
+  const topics = new Map<string, TopicBacklog>()
+  for (const backlog of backlogs) {
+    const topic = topicNameOf(backlog.destination)
+    const { events = 0, stuck = 0, ageMs = 0 } = topics.get(topic) ?? {}
+    topics.set(topic, {
+      topic,
+      events: events + backlog.events,
+      stuck: stuck + backlog.stuck,
+      ageMs: Math.max(ageMs, backlog.ageMs),
+    })
+  }
+  return [...topics.values()]
 }

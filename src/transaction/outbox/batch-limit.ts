@@ -1,4 +1,5 @@
-import type { EventRow } from '../../platform/sql/internal.ts'
+import type { Candidate } from './sql/event-sql.ts'
+import type { LeasedEvent } from './stored-event.ts'
 
 /** A batch takes no further event once it has reached one of these limits. */
 export interface BatchLimits {
@@ -14,30 +15,28 @@ const CANDIDATES_MIN = 8
 /** The remedy for publishes that time out together. */
 export const BATCH_ADVICE = 'if the destination is slow, lower the option batchSize'
 
-/** A row with the size of its event, as text. */
-export interface SizedRow extends Pick<EventRow, 'message_id'> {
-  readonly bytes: string
+export function bytesOf(events: readonly LeasedEvent[]): number {
+  return events.reduce((sum, { text }) => sum + Buffer.byteLength(text), 0)
 }
 
-export function bytesOf(rows: readonly EventRow[]): number {
-  return rows.reduce((sum, { event }) => sum + Buffer.byteLength(event), 0)
-}
-
-/** The first rows, up to and including the one that reaches `bytesMax`. */
-export function withinBytes<Row extends SizedRow>(rows: readonly Row[], bytesMax: number): readonly Row[] {
+/** The first candidates, up to and including the one that reaches `bytesMax`. */
+export function withinBytes(candidates: readonly Candidate[], bytesMax: number): readonly Candidate[] {
   let bytes = 0
-  return rows.filter((row) => {
+  return candidates.filter((candidate) => {
     const hasRoom = bytes < bytesMax
-    bytes += Number(row.bytes)
+    bytes += candidate.bytes
     return hasRoom
   })
 }
 
 /**
- * The number of candidates for the batch that follows one with these rows: twice as many as would fit. MySQL and
+ * The number of candidates for the batch that follows one with these events: twice as many as would fit. MySQL and
  * SQLite read a whole event to find its size, and would otherwise read hundreds of large ones to lease a few.
  */
-export function candidatesAfter(rows: readonly EventRow[], { batchSize, batchBytes }: BatchLimits): number {
-  const fitting = Math.ceil((batchBytes * rows.length) / Math.max(1, bytesOf(rows)))
+export function candidatesAfter(
+  events: readonly LeasedEvent[],
+  { batchSize, batchBytes }: BatchLimits,
+): number {
+  const fitting = Math.ceil((batchBytes * events.length) / Math.max(1, bytesOf(events)))
   return Math.min(batchSize, Math.max(CANDIDATES_MIN, 2 * fitting))
 }

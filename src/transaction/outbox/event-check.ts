@@ -1,6 +1,9 @@
 // Everything that would keep the relay from publishing an event is refused here, while its transaction can still roll back.
 
+import type { SendOptions } from '../../mq/index.ts'
+import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from '../../mq/shared.ts'
 import {
+  checkKnownOptions,
   invalidOption,
   isFenbuError,
   optionError,
@@ -10,8 +13,20 @@ import {
 } from '../../platform/base/index.ts'
 import { txError, withAdvice } from '../../platform/sql/internal.ts'
 import { jsonOf } from '../run/json.ts'
+import { storedHeadersOf } from './event-headers.ts'
 import { type EventTopic, haveDifferentRoutes, topicCheckOf } from './event-topic.ts'
-import { type PublishOptions, type StoredOptions, storedOptionsOf } from './stored-event.ts'
+import type { StoredOptions } from './stored-event.ts'
+
+/** Options of `tx.publish` and `outbox.publish`. A delay counts from that call, not from the commit. */
+export interface PublishOptions extends KeyAndDelayOptions {
+  /**
+   * Headers of the message: strings, finite numbers, booleans and null, with up to 16 KiB as JSON. Those that are `undefined` or
+   * describe a delivery are left out, so a handler can forward its own. The relay sets `fenbu-gid`.
+   */
+  readonly headers?: SendOptions['headers']
+}
+
+const PUBLISH_OPTIONS: readonly string[] = [...KEY_AND_DELAY_OPTIONS, 'headers']
 
 /** The default message size limit of fenbu's broker and of RabbitMQ 4. */
 const EVENT_BYTES_DEFAULT = 16 * 2 ** 20
@@ -19,12 +34,13 @@ const EVENT_BYTES_DEFAULT = 16 * 2 ** 20
 const EVENT_BYTES_MAX = 512 * 2 ** 20
 /** PostgreSQL has no text with a NUL or a lone surrogate. */
 const UNSTORABLE = /[\0\p{Cs}]/u
+const STORABLE = 'text without a NUL or a lone surrogate'
 
 export interface CheckedEvent {
   /** The event as JSON. */
   readonly text: string
-  readonly stored: StoredOptions | undefined
-  /** The result of an asynchronous schema or `checkOutboxEvent`. The event must not be stored before it has resolved. */
+  readonly stored: StoredOptions
+  /** The result of an asynchronous schema or `checkOutboxEvent`. The event must not commit unless it resolves. */
   readonly pending: Promise<void> | undefined
 }
 
@@ -32,7 +48,7 @@ export function resolveMaxEventBytes(where: string, given: number | undefined): 
   return wholeNumberOption(where, 'maxEventBytes', given, EVENT_BYTES_DEFAULT, 1, EVENT_BYTES_MAX)
 }
 
-/** Checks that a stored event can name each of the topics. */
+/** Checks that the names can be stored, and tell the topics apart. `ofOpenOutbox` are topics with the same destinations. */
 export function checkTopicNames(
   where: string,
   topics: readonly EventTopic[],
@@ -42,11 +58,11 @@ export function checkTopicNames(
     const { name } = topic
     // The names are part of each poll, so one that the database refuses would stop the events of all topics.
     if (typeof name !== 'string' || UNSTORABLE.test(name))
-      throw invalidOption(where, 'the name of a topic', name, 'text without a NUL or a lone surrogate')
+      throw invalidOption(where, 'the name of a topic', name, STORABLE)
 
     const conflicts = (other: EventTopic): boolean => other.name === name && haveDifferentRoutes(topic, other)
     const allowed =
-      'a different one for each exchange and route, and for each Kafka producer and serialize function, because an event is stored with only this name; the option routingKey keeps the routing key'
+      'a different one for each exchange and route, and for each Kafka producer and serialize function, because the outbox finds a topic by this name; the option routingKey keeps the routing key'
     if (topics.some(conflicts)) throw invalidOption(where, 'the name of a topic', name, allowed)
     if (ofOpenOutbox.some(conflicts)) {
       const text = `${where}: an earlier outbox on this client is still open, with another topic named ${shown(name)}; reuse or close that outbox`
@@ -74,9 +90,9 @@ export function checkEvent(
     const what = `${where}: the event for ${shown(topic.name)} has ${bytes} bytes, and maxEventBytes is ${maxEventBytes}`
     throw txError('TX_EVENT_TOO_LARGE', `${what}: publish a reference to the data instead`)
   }
-  const delayMs = stored?.atMs === undefined ? 0 : stored.atMs - Date.now()
+  const delayMs = stored.atMs === undefined ? 0 : stored.atMs - Date.now()
   const bytes =
-    check?.bodyBytes(text, { key: stored?.key, delayMs }, stored?.headers) ?? Buffer.byteLength(text)
+    check?.bodyBytes(text, { key: stored.key, delayMs }, stored.headers) ?? Buffer.byteLength(text)
   return { text, stored, pending: typeof bytes === 'number' ? checkBody(bytes) : bytes.then(checkBody) }
 }
 
@@ -109,8 +125,22 @@ export function checkEvents(
   })
 }
 
+function storedOptionsOf(where: string, topic: EventTopic, options: PublishOptions): StoredOptions {
+  checkKnownOptions(where, options, PUBLISH_OPTIONS)
+  const nowMs = Date.now()
+  const { key, delayMs } = resolveKeyAndDelay(where, options, topic.ordered === true, nowMs)
+  if (key !== undefined && UNSTORABLE.test(key)) throw invalidOption(where, 'key', key, STORABLE)
+
+  const headers = options.headers === undefined ? undefined : storedHeadersOf(where, options.headers)
+  return {
+    ...(key !== undefined && { key }),
+    ...(delayMs > 0 && { atMs: nowMs + delayMs }),
+    ...(headers && { headers }),
+  }
+}
+
 /** Calls `topic.checkOutboxEvent` with the event as the relay will read it. */
-function runOwnCheck(topic: EventTopic, text: string, stored: StoredOptions = {}): Promise<void> | undefined {
+function runOwnCheck(topic: EventTopic, text: string, stored: StoredOptions): Promise<void> | undefined {
   if (typeof topic.checkOutboxEvent !== 'function') return undefined
 
   const { atMs, ...options } = stored
@@ -119,12 +149,4 @@ function runOwnCheck(topic: EventTopic, text: string, stored: StoredOptions = {}
     ...(atMs !== undefined && { at: new Date(atMs) }),
   })
   return result === undefined ? undefined : Promise.resolve(result)
-}
-
-/** Settles like `pending`, but after `previous`, so that the events of a transaction are stored in the order of their calls. */
-export function inCallOrder(
-  previous: Promise<void> | undefined,
-  pending: Promise<void> | undefined,
-): Promise<void> | undefined {
-  return previous ? Promise.allSettled([previous, pending]).then(() => pending) : pending
 }

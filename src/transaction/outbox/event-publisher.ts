@@ -1,14 +1,13 @@
 import { setMaxListeners } from 'node:events'
 import { IS_VALIDATED } from '../../mq/shared.ts'
 import { isFenbuError, optionError, shown } from '../../platform/base/index.ts'
-import type { EventRow } from '../../platform/sql/internal.ts'
 import { callerOf } from '../remote/protocol.ts'
 import type { TransactionWorld } from '../world.ts'
-import { type EventTopic, topicCheckOf } from './event-topic.ts'
+import type { RoutedTopic } from './destination.ts'
+import { topicCheckOf } from './event-topic.ts'
 import type { EventTraces } from './event-traces.ts'
 import type { FailedEvents } from './failed-events.ts'
-import type { StoredOptions } from './stored-event.ts'
-import { storedTraceOf } from './stored-trace.ts'
+import type { LeasedEvent } from './stored-event.ts'
 
 /** Timeout of one publish, in ms. It leaves time for the statements of a batch before the batch's deadline. */
 const SEND_MS = 20_000
@@ -17,7 +16,7 @@ const ABANDONED = new Error('the relay was closed before the broker had confirme
 
 /** Hands stored events to their topics, and reports the results to `FailedEvents`. */
 export class EventPublisher {
-  readonly #topics: ReadonlyMap<string, EventTopic>
+  readonly #topics: ReadonlyMap<string, RoutedTopic>
   readonly #failures: FailedEvents
   readonly #traces: EventTraces | undefined
   readonly #clock: TransactionWorld['clock']
@@ -27,7 +26,7 @@ export class EventPublisher {
   readonly #abandoned = new AbortController()
 
   constructor(
-    topics: ReadonlyMap<string, EventTopic>,
+    topics: ReadonlyMap<string, RoutedTopic>,
     failures: FailedEvents,
     traces: EventTraces | undefined,
     clock: TransactionWorld['clock'],
@@ -40,24 +39,24 @@ export class EventPublisher {
   }
 
   /** Resolves when the broker has confirmed the event. */
-  async publish(row: EventRow, stored: StoredOptions = {}, mayBeDuplicate = false): Promise<void> {
-    const id = row.message_id
+  async publish(event: LeasedEvent, mayBeDuplicate: boolean): Promise<void> {
+    const id = event.messageId
     const startedMs = this.#clock.monotonicMs()
     try {
       this.#abandoned.signal.throwIfAborted()
       await new Promise<void>((resolve, reject) => {
         this.#pending.set(id, reject)
-        Promise.resolve(this.#send(row, stored, mayBeDuplicate)).then(resolve, reject)
+        Promise.resolve(this.#send(event, mayBeDuplicate)).then(resolve, reject)
       })
-      this.#failures.published(row)
+      this.#failures.published(event)
     } catch (cause) {
       // For the relay, an undefined error means that there is no problem.
       const error = withRemedy(
-        cause ?? new Error(`publish of ${shown(row.topic)} has failed with ${cause}`),
-        row,
+        cause ?? new Error(`publish of ${shown(event.topic)} has failed with ${cause}`),
+        event,
       )
-      if (cause === ABANDONED) this.#failures.abandoned(row)
-      else this.#failures.failed(row, error, startedMs)
+      if (cause === ABANDONED) this.#failures.abandoned(event)
+      else this.#failures.failed(event, error, startedMs)
       throw error
     } finally {
       this.#pending.delete(id)
@@ -66,7 +65,7 @@ export class EventPublisher {
 
   /** Names the party that confirms the events of a topic, for a message. */
   destinationOf(name: string): string {
-    const topic = this.#topics.get(name)
+    const topic = this.#topics.get(name)?.topic
     return topic && topicCheckOf(topic) ? 'the broker' : `the destination of ${shown(name)}`
   }
 
@@ -76,11 +75,10 @@ export class EventPublisher {
     for (const reject of this.#pending.values()) reject(ABANDONED)
   }
 
-  #send(row: EventRow, { key, atMs, headers }: StoredOptions, mayBeDuplicate: boolean): Promise<void> {
-    const { message_id: messageId, event } = row
-    const topic = this.#topics.get(row.topic)!
+  #send(event: LeasedEvent, mayBeDuplicate: boolean): Promise<void> {
+    const { messageId, key, atMs, headers, trace } = event
+    const { topic } = this.#topics.get(event.topic)!
     const name = messageId.slice(0, messageId.lastIndexOf('/'))
-    const trace = storedTraceOf(event)
     const options = {
       messageId,
       // As headers, the trace reaches the handler also through a relay without OpenTelemetry.
@@ -93,13 +91,13 @@ export class EventPublisher {
       ...(topicCheckOf(topic) && { [IS_VALIDATED]: true, signal: this.#abandoned.signal }),
     }
 
-    const publish = (): Promise<void> => topic.publish(JSON.parse(event) as never, options)
+    const publish = (): Promise<void> => topic.publish(JSON.parse(event.text) as never, options)
     return trace && this.#traces ? this.#traces.within(trace, publish) : publish()
   }
 }
 
 /** These errors are ruled out before the commit, so the topic's options have changed, and no retry of this relay can succeed. */
-function withRemedy(cause: unknown, { topic }: EventRow): unknown {
+function withRemedy(cause: unknown, { topic }: LeasedEvent): unknown {
   if (!isFenbuError(cause) || !['OPTION_INVALID', 'MQ_BODY_INVALID'].includes(cause.code)) return cause
 
   const text = `the present options of the topic ${shown(topic)} forbid a committed event (${cause.message}): run one process with the earlier options until such events are published, or remove them with fenbu outbox drop`

@@ -1,9 +1,10 @@
+import { isDeepStrictEqual } from 'node:util'
 import { TOPIC_CHECK, type TopicCheck } from '../../mq/shared.ts'
 import type { StoredHeaders } from './event-headers.ts'
 
 /** A destination of the outbox: a topic of `fenbu/mq`, the result of `kafkaTopic`, or an object of the application. */
 export interface EventTopic<Event = never> {
-  /** Stored with each event. It must mean the same destination in all processes that share the outbox tables. */
+  /** Stored with each event, beside the option `service`. It must mean the same destination in all processes of that service. */
   readonly name: string
   /** True if each event needs a key. */
   readonly ordered?: boolean
@@ -53,16 +54,11 @@ export function topicCheckOf(topic: EventTopic): TopicCheck | undefined {
   return (topic as { readonly [TOPIC_CHECK]?: TopicCheck })[TOPIC_CHECK]
 }
 
-/** See `TopicCheck.hasCustomRoute`. */
-export function hasCustomRoute(topic: EventTopic): boolean {
-  return topicCheckOf(topic)?.hasCustomRoute === true
-}
-
-/** True if two handles are known to differ in their Kafka producer, serializer, broker, exchange, routing key or headers. */
+/** True if two handles are known to differ in their Kafka producer, serializer, exchange, routing key or headers. */
 export function haveDifferentRoutes(first: EventTopic, second: EventTopic): boolean {
   const [ofFirst, ofSecond] = [first, second].map((topic) => Reflect.get(topic, KAFKA_SETTINGS))
   if (ofFirst?.producer !== ofSecond?.producer || ofFirst?.serialize !== ofSecond?.serialize) return true
 
   const routes = [first, second].map((topic) => topicCheckOf(topic)?.route)
-  return !routes.includes(undefined) && routes[0] !== routes[1]
+  return !routes.includes(undefined) && !isDeepStrictEqual(routes[0], routes[1])
 }

@@ -1,7 +1,7 @@
 import { ObserverHook } from '../../platform/telemetry/index.ts'
 import { findOpenTelemetry, type OpenTelemetry, SDK } from '../../platform/telemetry/internal.ts'
 import { HEADERS_BYTES_MAX } from './event-headers.ts'
-import type { TraceHeaders } from './stored-trace.ts'
+import type { TraceHeaders } from './stored-event.ts'
 
 /** The context key that `suppressTracing` of `@opentelemetry/core` sets. The API package has no such function. */
 const SUPPRESS_TRACING = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING')

@@ -5,11 +5,11 @@ import {
   propertyOf,
   STORED_ERROR_LENGTH_MAX,
 } from '../../platform/base/index.ts'
-import type { EventRow } from '../../platform/sql/internal.ts'
-import { log } from '../../platform/telemetry/index.ts'
 import type { TransactionWorld } from '../world.ts'
-import { chunksOf, type EventStore, type EventTableName, type Failure, IDS_MAX } from './event-store.ts'
+import type { EventStore, Failure } from './event-store.ts'
 import { isOutage } from './outage.ts'
+import { chunksOf, IDS_MAX } from './sql/event-sql.ts'
+import type { LeasedEvent } from './stored-event.ts'
 
 /** Backoff of an event, in ms. The longest is below the time beyond which `dueSql` assumes that the clock was set back. */
 const RETRY_MS = 500
@@ -24,8 +24,6 @@ const HANDOVER_MS = 1_200
 const REPORT_MS = 10_000
 /** Most failed events in memory. */
 const REMEMBERED_MAX = 10_000
-/** Time after which a failure of `fenbu_outbox_failure` is followed by another try, in ms. */
-const TABLE_RETRY_MS = 60_000
 /** A publish that fails after this time counts as timed out, in ms. Each client has its own error for that. */
 const TIMED_OUT_MS = 5_000
 
@@ -34,17 +32,11 @@ interface FailedEvent {
   readonly error: unknown
   /** Monotonic time of its last failure, if that was a timeout. */
   readonly timedOutMs: number | undefined
-  attempts: number
-  /** Monotonic times: the start of the first attempt, and the next attempt. */
-  readonly sinceMs: number
+  /** Monotonic time of the next attempt. */
   retryAtMs: number
 }
 
-/**
- * The events that a relay has failed to publish, and their backoff. Attempts are counted in memory, and shared with other
- * processes through `fenbu_outbox_failure` if that table can be used. The delay itself is in the event's `due_ms`, which
- * every relay obeys.
- */
+/** The events that a relay has failed to publish. Their attempts and their backoff are in their rows, which every relay obeys. */
 export class FailedEvents {
   readonly #store: EventStore
   readonly #world: TransactionWorld
@@ -53,8 +45,6 @@ export class FailedEvents {
   readonly #events = new Map<string, FailedEvent>()
   /** Ids of the events whose publishes a closing relay has given up. */
   readonly #abandoned = new Set<string>()
-  #tableFailure: { readonly error: unknown; readonly atMs: number } | undefined
-  #hasLoggedFallback = false
 
   constructor(store: EventStore, pollMs: number, world: TransactionWorld) {
     this.#store = store
@@ -66,11 +56,6 @@ export class FailedEvents {
   get problem(): unknown {
     for (const [, { error }] of this.#reported()) return error
     return undefined
-  }
-
-  /** False if the last use of `fenbu_outbox_failure` has failed. */
-  get hasTable(): boolean {
-    return this.#tableFailure === undefined
   }
 
   /** Whether this is the error of one of several reported events that have timed out. */
@@ -87,13 +72,12 @@ export class FailedEvents {
   }
 
   /** Whether the event has failed or been in a backoff since this monotonic time. */
-  hasFailedSince({ message_id: id }: EventRow, sinceMs: number): boolean {
+  hasFailedSince({ messageId: id }: LeasedEvent, sinceMs: number): boolean {
     const event = this.#events.get(id)
     return event !== undefined && event.retryAtMs > sinceMs
   }
 
-  failed({ message_id: id, topic }: EventRow, error: unknown, startedMs: number): void {
-    const { attempts = 0, sinceMs = startedMs } = this.#events.get(id) ?? {}
+  failed({ messageId: id, topic }: LeasedEvent, error: unknown, startedMs: number): void {
     this.#events.delete(id)
     const hasTimedOut =
       this.#nowMs() - startedMs >= TIMED_OUT_MS || propertyOf(error, 'name') === 'TimeoutError'
@@ -101,18 +85,16 @@ export class FailedEvents {
       topic,
       error,
       timedOutMs: hasTimedOut ? this.#nowMs() : undefined,
-      attempts: attempts + 1,
-      sinceMs,
       retryAtMs: this.#nowMs(),
     })
     if (this.#events.size > REMEMBERED_MAX) this.#events.delete(this.#events.keys().next().value!)
   }
 
-  published({ message_id: id }: EventRow): void {
+  published({ messageId: id }: LeasedEvent): void {
     this.#events.delete(id)
   }
 
-  abandoned({ message_id: id }: EventRow): void {
+  abandoned({ messageId: id }: LeasedEvent): void {
     this.#abandoned.add(id)
   }
 
@@ -132,87 +114,32 @@ export class FailedEvents {
   }
 
   /** Records the failures of these events, and delays each by its backoff. Abandoned ones become due at once. */
-  async postpone(table: EventTableName, rows: readonly EventRow[], signal: AbortSignal): Promise<void> {
-    const all = rows.map(({ message_id }) => message_id)
-    for (const ids of chunksOf(all.filter((id) => this.#abandoned.has(id))))
-      await this.#store.postpone(table, ids, 0, signal)
-
+  async postpone(events: readonly LeasedEvent[], signal: AbortSignal): Promise<void> {
     const jitter = this.#world.random.uint32() / 2 ** 32
-    for (const ids of chunksOf(all.filter((id) => !this.#abandoned.has(id)))) {
-      await this.withTable(() => this.#record(ids, signal), signal)
-      this.#logFallback()
-      const byDelay = new Map<number, string[]>()
-      for (const id of ids) {
-        const event = this.#events.get(id)
-        const delayMs = this.#delayMsOf(event, jitter)
-        if (event) event.retryAtMs = this.#nowMs() + delayMs
-        byDelay.set(delayMs, [...(byDelay.get(delayMs) ?? []), id])
+    const abandoned: string[] = []
+    const failures: Failure[] = []
+    for (const { messageId, attempts } of events) {
+      const failed = this.#events.get(messageId)
+      if (this.#abandoned.has(messageId) || failed === undefined) {
+        abandoned.push(messageId)
+        continue
       }
-      for (const [delayMs, same] of byDelay) await this.#store.postpone(table, same, delayMs, signal)
+
+      const longestMs = isOutage(failed.error) ? OUTAGE_RETRY_MS_MAX : RETRY_MS_MAX
+      const delayMs = Math.ceil(backoffMs(RETRY_MS, longestMs, attempts, jitter))
+      failed.retryAtMs = this.#nowMs() + delayMs
+      failures.push({ messageId, delayMs, error: describeError(failed.error, STORED_ERROR_LENGTH_MAX) })
     }
+
+    for (const ids of chunksOf(abandoned)) await this.#store.makeDue(ids, signal)
+    for (const chunk of chunksOf(failures)) await this.#store.recordFailures(chunk, signal)
   }
 
   /** Forgets some of the events that another process has published or dropped. Reported ones go first. */
-  async forgetResolved(tables: readonly EventTableName[], signal: AbortSignal): Promise<void> {
+  async forgetResolved(signal: AbortSignal): Promise<void> {
     const reported = [...this.#reported()].map(([id]) => id)
     const ids = [...reported, ...this.#events.keys()].slice(0, IDS_MAX)
-    for (const id of await this.#store.gone(tables, ids, signal)) this.#events.delete(id)
-  }
-
-  /** The age of the oldest reported event of each topic, in ms. */
-  ages(): ReadonlyMap<string, number> {
-    const [ages, nowMs] = [new Map<string, number>(), this.#nowMs()]
-    for (const [, { topic, sinceMs }] of this.#reported())
-      ages.set(topic, Math.max(ages.get(topic) ?? 0, nowMs - sinceMs))
-    return ages
-  }
-
-  /**
-   * Runs statements on `fenbu_outbox_failure`, unless that has failed recently. Undefined after a failure: the table may be
-   * missing or not granted, and events must flow without it.
-   */
-  async withTable<Result>(action: () => Promise<Result>, signal?: AbortSignal): Promise<Result | undefined> {
-    if (this.#tableFailure && this.#nowMs() - this.#tableFailure.atMs < TABLE_RETRY_MS) return undefined
-    try {
-      const result = await action()
-      this.#tableFailure = undefined
-      return result
-    } catch (error) {
-      signal?.throwIfAborted()
-      this.#tableFailure = { error, atMs: this.#nowMs() }
-      return undefined
-    }
-  }
-
-  async #record(ids: readonly string[], signal: AbortSignal): Promise<void> {
-    const recorded = await this.#store.attempts(ids, signal)
-    const failures = ids.flatMap((id): Failure | [] => {
-      const event = this.#events.get(id)
-      if (event === undefined) return []
-      event.attempts = Math.max(event.attempts, (recorded.get(id) ?? 0) + 1)
-      const ageMs = Math.round(this.#nowMs() - event.sinceMs)
-      return {
-        id,
-        attempts: event.attempts,
-        error: describeError(event.error, STORED_ERROR_LENGTH_MAX),
-        ageMs,
-      }
-    })
-    if (failures.length > 0) await this.#store.recordFailures(failures, signal)
-  }
-
-  #delayMsOf(event: FailedEvent | undefined, jitter: number): number {
-    const longestMs = isOutage(event?.error) ? OUTAGE_RETRY_MS_MAX : RETRY_MS_MAX
-    // With the memory full, the earlier attempts of an event may have been forgotten.
-    const isUncounted = !this.hasTable && this.#events.size >= REMEMBERED_MAX
-    const doublings = event === undefined || isUncounted ? Number.POSITIVE_INFINITY : event.attempts - 1
-    return Math.ceil(backoffMs(RETRY_MS, longestMs, doublings, jitter))
-  }
-
-  #logFallback(): void {
-    if (this.#tableFailure && !this.#hasLoggedFallback)
-      log('outbox.fallback', { table: this.#store.failureTable, error: this.#tableFailure.error })
-    this.#hasLoggedFallback = !this.hasTable
+    for (const id of await this.#store.gone(ids, signal)) this.#events.delete(id)
   }
 
   *#reported(): Generator<readonly [id: string, event: FailedEvent]> {

@@ -1,7 +1,7 @@
-import type { KeyedEventRow } from '../../platform/sql/internal.ts'
 import { type BatchLimits, bytesOf, candidatesAfter } from './batch-limit.ts'
-import { idsOf } from './sql/event-sql.ts'
-import type { KeyQueries, ListedRow, WaitingKey } from './sql/key-queries.ts'
+import { type Candidate, chunksOf } from './sql/event-sql.ts'
+import { headsOf, type KeyEvent, type KeyQueries, sum } from './sql/key-queries.ts'
+import type { LeasedEvent } from './stored-event.ts'
 
 /** Most events of one key in a batch. Each waits for the confirm of the one before, and the batch waits for all. */
 const KEY_EVENTS_MAX = 100
@@ -10,42 +10,42 @@ const PAGES_MAX = 8
 /** Least number of keys that a statement of the scan reads, so that a small batch passes failing keys quickly. */
 const PAGE_KEYS_MIN = 100
 
-/** See `EventSql.leaseByIds`. */
-type Lease = (ids: readonly string[], bytesMax: number) => Promise<readonly KeyedEventRow[]>
-
 /** The leased events of a batch, and the room that they leave. */
 class Heads {
-  readonly rows: KeyedEventRow[] = []
+  readonly events: LeasedEvent[] = []
   spareBytes: number
   readonly #limit: number
-  readonly #lease: Lease
+  readonly #queries: KeyQueries
 
-  constructor(limit: number, bytesMax: number, lease: Lease) {
+  constructor(limit: number, bytesMax: number, queries: KeyQueries) {
     this.spareBytes = bytesMax
     this.#limit = limit
-    this.#lease = lease
+    this.#queries = queries
   }
 
   get room(): number {
-    return this.spareBytes > 0 ? this.#limit - this.rows.length : 0
+    return this.spareBytes > 0 ? this.#limit - this.events.length : 0
   }
 
-  async lease(ids: readonly string[]): Promise<void> {
-    const rows = ids.length === 0 ? [] : await this.#lease(ids, this.spareBytes)
-    this.rows.push(...rows)
-    this.spareBytes -= bytesOf(rows)
+  add(events: readonly LeasedEvent[]): void {
+    this.events.push(...events)
+    this.spareBytes -= bytesOf(events)
+  }
+
+  async lease(candidates: readonly Candidate[]): Promise<void> {
+    this.add(await this.#queries.lease(candidates, this.spareBytes))
   }
 }
 
 export interface LeasedKeys {
   /** For each key, its oldest events in order. The first holds the lease. An event without a key is alone in its list. */
-  readonly rowsOfKeys: readonly (readonly KeyedEventRow[])[]
+  readonly eventsOfKeys: readonly (readonly LeasedEvent[])[]
   /** True if the batch has probably left events that the next one can take. */
   readonly hasMore: boolean
 }
 
 /**
- * Chooses the events of a batch in `fenbu_event`, without reading the backlog of any key.
+ * Chooses the events of a batch, without reading the backlog of any key.
  *
  * It reads one batch of the oldest due events, and leases their keys. Normally those are all due events. In a backlog they may
  * belong to a few keys, which may even be failing or leased. The rest of the batch then comes from a scan of the keys in the
@@ -63,40 +63,41 @@ export class KeySearch {
     this.#candidates = limits.batchSize
   }
 
-  async lease(queries: KeyQueries, lease: Lease): Promise<LeasedKeys> {
-    const { keys, isFull } = await queries.oldestDue(this.#candidates)
-    const counts = new Map(
-      keys.flatMap(({ hash, events }) => (hash === null ? [] : [[hash, events] as const])),
-    )
-    const heads = new Heads(this.#candidates, this.#limits.batchBytes, lease)
-    await heads.lease(headIdsOf(keys))
+  async lease(queries: KeyQueries): Promise<LeasedKeys> {
+    const heads = new Heads(this.#candidates, this.#limits.batchBytes, queries)
+    const { rows, counts } = await queries.leaseOldest({ events: this.#candidates, bytes: heads.spareBytes })
+    heads.add(rows)
+    const isFull = sum(counts.values()) === this.#candidates
+    const known = [...counts.keys()].flatMap((hash) => hash ?? [])
 
-    // Among many failing keys, the scan takes many batches to reach a new event. The newest events get half of the room.
-    if (isFull && heads.room > 0 && keys.some(({ headId }) => headId === null)) {
-      const newest = await queries.newestDue(Math.ceil(heads.room / 2))
-      await heads.lease(headIdsOf(newest.keys))
+    if (isFull && known.length > 0) {
+      // Among many failing keys, the scan takes many batches to reach a new event. The newest events get half of the room.
+      const hasBlockedKey = rows.filter(({ keyHash }) => keyHash !== null).length < known.length
+      if (heads.room > 0 && hasBlockedKey)
+        await heads.lease(headsOf((await queries.newestDue(Math.ceil(heads.room / 2))).keys))
+      if (heads.room > 0) await this.#leaseOthers(queries, heads, known)
     }
-    if (isFull && heads.room > 0) await this.#leaseOthers(queries, heads, [...counts.keys()])
-    if (heads.rows.length === 0) return { rowsOfKeys: [], hasMore: false }
+    // Events without a key were due, so another relay has leased them first, and more may follow them.
+    if (heads.events.length === 0) return { eventsOfKeys: [], hasMore: isFull && known.length === 0 }
 
     // In a backlog the counts are incomplete, so each key gets at least an equal share of a batch.
-    const share = isFull ? Math.floor(this.#candidates / heads.rows.length) : 1
+    const share = isFull ? Math.floor(this.#candidates / heads.events.length) : 1
     const limits = new Map<string, number>()
-    for (const { key_hash: hash } of heads.rows) {
+    for (const { keyHash: hash } of heads.events) {
       if (hash === null || heads.spareBytes <= 0) continue
       const limit = Math.min(KEY_EVENTS_MAX, Math.max(share, counts.get(hash) ?? 1))
       if (limit > 1) limits.set(hash, limit)
     }
 
-    const { rowsOfKeys, hasMore } = await withSuccessors(queries, heads, limits)
-    this.#candidates = candidatesAfter(rowsOfKeys.flat(), this.#limits)
-    return { rowsOfKeys, hasMore: hasMore || isFull || heads.room === 0 }
+    const { eventsOfKeys, hasMore } = await withSuccessors(queries, heads, limits)
+    this.#candidates = candidatesAfter(eventsOfKeys.flat(), this.#limits)
+    return { eventsOfKeys, hasMore: hasMore || isFull || heads.room === 0 }
   }
 
   /** Whether a batch would find an event to lease. */
   async hasReady(queries: KeyQueries): Promise<boolean> {
     const { keys, isFull } = await queries.oldestDue(Math.min(this.#candidates, PAGE_KEYS_MIN))
-    if (headIdsOf(keys).length > 0) return true
+    if (headsOf(keys).length > 0) return true
     if (!isFull) return false
     if ((await queries.dueWithoutKey(1)).length > 0) return true
 
@@ -118,22 +119,22 @@ export class KeySearch {
     while (heads.room > 0) {
       hasSeenStart ||= this.#after === ''
       await heads.lease(await this.#step(queries, known, heads.room))
-      if (heads.rows.length > 0 || (hasSeenStart && this.#after === '')) break
+      if (heads.events.length > 0 || (hasSeenStart && this.#after === '')) break
     }
   }
 
-  /** Advances the scan by about one batch of keys, and returns the ids of up to `room` events that can be leased. */
-  async #step(queries: KeyQueries, known: readonly string[], room: number): Promise<readonly string[]> {
-    const ids: string[] = []
+  /** Advances the scan by about one batch of keys, and returns up to `room` events that can be leased. */
+  async #step(queries: KeyQueries, known: readonly string[], room: number): Promise<readonly Candidate[]> {
+    const heads: Candidate[] = []
     const pageKeys = Math.max(this.#candidates, PAGE_KEYS_MIN)
     let seen = 0
     for (let page = 0; page < PAGES_MAX && seen < pageKeys; page++) {
       const { keys, isFull } = await queries.keysAfter(this.#after, known, pageKeys)
       seen += keys.length
-      for (const { hash, headId } of keys) {
+      for (const { hash, head } of keys) {
         this.#after = hash!
-        if (headId !== null) ids.push(headId)
-        if (ids.length === room) return ids
+        if (head !== undefined) heads.push(head)
+        if (heads.length === room) return heads
       }
 
       if (!isFull) {
@@ -141,7 +142,7 @@ export class KeySearch {
         break
       }
     }
-    return ids
+    return heads
   }
 }
 
@@ -151,39 +152,40 @@ async function withSuccessors(
   heads: Heads,
   limits: ReadonlyMap<string, number>,
 ): Promise<LeasedKeys> {
-  if (limits.size === 0) return { rowsOfKeys: heads.rows.map((head) => [head]), hasMore: false }
+  if (limits.size === 0) return { eventsOfKeys: heads.events.map((head) => [head]), hasMore: false }
 
-  const oldest = new Map<string | null, ListedRow[]>([...limits.keys()].map((hash) => [hash, []]))
-  for (const row of await queries.oldestOf(limits, heads.spareBytes)) oldest.get(row.key_hash)?.push(row)
+  const oldest = new Map<string | null, KeyEvent[]>([...limits.keys()].map((hash) => [hash, []]))
+  for (const event of await queries.oldestOf(limits)) oldest.get(event.hash)?.push(event)
 
-  let hasMore = false
-  const chosen = heads.rows.map((head) => {
-    const [first, ...later] = oldest.get(head.key_hash) ?? []
+  const chosen = heads.events.map(({ keyHash, messageId }) => {
+    const [first, ...later] = oldest.get(keyHash) ?? []
     // An operator may have dropped the leased event meanwhile, and its lease then covers no others.
-    if (first?.message_id !== head.message_id) return { head, successors: [] }
+    if (first?.message_id !== messageId) return []
 
     let spareBytes = heads.spareBytes / limits.size
-    const successors = later.filter(({ bytes }) => {
-      spareBytes -= Number(bytes)
-      return spareBytes >= 0
+    return takeWhile(later, ({ bytes, isSelected }) => {
+      spareBytes -= bytes
+      return isSelected && spareBytes >= 0
     })
-    hasMore ||= spareBytes < 0 || later.length + 1 === KEY_EVENTS_MAX
-    return { head, successors }
   })
 
-  const unread = chosen.flatMap(({ successors }) => successors.filter(({ event }) => event === null))
-  const texts = await queries.textsOf(idsOf(unread))
-  const rowsOfKeys = chosen.map(({ head, successors }) => {
-    const rows = [head]
-    for (const row of successors) {
-      const event = row.event ?? texts.get(row.message_id)
-      if (event !== undefined) rows.push({ ...row, event })
-    }
-    return rows
-  })
-  return { rowsOfKeys, hasMore }
+  const taken = new Map<string, LeasedEvent>()
+  for (const chunk of chunksOf(chosen.flat()))
+    for (const event of await queries.takeSuccessors(chunk)) taken.set(event.messageId, event)
+
+  // A row that was not taken may still wait, so none of its successors is published.
+  const eventsOfKeys = heads.events.map((head, at) => [
+    head,
+    ...takeWhile(chosen[at] ?? [], ({ message_id: id }) => taken.has(id)).flatMap(
+      ({ message_id: id }) => taken.get(id) ?? [],
+    ),
+  ])
+  const isCut = (events: readonly LeasedEvent[]): boolean =>
+    events.length === KEY_EVENTS_MAX || events.length < (oldest.get(events[0]!.keyHash)?.length ?? 0)
+  return { eventsOfKeys, hasMore: eventsOfKeys.some(isCut) }
 }
 
-function headIdsOf(keys: readonly WaitingKey[]): readonly string[] {
-  return keys.flatMap(({ headId }) => headId ?? [])
+function takeWhile<Item>(items: readonly Item[], holds: (item: Item) => boolean): readonly Item[] {
+  const end = items.findIndex((item) => !holds(item))
+  return end < 0 ? items : items.slice(0, end)
 }

@@ -1,5 +1,4 @@
-// The outbox treats a queue as a topic whose name has a prefix. A queue and a topic of the same name therefore have separate
-// events and keys, and a relay that does not have the queue leaves its events alone.
+// The outbox treats a queue as a topic. A queue and a topic of the same name have separate events and keys.
 import type { Queue } from '../../mq/index.ts'
 import { QUEUE_CHECK, type QueueCheck, TOPIC_CHECK } from '../../mq/shared.ts'
 import { invalidOption } from '../../platform/base/index.ts'
@@ -9,8 +8,10 @@ import type { EventTopic } from './event-topic.ts'
 /** A topic, or a queue of `fenbu/mq`. */
 export type OutboxDestination<Event = never> = EventTopic<Event> | Pick<Queue<Event>, 'name' | 'send'>
 
-/** Like the prefixes of `stored-topic.ts`, it begins with a wildcard, so no topic of `fenbu/mq` has events under such a name. */
-const QUEUE_PREFIX = '#.queue.'
+/** The name of a queue in metrics, in `fenbu outbox` and in key hashes. No topic of `fenbu/mq` publishes under a wildcard. */
+export function queueTopicName(queue: string): string {
+  return `#.queue.${queue}`
+}
 
 const topicsOfQueues = new WeakMap<object, EventTopic>()
 
@@ -20,7 +21,7 @@ export function asTopic<Event>(destination: OutboxDestination<Event>): EventTopi
   if (check === undefined || 'publish' in destination) return destination as EventTopic<Event>
 
   const topic = topicsOfQueues.get(identityOf(destination)) ?? {
-    name: QUEUE_PREFIX + destination.name,
+    name: queueTopicName(destination.name),
     ordered: check.isOrdered,
     publish: (event: Event, options: object) => destination.send(event, options),
     [TOPIC_CHECK]: check,

@@ -3,9 +3,10 @@ import { IN_PROBLEM_LIST, PollDelay, RUN_TIMEOUT_MS, txError } from '../../platf
 import { Relay, type Urgency, type Waiter } from '../core/index.ts'
 import { toPromise, toWaiter } from '../waiters.ts'
 import type { TransactionWorld } from '../world.ts'
-import { BATCH_ADVICE } from './batch-limit.ts'
-import type { EventSource } from './event-source.ts'
-import { chunksOf } from './event-store.ts'
+import { BATCH_ADVICE, type BatchLimits } from './batch-limit.ts'
+import type { KeyBatch } from './event-batches.ts'
+import { chunksOf } from './sql/event-sql.ts'
+import type { LeasedEvent } from './stored-event.ts'
 
 /** Pause between batches under load, in ms. It delays events by at most that, and an idle relay does not pause. */
 const PAUSE_MS = 25
@@ -26,6 +27,26 @@ export interface PollOptions {
   readonly isPollCheap?: boolean
 }
 
+/** The operations of `RelayHost` on the table. After `signal` has aborted, they must start no statement or publish. */
+export interface EventSource extends BatchLimits {
+  /** Asked before the poll of an idle relay, which is skipped if the answer is false. */
+  mayHaveDue(signal: AbortSignal): Promise<boolean>
+  /** Leases no events of `skippedTopics`. For a flush, it also leases those that it would leave to other relays. */
+  leaseDue(
+    signal: AbortSignal,
+    skippedTopics: readonly string[],
+    isFlushing: boolean,
+  ): Promise<readonly KeyBatch[]>
+  hasUntried(dueMs: number, unfinished: readonly KeyBatch[], signal: AbortSignal): Promise<boolean>
+  publish(event: KeyBatch, signal: AbortSignal): Promise<void>
+  remove(events: readonly KeyBatch[], signal: AbortSignal): Promise<void>
+  postpone(events: readonly KeyBatch[], signal: AbortSignal): Promise<void>
+  /** See `EventPublisher.destinationOf`. */
+  destinationOf(topic: string): string
+  /** Called before `postpone` for a publish that has not ended by its deadline. */
+  timedOut(event: LeasedEvent, error: Error, startedMs: number): void
+}
+
 interface Batch {
   readonly startedMs: number
   readonly signal: AbortSignal
@@ -37,10 +58,10 @@ interface Batch {
  * Drives the `Relay` core with a background task. Each run of the task executes one batch: the one that the core has requested,
  * or else a poll. Only a failure of the database or the deadline causes a backoff.
  */
-export class RelayTask<Event> {
-  readonly #source: EventSource<Event>
+export class RelayTask {
+  readonly #source: EventSource
   readonly #world: TransactionWorld
-  readonly #relay: Relay<Event>
+  readonly #relay: Relay<KeyBatch>
   readonly #task: BackgroundTask
   readonly #delay: PollDelay
   /** Least time between the end of a batch and the next poll, in ms. */
@@ -53,21 +74,21 @@ export class RelayTask<Event> {
   /** Lets the process exit again after a pause. */
   #endPause: (() => void) | undefined
 
-  constructor(source: EventSource<Event>, options: PollOptions, world: TransactionWorld) {
+  constructor(source: EventSource, options: PollOptions, world: TransactionWorld) {
     this.#source = source
     this.#world = world
     this.#delay = new PollDelay(options.pollMs, options.isPollCheap)
     this.#pauseMs = options.isPollCheap ? CHEAP_PAUSE_MS : PAUSE_MS
-    this.#relay = new Relay<Event>({
+    this.#relay = new Relay<KeyBatch>({
       batchSize: source.batchSize,
       batchBytes: source.batchBytes,
       lateMs: LATE_MS,
       publishTimeoutMs: RUN_TIMEOUT_MS,
       nowMs: () => world.clock.monotonicMs(),
       after: (delayMs, callback) => world.timers.after(delayMs, callback),
-      idOf: (event) => source.firstRowOf(event).message_id,
-      topicOf: (event) => source.firstRowOf(event).topic,
-      bytesOf: (event) => source.bytesOf(event),
+      idOf: (event) => event.head.messageId,
+      topicOf: (event) => event.head.topic,
+      bytesOf: (event) => event.bytes,
       requestBatch: (urgency) => this.#requested(urgency),
       leaseDue: (skipped, waiter) => this.#query(waiter, (signal) => this.#lease(skipped, signal)),
       hasUntried: (dueMs, unfinished, waiter) =>
@@ -202,20 +223,19 @@ export class RelayTask<Event> {
     else toWaiter(waiter, abortable(start(signal), signal))
   }
 
-  async #lease(skippedTopics: readonly string[], signal: AbortSignal): Promise<readonly Event[]> {
+  async #lease(skippedTopics: readonly string[], signal: AbortSignal): Promise<readonly KeyBatch[]> {
     if (this.#running.isIdlePoll && !(await this.#source.mayHaveDue(signal))) return []
     return this.#source.leaseDue(signal, skippedTopics, this.#relay.isFlushing)
   }
 
   /** With the results of late publishes, there can be more events than one statement takes. */
-  async #remove(events: readonly Event[], signal: AbortSignal): Promise<void> {
+  async #remove(events: readonly KeyBatch[], signal: AbortSignal): Promise<void> {
     for (const chunk of chunksOf(events, this.#source.batchSize)) await this.#source.remove(chunk, signal)
   }
 
-  #timedOut(event: Event, startedMs: number): void {
-    const row = this.#source.firstRowOf(event)
-    const text = `the publish to ${row.topic} did not end within ${RUN_TIMEOUT_MS} ms`
-    this.#source.timedOut(row, txError('TX_UNAVAILABLE', text), startedMs)
+  #timedOut({ head }: KeyBatch, startedMs: number): void {
+    const text = `the publish to ${head.topic} did not end within ${RUN_TIMEOUT_MS} ms`
+    this.#source.timedOut(head, txError('TX_UNAVAILABLE', text), startedMs)
   }
 
   #takeRequest(): Urgency | undefined {

@@ -16,14 +16,14 @@ export function withStoreAdvice(
   error: unknown,
   database: TableDatabase,
   { name }: EventTopic,
-  options: readonly (StoredOptions | undefined)[],
+  options: readonly StoredOptions[],
 ): unknown {
-  const { dialect, keyedEvents } = database.dialect.tables!
+  const { dialect } = database.dialect.tables!
   if (classifySqlError(dialect, driverErrorOf(error)) === 'missing-table')
     return withAdvice(error, MISSING_TABLE_ADVICE)
 
-  const keys = [...new Set(options.flatMap((each) => each?.key ?? []))]
-  if (keys.length === 0 || !keyedEvents.counterColumns || !isConflict(error)) return error
+  const keys = [...new Set(options.flatMap((each) => each.key ?? []))]
+  if (keys.length === 0 || dialect === 'sqlite' || !isConflict(error)) return error
 
   const which = keys.length === 1 ? `the key ${shown(keys[0])}` : `one of these ${keys.length} keys`
   const advice = `a concurrent transaction has also published to ${shown(name)} with ${which}: retry this transaction`

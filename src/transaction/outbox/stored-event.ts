@@ -1,27 +1,11 @@
+// An event between its check and its publish, and its row in `fenbu_event`.
 import { createHash } from 'node:crypto'
-import type { SendOptions } from '../../mq/index.ts'
-import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions, resolveKeyAndDelay } from '../../mq/shared.ts'
-import { checkKnownOptions, shown } from '../../platform/base/index.ts'
-import type { EventRow, KeyedTableNames, Statement, TableDatabase } from '../../platform/sql/internal.ts'
-import { rowSql, tableIn, txError, withSession } from '../../platform/sql/internal.ts'
-import { type StoredHeaders, storedHeadersOf } from './event-headers.ts'
-import type { EventTopic } from './event-topic.ts'
-import type { EventTraces } from './event-traces.ts'
-import { storedTopicOf } from './stored-topic.ts'
-import { traceSuffix } from './stored-trace.ts'
+import type { StoredHeaders } from './event-headers.ts'
 
-/** Options of `tx.publish` and `outbox.publish`. A delay counts from that call, not from the commit. */
-export interface PublishOptions extends KeyAndDelayOptions {
-  /**
-   * Headers of the message: strings, finite numbers, booleans and null, with up to 16 KiB as JSON. Those that are `undefined` or
-   * describe a delivery are left out, so a handler can forward its own. The relay sets `fenbu-gid`.
-   */
-  readonly headers?: SendOptions['headers']
-}
+/** A trace context as the application's propagator writes it, such as `{ traceparent }`. */
+export type TraceHeaders = Readonly<Record<string, string>>
 
-const PUBLISH_OPTIONS: readonly string[] = [...KEY_AND_DELAY_OPTIONS, 'headers']
-
-/** The column `options` of `fenbu_event`, which is stored as JSON. */
+/** The options of `publish` after their check. */
 export interface StoredOptions {
   readonly key?: string
   /** Earliest time of delivery, in ms since 1970. */
@@ -29,120 +13,65 @@ export interface StoredOptions {
   readonly headers?: StoredHeaders
 }
 
-interface StoreSettings {
-  /** The result of `TableSql.valueBytesMax`. */
-  readonly bytesMax: number
-  readonly traces: EventTraces | undefined
+/** An event that a relay has leased. */
+export interface LeasedEvent extends StoredOptions {
+  readonly messageId: string
+  /** The name of its topic. */
+  readonly topic: string
+  /** The event as JSON. */
+  readonly text: string
+  readonly trace?: TraceHeaders
+  readonly keyHash: string | null
+  /** Recorded failures. */
+  readonly attempts: number
+  /** False if it has been leased before, so that it may have been published. */
+  readonly isOriginal: boolean
 }
 
-const settings = new WeakMap<TableDatabase, StoreSettings>()
-
-/** Prepares `storeEventStatements` for a database. It reads the size above which an event is refused, if the database has one. */
-export async function configureStore(
-  database: TableDatabase,
-  traces: EventTraces | undefined,
-): Promise<void> {
-  const { valueBytesMax } = database.dialect.tables!
-  const bytesMax = valueBytesMax ? await withSession(database, valueBytesMax) : Number.POSITIVE_INFINITY
-  settings.set(database, { bytesMax, traces })
+/** The columns that are read from a row. Numbers come as text, which passes no type parser of the application. */
+export interface EventRow {
+  readonly message_id: string
+  /** The value of `DESTINATION_SQL`. */
+  readonly destination: string
+  readonly event: string
+  readonly event_key: string | null
+  readonly key_hash: string | null
+  readonly deliver_at_ms: string | null
+  /** As JSON, like `trace`. */
+  readonly headers: string | null
+  readonly trace: string | null
+  readonly leases: string
+  readonly attempts: string
 }
 
-/** Validates the options of an event; undefined if it has no key, delay or header. Throws `OPTION_…`. */
-export function storedOptionsOf(
-  where: string,
-  topic: { readonly ordered?: boolean },
-  options: PublishOptions,
-): StoredOptions | undefined {
-  checkKnownOptions(where, options, PUBLISH_OPTIONS)
-  const nowMs = Date.now()
-  const { key, delayMs } = resolveKeyAndDelay(where, options, topic.ordered === true, nowMs)
-  const headers = options.headers === undefined ? undefined : storedHeadersOf(where, options.headers)
-
-  if (key === undefined && delayMs === 0 && headers === undefined) return undefined
+export function optionsOf({
+  event_key: key,
+  deliver_at_ms: atMs,
+  headers,
+}: Pick<EventRow, 'event_key' | 'deliver_at_ms' | 'headers'>): StoredOptions {
   return {
-    ...(key !== undefined && { key }),
-    ...(delayMs > 0 && { atMs: nowMs + delayMs }),
-    ...(headers && { headers }),
+    ...(key !== null && { key }),
+    ...(atMs !== null && { atMs: Number(atMs) }),
+    ...(headers !== null && { headers: JSON.parse(headers) }),
   }
 }
 
-/**
- * The statements that store an event with the active trace context. Run them in order, with no statement of another event between them.
- *
- * An event with options goes to `fenbu_event`, because `fenbu_outbox` has no column for them, and adding one would wait for
- * prepared branches. Throws `TX_EVENT_TOO_LARGE` if the database cannot take the event.
- * With a `condition`, there is one statement, which stores the event only if that holds.
- */
-export function storeEventStatements(
-  database: TableDatabase,
-  eventTopic: EventTopic,
-  row: EventRow,
-  options: StoredOptions | undefined,
-  condition?: string,
-): readonly Statement[] {
-  const values = columnValuesOf(database, eventTopic, row, options)
-  if (options === undefined) {
-    const table = tableIn(database, 'fenbu_outbox')
-    return [[`insert into ${table} (message_id, topic, event) ${rowSql('$1, $2, $3', condition)}`, values]]
+export function leasedEventOf(row: EventRow, topic: string): LeasedEvent {
+  return {
+    messageId: row.message_id,
+    topic,
+    text: row.event,
+    keyHash: row.key_hash,
+    attempts: Number(row.attempts),
+    isOriginal: row.leases === '1',
+    ...optionsOf(row),
+    ...(row.trace !== null && { trace: JSON.parse(row.trace) }),
   }
-  const tables = keyedTablesIn(database)
-  if (options.key === undefined)
-    return [
-      [
-        `insert into ${tables.events} (message_id, topic, event, options) ${rowSql('$1, $2, $3, $4', condition)}`,
-        values,
-      ],
-    ]
-  return database.dialect.tables!.keyedEvents.append(
-    tables,
-    values,
-    keyHashOf(eventTopic, options.key),
-    condition,
-  )
 }
 
-/** The message id, the topic, the event with the active trace context, and any options. Throws `TX_EVENT_TOO_LARGE`. */
-export function columnValuesOf(
-  database: TableDatabase,
-  eventTopic: EventTopic,
-  row: EventRow,
-  options: StoredOptions | undefined,
-): readonly string[] {
-  const topic = storedTopicOf(eventTopic, options?.headers !== undefined)
-  const optionValues = options === undefined ? [] : [JSON.stringify(options)]
-  const spareBytes = checkSize(database, row, [row.message_id, topic, row.event, ...optionValues])
-
-  // A trace that does not fit is dropped, so that it never fails the event.
-  const trace = settings.get(database)?.traces?.current()
-  const suffix = trace === undefined ? '' : traceSuffix(trace)
-  const event = suffix.length <= spareBytes ? row.event + suffix : row.event
-  return [row.message_id, topic, event, ...optionValues]
-}
-
-/** The keys of a custom route have their own order, so that a relay that leaves these events alone does not wait behind them. */
-export function keyHashOf(topic: EventTopic, key: string): string {
+/** The hash covers no route, so the events of a key keep their order when their topic gets another one. */
+export function keyHashOf(topic: string, key: string): string {
   return createHash('sha256')
-    .update(JSON.stringify([storedTopicOf(topic, false), key]))
+    .update(JSON.stringify([topic, key]))
     .digest('hex')
-}
-
-/** The most bytes that the values of one statement may have. */
-export function valueBytesMaxOf(database: TableDatabase): number {
-  return settings.get(database)?.bytesMax ?? Number.POSITIVE_INFINITY
-}
-
-export function keyedTablesIn(database: TableDatabase): KeyedTableNames {
-  return { events: tableIn(database, 'fenbu_event'), keys: tableIn(database, 'fenbu_event_key') }
-}
-
-/** Returns the number of further bytes that the database would take. */
-function checkSize(database: TableDatabase, { topic }: EventRow, values: readonly string[]): number {
-  const bytesMax = valueBytesMaxOf(database)
-  if (bytesMax === Number.POSITIVE_INFINITY) return bytesMax
-  const bytes = values.reduce((sum, value) => sum + Buffer.byteLength(value), 0)
-  if (bytes <= bytesMax) return bytesMax - bytes
-  throw txError(
-    'TX_EVENT_TOO_LARGE',
-    `the event for ${shown(topic)} has ${bytes} bytes with its id, topic and key, and ${database.name} takes ${bytesMax}, about half of its max_allowed_packet: publish a reference to the data, or raise that setting and restart this process`,
-  )
 }

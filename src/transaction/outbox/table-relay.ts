@@ -1,170 +1,111 @@
-import { describeError, isFenbuError, shown, withTimeout } from '../../platform/base/index.ts'
-import type { TableDatabase } from '../../platform/sql/internal.ts'
+import { type BackgroundTask, describeError, shown, withTimeout } from '../../platform/base/index.ts'
+import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
 import {
-  type EventRow,
-  ensureTable,
-  failureColumns,
+  closeTask,
+  ensureTables,
   IN_PROBLEM_LIST,
   txError,
   WritableCheck,
-  withSession,
 } from '../../platform/sql/internal.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'
+import { createSweep } from '../resource/sweep.ts'
 import type { TransactionWorld } from '../world.ts'
-import { BacklogMonitor } from './backlog-monitor.ts'
-import { BATCH_ADVICE, type BatchLimits, bytesOf, candidatesAfter } from './batch-limit.ts'
+import { BacklogMonitor, type TopicBacklog } from './backlog-monitor.ts'
+import { BATCH_ADVICE, type BatchLimits } from './batch-limit.ts'
+import type { RoutedTopic } from './destination.ts'
+import { EventBatches, type KeyBatch } from './event-batches.ts'
+import { configureInserts } from './event-inserts.ts'
 import { EventPublisher } from './event-publisher.ts'
-import type { EventSource } from './event-source.ts'
-import { EventStore, type EventTableName, type TopicBacklog } from './event-store.ts'
+import { EventStore } from './event-store.ts'
 import { type EventTopic, topicCheckOf } from './event-topic.ts'
 import { EventTraces } from './event-traces.ts'
 import { FailedEvents } from './failed-events.ts'
-import { KeyedEvents, type KeyedEventsSetup } from './keyed-events.ts'
-import { type PollOptions, RelayTask } from './relay-task.ts'
-import { idsOf, oldestDueSql, type Selection, selectionValues } from './sql/event-sql.ts'
-import { configureStore } from './stored-event.ts'
-import { relayedTopicsOf, withTopicName } from './stored-topic.ts'
-
-const TABLE = 'fenbu_outbox'
+import { OldRows, oldDestinationsOf } from './old-rows.ts'
+import { type EventSource, type PollOptions, RelayTask } from './relay-task.ts'
+import type { Selection } from './sql/key-queries.ts'
+import { outboxTables } from './tables.ts'
 
 /** Times for which `close` waits for the broker's confirms, and then for the database, in ms. */
 const CLOSE_CONFIRM_MS = 1_000
 const CLOSE_STORE_MS = 2_000
-/** Poll intervals for which an idle poll of both tables replaces that of `fenbu_event`. The timers of the two relays are not exactly in step. */
-const KEYED_POLL_SLACK = 1.1
+/** A key's counter is deleted after this time without an event, in ms. */
+const COUNTER_RETENTION_MS = 24 * 3_600_000
+/** Interval of the sweep of idle counters, in ms. */
+const SWEEP_MS = 600_000
 
 export interface TableRelayOptions extends PollOptions, BatchLimits {
   /** Duration of a coordinator lease, from which that of a work lease follows. */
   readonly leaseMs: number
   /** False to publish nothing. The waiting events are still measured. */
-  readonly relay?: boolean
+  readonly relay: boolean
 }
 
-/**
- * Publishes the outbox of one database: connects a relay to the table `fenbu_outbox` and to the topics. Events with a key, a
- * delay or headers have a table and a relay of their own.
- */
+/** Publishes the outbox of one database: connects a relay to the table `fenbu_event` and to the topics. */
 export class TableRelay {
   readonly #database: TableDatabase
-  readonly #topics: ReadonlyMap<string, EventTopic>
+  /** By name. */
+  readonly #topics: ReadonlyMap<string, RoutedTopic>
+  readonly #options: TableRelayOptions
   readonly #world: TransactionWorld
   readonly #store: EventStore
+  readonly #oldRows: OldRows
   readonly #failures: FailedEvents
   readonly #publisher: EventPublisher
+  readonly #batches: EventBatches
   readonly #monitor: BacklogMonitor
-  readonly #relay: RelayTask<EventRow>
-  readonly #keyed: KeyedEvents
+  readonly #relay: RelayTask
+  /** Deletes the counters of idle keys. */
+  readonly #sweep: BackgroundTask
   readonly #writable: WritableCheck
   readonly #traces = EventTraces.find()
-  readonly #isRelaying: boolean
-  /** See `candidatesAfter`. */
-  #candidates: number
-  /** False while the tables of `#keyed` are not known to exist. */
-  #hasKeyedTables = false
-  #isPolling = false
-  /** Start of the last `#pollBoth` that has read `fenbu_event`. */
-  #keyedPolledMs = Number.NEGATIVE_INFINITY
-  #hasPollFailed = false
+  /** Monotonic time from which a batch asks for old rows again. */
+  #moveAtMs = 0
 
   constructor(
     database: TableDatabase,
-    topics: ReadonlyMap<string, EventTopic>,
+    topics: ReadonlyMap<string, RoutedTopic>,
     options: TableRelayOptions,
     world: TransactionWorld,
   ) {
-    const { batchSize, batchBytes, relay = true } = options
-    const workLeaseMs = workLeaseMsOf(options.leaseMs)
-    const handles = [...topics.values()]
+    const store = new EventStore(database)
+    const oldRows = new OldRows(store)
+    const failures = new FailedEvents(store, options.pollMs, world)
     this.#database = database
-    this.#isRelaying = relay
-    this.#candidates = batchSize
     this.#topics = topics
+    this.#options = options
     this.#world = world
-    this.#store = new EventStore(database)
+    this.#store = store
+    this.#oldRows = oldRows
+    this.#failures = failures
     this.#writable = new WritableCheck(database, world.clock, IN_PROBLEM_LIST)
-    this.#failures = new FailedEvents(this.#store, options.pollMs, world)
-    this.#publisher = new EventPublisher(topics, this.#failures, this.#traces, world.clock)
-    const tables = (): readonly EventTableName[] => (this.#hasKeyedTables ? [TABLE, 'fenbu_event'] : [TABLE])
-    this.#monitor = new BacklogMonitor(this.#store, this.#failures, tables, handles, relay, world)
-    const source: EventSource<EventRow> = {
-      batchSize,
-      batchBytes,
-      mayHaveDue: (signal) => this.#pollBoth(tables(), signal),
-      leaseDue: async (signal, skipped, isFlushing) => {
-        if (this.#writable.isDue) await this.#writable.run(this.#store.nameOf(TABLE), signal)
-        const selection = this.#select(skipped, isFlushing)
-        if (selection === undefined) return []
+    this.#publisher = new EventPublisher(topics, failures, this.#traces, world.clock)
+    this.#batches = new EventBatches(store, this.#publisher, failures, options, world.clock)
 
-        const limits = { events: this.#candidates, bytes: batchBytes }
-        const { rows, hasMore } = await this.#store.withTable(
-          this.#store.nameOf(TABLE),
-          (session, table) => this.#store.events.leaseDue(session, table, selection, limits, workLeaseMs),
-          signal,
-        )
-        if (hasMore) this.#relay.expectMore()
-        if (rows.length > 0) this.#candidates = candidatesAfter(rows, options)
-        return rows.map(withTopicName)
-      },
-      hasUntried: (dueMs, _unfinished, signal) =>
-        this.#hasDue(this.#selectDueSince(dueMs, batchSize), signal),
-      bytesOf: (row) => bytesOf([row]),
-      publish: (row) => this.#publisher.publish(row),
-      remove: (rows, signal) => this.#store.remove(this.#store.nameOf(TABLE), idsOf(rows), signal),
-      postpone: (rows, signal) => this.#failures.postpone(TABLE, rows, signal),
-      firstRowOf: (row) => row,
-      destinationOf: (topic) => this.#publisher.destinationOf(topic),
-      timedOut: (row, error, startedMs) => this.#failures.failed(row, error, startedMs),
-    }
-    this.#relay = new RelayTask(source, options, world)
-    const setup: KeyedEventsSetup = {
-      ...options,
-      select: (skipped, isFlushing) => this.#select(skipped, isFlushing),
-      selectDueSince: (dueMs) => this.#selectDueSince(dueMs, batchSize),
-      destinationOf: source.destinationOf,
-      store: this.#store,
-      workLeaseMs,
-      failures: this.#failures,
-      // Its own poll is needed only while the other relay is busy or failing, and so misses its idle polls.
-      mayHaveDue: () => world.clock.monotonicMs() - this.#keyedPolledMs > KEYED_POLL_SLACK * options.pollMs,
-      publish: (row, stored, mayBeDuplicate) => this.#publisher.publish(row, stored, mayBeDuplicate),
-    }
-    this.#keyed = new KeyedEvents(database, setup, world)
+    const relayed = this.#select(() => options.relay).topics
+    const isRelayed = (destination: string): boolean => relayed.has(destination)
+    this.#monitor = new BacklogMonitor({ store, oldRows, failures, topics, isRelayed }, world)
+    this.#relay = new RelayTask(this.#source(), options, world)
+    this.#sweep = createSweep(database, world, {
+      intervalMs: SWEEP_MS,
+      reporter: IN_PROBLEM_LIST,
+      removeBatch: (session) => this.#removeCounters(session),
+    })
   }
 
-  /** Creates the tables if they are absent, and reads the database's limit for an event. */
+  /** Creates or migrates the tables, and reads the database's limit for an event. */
   async open(): Promise<void> {
-    await configureStore(this.#database, this.#traces)
-    const name = this.#store.nameOf(TABLE)
-    const { columns } = this.#store.sql.events
-    await withSession(this.#database, (session) =>
-      ensureTable(this.#database, session, { name, columns, index: '(due_ms)', module: 'outbox' }),
-    )
-    try {
-      await this.#keyed.open()
-      this.#hasKeyedTables = true
-    } catch (error) {
-      // A role that may not create tables keeps working with `fenbu_outbox` alone. Its events with a delay or headers
-      // fail at their insert.
-      const isRefused =
-        !isFenbuError(error, 'ENGINE_TABLE_MISSING') && this.#database.dialect.isRefusal(error)
-      if (!isRefused || [...this.#topics.values()].some(({ ordered }) => ordered)) throw error
-    }
-    await this.#failures.withTable(() =>
-      withSession(this.#database, (session) => {
-        const { failureTable: name, sql } = this.#store
-        const columns = failureColumns(sql)
-        return ensureTable(this.#database, session, { name, columns, index: '(since_ms)', module: 'outbox' })
-      }),
-    )
+    await ensureTables(this.#database, 'outbox', outboxTables(this.#store.sql.dialect))
+    await configureInserts(this.#database, this.#traces)
+    await this.#oldRows.find()
   }
 
   /** Error of the last batch, of an event that is still waiting after a failure, or of the connection to the broker. */
   get problem(): unknown {
-    if (!this.#isRelaying) return this.#monitor.problem
+    if (!this.#options.relay) return this.#monitor.problem
 
     if (this.#writable.problem) return this.#writable.problem
 
-    const problem = this.#relay.problem ?? this.#keyed.relay.problem ?? this.#failures.problem
+    const problem = this.#relay.problem ?? this.#failures.problem
     if (problem === undefined) return this.#connectionProblem ?? this.#monitor.problem
     if (this.#connectionProblem || !this.#failures.isBatchTimeout(problem)) return problem
 
@@ -179,71 +120,65 @@ export class TableRelay {
 
   /** Error of the last sweep of the key counters. */
   get sweepProblem(): unknown {
-    return this.#keyed.sweep.problem
+    return this.#sweep.problem
   }
 
   /** Starts to poll for events after `delayMs`, including those of dead processes. */
   startPolling(delayMs = 0): void {
     this.#monitor.start()
-    if (!this.#isRelaying) return
+    if (!this.#options.relay) return
 
-    this.#isPolling = true
     this.#relay.startPolling(delayMs)
-    if (this.#hasKeyedTables) this.#keyed.start(delayMs)
+    if (this.#store.sql.dialect !== 'sqlite') this.#sweep.schedule(delayMs)
   }
 
   stopPolling(): void {
-    this.#isPolling = false
     this.#relay.stopPolling()
-    this.#keyed.relay.stopPolling()
   }
 
-  /** Checks for events to publish. After a commit, `hasOptions` says whether it stored any in `fenbu_event`. */
-  wake(hasOptions: boolean = this.#hasKeyedTables): void {
-    if (!this.#isRelaying) return
-
-    this.#relay.wake()
-    if (!hasOptions) return
-    if (this.#isPolling && !this.#hasKeyedTables) this.#keyed.start(0)
-    this.#keyed.relay.wake()
-    this.#hasKeyedTables = true
+  /** Checks for events to publish, after a commit. */
+  wake(): void {
+    if (this.#options.relay) this.#relay.wake()
   }
 
   /** Polls early for an event whose commit will not be reported. */
-  expectEvent(hasOptions: boolean): void {
-    const relay = hasOptions ? this.#keyed.relay : this.#relay
-    if (this.#isRelaying) relay.expectEvent()
+  expectEvent(): void {
+    if (this.#options.relay) this.#relay.expectEvent()
   }
 
   /** Like `flushDue`, but requests no batch from an idle relay. */
-  async flush(): Promise<void> {
-    await Promise.all([this.#relay.flush(), this.#keyed.relay.flush()])
+  flush(): Promise<void> {
+    return this.#relay.flush()
   }
 
   /** Resolves when all events that are due now have been attempted. */
   async flushDue(): Promise<void> {
-    if (!this.#isRelaying) return
-    await Promise.all([this.#relay.flushDue(), this.#hasKeyedTables && this.#keyed.relay.flushDue()])
+    if (this.#options.relay) await this.#relay.flushDue()
   }
 
-  /** Ends the batches in flight within a bounded time. Leases remain only if the database fails or does not answer. */
+  /** Ends the batch in flight within a bounded time. Leases remain only if the database fails or does not answer. */
   async close(): Promise<void> {
     const letExit = this.#world.keepAlive()
-    await Promise.all([this.#closeRelays(), this.#keyed.closeSweep(), this.#monitor.close()]).finally(letExit)
+    await Promise.all([
+      this.#closeRelay(),
+      closeTask(this.#world.timers, this.#sweep),
+      this.#monitor.close(),
+    ]).finally(letExit)
   }
 
-  async #closeRelays(): Promise<void> {
+  async #closeRelay(): Promise<void> {
     const { timers } = this.#world
-    const finished = Promise.all([this.#relay.finish(), this.#keyed.finish()])
-    await withTimeout<unknown>(timers, CLOSE_CONFIRM_MS, finished, () => {})
+    this.#batches.isClosing = true
+    const finished = this.#relay.finish()
+    await withTimeout(timers, CLOSE_CONFIRM_MS, finished, () => {})
 
     this.#publisher.abandon()
-    await withTimeout<unknown>(timers, CLOSE_STORE_MS, finished, () => {})
-    await Promise.all([this.#relay.stop(), this.#keyed.relay.stop()])
+    await withTimeout(timers, CLOSE_STORE_MS, finished, () => {})
+    await this.#relay.stop()
   }
 
   get #connectionProblem(): Error | undefined {
-    for (const topic of this.#topics.values()) {
+    for (const { topic } of this.#topics.values()) {
       const why = connectionProblemOf(topic)
       if (why !== undefined)
         return txError('TX_UNAVAILABLE', `this process cannot publish to ${shown(topic.name)}: ${why}`)
@@ -251,55 +186,96 @@ export class TableRelay {
     return undefined
   }
 
-  /** Leaves out the events that another relay is more likely to publish, unless a flush has promised to try them. */
-  #select(skippedTopics: readonly string[], isFlushing: boolean): Selection | undefined {
-    const topics = [...this.#topics.values()]
-      .filter(({ name }) => !skippedTopics.includes(name))
-      .filter((topic) => isFlushing || connectionProblemOf(topic) === undefined)
-      .flatMap(relayedTopicsOf)
-    if (topics.length === 0) return undefined
-
-    return { topics, skippedIds: isFlushing ? [] : this.#failures.leftToOthers() }
-  }
-
-  /** The events that have been due since a monotonic time. An age does not depend on this process's wall clock. */
-  #selectDueSince(dueMs: number, batchSize: number): Selection {
-    // With a silent destination, a flush would otherwise take one timeout for each batch of the backlog.
-    const topics = [...this.#topics.values()]
-      .filter(({ name }) => this.#failures.timeoutsSince(name, dueMs) < batchSize)
-      .flatMap(relayedTopicsOf)
-    return { topics, skippedIds: [], ageMs: Math.floor(this.#world.clock.monotonicMs() - dueMs) }
-  }
-
-  async #hasDue(selection: Selection, signal: AbortSignal): Promise<boolean> {
-    const { events } = this.#store
-    const rows = await this.#store.withTable(
-      this.#store.nameOf(TABLE),
-      (session, table) => {
-        const text = oldestDueSql(events, table, selection, 'message_id', 1)
-        return events.query(session, text, selectionValues(events, selection))
+  #source(): EventSource {
+    const { batchSize, batchBytes } = this.#options
+    return {
+      batchSize,
+      batchBytes,
+      mayHaveDue: (signal) => this.#mayHaveDue(signal),
+      leaseDue: (signal, skippedTopics, isFlushing) => this.#lease(skippedTopics, isFlushing, signal),
+      hasUntried: (dueMs, unfinished, signal) => this.#hasUntried(dueMs, unfinished, signal),
+      publish: (batch, signal) => this.#batches.publish(batch, signal),
+      remove: async (batches, signal) => {
+        if (await this.#batches.remove(batches, signal)) this.#relay.wake()
       },
-      signal,
-    )
-    return rows.length > 0
+      postpone: (batches, signal) =>
+        this.#failures.postpone(
+          batches.map(({ head }) => head),
+          signal,
+        ),
+      destinationOf: (topic) => this.#publisher.destinationOf(topic),
+      timedOut: (event, error, startedMs) => this.#failures.failed(event, error, startedMs),
+    }
   }
 
-  /** Reads both tables with one statement, and returns whether `fenbu_outbox` may have due events. */
-  async #pollBoth(tables: readonly EventTableName[], signal: AbortSignal): Promise<boolean> {
-    if (this.#writable.isDue) await this.#writable.run(this.#store.nameOf(TABLE), signal)
+  async #mayHaveDue(signal: AbortSignal): Promise<boolean> {
+    if (this.#writable.isDue) await this.#writable.run(this.#store.name, signal)
+    const hasDue = await this.#store.hasDue(this.#oldRows.tables, signal)
+    if (hasDue) this.#moveAtMs = 0
+    return hasDue
+  }
 
-    // After a failure the relay tries its own table once, so that a locked or missing `fenbu_event` does not stop it.
-    if (this.#hasPollFailed) {
-      this.#hasPollFailed = false
-      return true
+  /** Leaves out the events that another relay is more likely to publish, unless a flush has promised to try them. */
+  async #lease(
+    skipped: readonly string[],
+    isFlushing: boolean,
+    signal: AbortSignal,
+  ): Promise<readonly KeyBatch[]> {
+    if (this.#writable.isDue) await this.#writable.run(this.#store.name, signal)
+    const selection: Selection = {
+      ...this.#select(
+        (topic) => !skipped.includes(topic.name) && (isFlushing || !connectionProblemOf(topic)),
+      ),
+      skippedIds: isFlushing ? [] : this.#failures.leftToOthers(),
     }
-    this.#hasPollFailed = true
-    const startedMs = this.#world.clock.monotonicMs()
-    const due = await this.#store.tablesWithDue(tables, signal)
-    this.#hasPollFailed = false
-    if (tables.includes('fenbu_event')) this.#keyedPolledMs = startedMs
-    if (due.includes('fenbu_event')) this.#keyed.relay.wake()
-    return due.includes(TABLE)
+    if (selection.topics.size === 0) return []
+
+    const ordered = [...this.#topics].flatMap(([name, { topic }]) => (topic.ordered ? name : []))
+    if (await this.#oldRows.rehash(ordered, signal)) {
+      this.#relay.expectMore()
+      return []
+    }
+
+    // A busy relay asks for old rows only as often as an idle one polls.
+    const nowMs = this.#world.clock.monotonicMs()
+    if (isFlushing || nowMs >= this.#moveAtMs) {
+      const names = [...new Set(selection.topics.values())]
+      const hasOld = await this.#oldRows.moveDue(names, selection.workLeaseMs, signal)
+      this.#moveAtMs = hasOld ? 0 : nowMs + this.#options.pollMs
+      if (hasOld) this.#relay.expectMore()
+    }
+
+    const { batches, hasMore } = await this.#batches.lease(selection, signal)
+    if (hasMore) this.#relay.expectMore()
+    return batches
+  }
+
+  /** Asks for the events that have been due since a monotonic time. An age does not depend on this process's wall clock. */
+  async #hasUntried(dueMs: number, unfinished: readonly KeyBatch[], signal: AbortSignal): Promise<boolean> {
+    // With a silent destination, a flush would otherwise take one timeout for each batch of the backlog.
+    const selection: Selection = {
+      ...this.#select(({ name }) => this.#failures.timeoutsSince(name, dueMs) < this.#options.batchSize),
+      ageMs: Math.floor(this.#world.clock.monotonicMs() - dueMs),
+    }
+    if (selection.topics.size === 0) return false
+    // Old rows are still being converted.
+    if (this.#moveAtMs === 0) return true
+    return this.#batches.hasUntried(selection, dueMs, unfinished, signal)
+  }
+
+  #select(isWanted: (topic: EventTopic) => boolean): Selection {
+    const topics = new Map<string, string>()
+    for (const [name, { topic, destination }] of this.#topics)
+      if (isWanted(topic))
+        for (const each of [destination, ...oldDestinationsOf(name)]) topics.set(each, name)
+    return { topics, skippedIds: [], workLeaseMs: workLeaseMsOf(this.#options.leaseMs) }
+  }
+
+  #removeCounters(session: Session): Promise<boolean> {
+    const { removeExpired, nowMs } = this.#store.sql
+    const before = `(${nowMs} - ${COUNTER_RETENTION_MS}) * 1000`
+    const expiry = { key: ['key_hash'], column: 'seq', before, isUpdated: true }
+    return removeExpired(session, this.#store.nameOf('fenbu_event_key'), expiry)
   }
 }
 

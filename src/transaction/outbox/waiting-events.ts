@@ -1,24 +1,21 @@
-import { classifySqlError, engineError, type SqlDialect } from '../../platform/engines/index.ts'
-import { lacksPrivilege } from '../../platform/sql/index.ts'
+import { engineError } from '../../platform/engines/index.ts'
 import type { TableDatabase } from '../../platform/sql/internal.ts'
-import { locateTables } from '../../platform/sql/internal.ts'
-import {
-  chunksOf,
-  EventStore,
-  type EventTableName,
-  IDS_MAX,
-  listOf,
-  type TopicBacklog,
-} from './event-store.ts'
-import type { StoredOptions } from './stored-event.ts'
-import { storedTopicsNamed, topicNameOf } from './stored-topic.ts'
+import { ensureTables, locateTables } from '../../platform/sql/internal.ts'
+import { byTopic, type TopicBacklog } from './backlog-monitor.ts'
+import { EventStore } from './event-store.ts'
+import { converted, type EventTable, type OldColumns, OldRows, topicNameOf } from './old-rows.ts'
+import { chunksOf, IDS_MAX } from './sql/event-sql.ts'
+import { eventColumns } from './sql/key-queries.ts'
+import { type EventRow, optionsOf, type StoredOptions } from './stored-event.ts'
+import { outboxTables } from './tables.ts'
 
 /** An event in the outbox, without its body. */
 export interface WaitingEvent extends StoredOptions {
   readonly messageId: string
   readonly topic: string
-  readonly table: EventTableName
-  /** Time since it was stored or, if it has failed, since its first attempt. At least that of the later events of its key. */
+  /** The stored destination. An event that any relay of its topic may publish has none. */
+  readonly destination?: string
+  /** Time since it was stored. At least that of the later events of its key. */
   readonly ageMs: number
   /** Time until a relay may take it: the rest of its backoff or of a work lease. */
   readonly dueInMs: number
@@ -32,28 +29,22 @@ export interface WaitingEvent extends StoredOptions {
 export interface EventFilter {
   readonly messageIds?: readonly string[] | undefined
   readonly topic?: string | undefined
+  readonly destination?: string | undefined
   /** True for only those with a recorded failure. */
-  readonly hasFailed?: boolean
+  readonly hasFailed?: boolean | undefined
 }
 
 /** The beginning of an event's JSON text. */
 export interface EventPreview {
   readonly text: string
-  /** Size of the whole text. If `text` is only a part, it includes the stored trace context. */
+  /** Size of the whole text. */
   readonly bytes: number
 }
 
-interface Row {
-  readonly id: string
-  readonly topic: string
-  readonly age: unknown
-  readonly due: unknown
-  readonly attempts?: unknown
-  readonly error?: string | null
-  readonly options?: string
-  readonly behind?: string
-  readonly seq?: unknown
-}
+type Row = EventRow &
+  OldColumns &
+  Record<'age' | 'due' | 'seq' | 'behind', string> &
+  Record<'stored' | 'last_error', string | null>
 
 /** An event with its number within its key. */
 type Numbered = WaitingEvent & { readonly seq: number }
@@ -63,109 +54,67 @@ const BODIES_MAX = 20
 
 /** An operator's access to the outbox of one database. It creates no table, and may run beside relays. */
 export class WaitingEvents {
-  /** False if `fenbu_outbox_failure` is missing or may not be read. */
-  readonly hasFailures: boolean
   readonly #store: EventStore
-  readonly #dialect: SqlDialect
-  readonly #tables: readonly EventTableName[]
+  readonly #oldRows: OldRows
 
-  private constructor(
-    store: EventStore,
-    dialect: SqlDialect,
-    tables: readonly EventTableName[],
-    hasFailures: boolean,
-  ) {
+  private constructor(store: EventStore, oldRows: OldRows) {
     this.#store = store
-    this.#dialect = dialect
-    this.#tables = tables
-    this.hasFailures = hasFailures
+    this.#oldRows = oldRows
   }
 
-  /** Fails with `ENGINE_TABLE_MISSING` if the database has no outbox. */
-  static async open(database: TableDatabase, dialect: SqlDialect, schema?: string): Promise<WaitingEvents> {
-    await locateTables(database, schema && `"${schema}"`)
+  /** Fails with `ENGINE_TABLE_MISSING` if the database has no outbox, or one that needs a migration. */
+  static async open(given: TableDatabase, schema?: string): Promise<WaitingEvents> {
+    const database = Object.assign(Object.create(given) as TableDatabase, { createsTables: false, schema })
+    await locateTables(database)
     const store = new EventStore(database)
-    if (!(await store.exists(store.nameOf('fenbu_outbox'))))
+    const oldRows = new OldRows(store)
+    await oldRows.find()
+    if (oldRows.tables.length === 1 && !(await store.exists(store.name)))
       // Creating the table would hide the likely cause, and leave empty copies beside the application's tables.
       throw engineError(
         'ENGINE_TABLE_MISSING',
-        `the database has no table ${store.nameOf('fenbu_outbox')}: if the application sets the option schema, pass the same name as --schema; otherwise check the URL, and that the application has opened its outbox`,
+        `the database has no table ${store.name}: if the application sets the option schema, pass the same name as --schema; otherwise check the URL, and that the application has opened its outbox`,
       )
-    // MySQL refuses a role without rights on a table, whether or not that exists.
-    const unlessRefused = (error: unknown): false => {
-      if (classifySqlError(dialect, error) === 'missing-table' || lacksPrivilege(error)) return false
-      throw error
-    }
-    const hasKeyed = await store.exists(store.nameOf('fenbu_event')).catch(unlessRefused)
-    const hasFailures = await store
-      .query(`select attempts from ${store.failureTable} limit 0`, [])
-      .then(() => true, unlessRefused)
-    return new WaitingEvents(
-      store,
-      dialect,
-      hasKeyed ? ['fenbu_outbox', 'fenbu_event'] : ['fenbu_outbox'],
-      hasFailures,
-    )
+    await ensureTables(database, 'outbox', outboxTables(store.sql.dialect).slice(0, 1))
+    return new WaitingEvents(store, oldRows)
   }
 
   /** The committed events that match, oldest first, and those of a key in their order. */
-  async list({ messageIds, topic, hasFailed }: EventFilter): Promise<readonly WaitingEvent[]> {
+  async list({ messageIds, topic, destination, hasFailed }: EventFilter): Promise<readonly WaitingEvent[]> {
     const events: Numbered[] = []
-    const read = (
-      table: EventTableName,
-      idCondition: string,
-      ids: readonly string[],
-    ): Promise<readonly Numbered[]> => {
-      const conditions = [`e.message_id ${idCondition}`, ...(hasFailed ? [this.#hasFailedSql] : [])]
-      const topics = topic === undefined ? [] : storedTopicsNamed(topic)
-      if (topics.length > 0)
-        conditions.push(`e.topic in (${topics.map((_, at) => `$${ids.length + at + 1}`)})`)
-      return this.#read(table, conditions.join(' and '), 'e.message_id', [...ids, ...topics])
+    const failed = hasFailed ? 'attempts > 0 and ' : ''
+    const keep = (page: readonly Numbered[]): void => {
+      for (const event of page)
+        if (
+          (topic ?? event.topic) === event.topic &&
+          (destination ?? event.destination) === event.destination
+        )
+          events.push(event)
     }
-    for (const table of this.#tables) {
+    for (const table of this.#oldRows.tables) {
       if (messageIds)
         for (const ids of chunksOf([...new Set(messageIds)]))
-          events.push(...(await read(table, `in ${listOf(ids)}`, ids)))
+          keep(await this.#read(table, `${failed}message_id in ${listOf(ids)}`, 'message_id', ids))
       else
         for (let after: string | undefined = ''; after !== undefined; ) {
-          const page = await read(table, '> $1', [after])
-          events.push(...page)
-          after = page.length === IDS_MAX ? page.at(-1)!.messageId : undefined
+          const page = await this.#read(table, `${failed}message_id > $1`, 'message_id', [after])
+          keep(page)
+          after = page[IDS_MAX - 1]?.messageId
         }
     }
     return oldestFirst(events)
   }
 
-  /** For each topic, its events, those of them that have failed or are older than `overdueMs`, and the age of the oldest. */
-  async count(overdueMs: number): Promise<readonly (TopicBacklog & { readonly stuck: number })[]> {
-    const topics = new Map<string, TopicBacklog & { readonly stuck: number }>()
-    for (const table of this.#tables) {
-      const { source, ageMs } = this.#store.eventsSql(table, this.hasFailures)
-      const stuck = `count(case when ${this.#isStuckSql(table, overdueMs)} then 1 end)`
-      const text = `select e.topic as topic, count(*) as events, ${stuck} as stuck, max(${ageMs}) as age from ${source} group by e.topic`
-      for (const row of await this.#store.query<Record<'topic' | 'events' | 'stuck' | 'age', string>>(
-        text,
-        [],
-      )) {
-        const topic = topicNameOf(row.topic)
-        const { events = 0, stuck = 0, ageMs = 0 } = topics.get(topic) ?? {}
-        topics.set(topic, {
-          topic,
-          events: events + Number(row.events),
-          stuck: stuck + Number(row.stuck),
-          ageMs: Math.max(ageMs, Number(row.age)),
-        })
-      }
-    }
-    return [...topics.values()]
+  async count(): Promise<readonly TopicBacklog[]> {
+    return byTopic(await this.#store.backlog(this.#oldRows.tables))
   }
 
   /** Up to `IDS_MAX` of the stuck events of each table, oldest first. Those that have failed are chosen first. */
-  async listStuck(overdueMs: number): Promise<readonly WaitingEvent[]> {
+  async listStuck(): Promise<readonly WaitingEvent[]> {
     const events: Numbered[] = []
-    const order = `case when ${this.#hasFailedSql} then 0 else 1 end, age desc, e.message_id`
-    for (const table of this.#tables)
-      events.push(...(await this.#read(table, this.#isStuckSql(table, overdueMs), order, [])))
+    const order = 'case when e.attempts > 0 then 0 else 1 end, coalesce(stored_ms, due_ms), message_id'
+    for (const table of this.#oldRows.tables)
+      events.push(...(await this.#read(table, this.#store.isStuckSql, order, [])))
     return oldestFirst(events)
   }
 
@@ -175,27 +124,24 @@ export class WaitingEvents {
     length: number,
   ): Promise<ReadonlyMap<string, EventPreview>> {
     const previews = new Map<string, EventPreview>()
-    const bytes = this.#dialect === 'sqlite' ? 'length(cast(event as blob))' : 'octet_length(event)'
-    const columns = `message_id as id, substr(event, 1, ${length}) as head, ${bytes} as bytes`
-    for (const [table, ids] of this.#idsOf(events, IDS_MAX)) {
-      const select = `select ${columns} from ${this.#store.nameOf(table)} where message_id in ${listOf(ids)}`
-      for (const row of await this.#store.query<{ id: string; head: string; bytes: unknown }>(select, ids)) {
-        // The white space after the JSON text is the trace.
-        const text = row.head.trimEnd()
-        const isWhole =
-          Buffer.byteLength(row.head) === Number(row.bytes) || (text !== row.head && isJson(text))
-        previews.set(
-          row.id,
-          isWhole ? { text, bytes: Buffer.byteLength(text) } : { text: row.head, bytes: Number(row.bytes) },
-        )
-      }
-    }
+    for (const ids of idChunksOf(events, IDS_MAX))
+      for (const [id, preview] of await this.#texts(ids, `substr(event, 1, ${length})`))
+        previews.set(id, preview)
     return previews
   }
 
   /** Makes the events due now. One that a relay is publishing may then be published twice. */
   async retry(events: readonly WaitingEvent[]): Promise<void> {
-    for (const [table, ids] of this.#idsOf(events, IDS_MAX)) await this.#store.postpone(table, ids, 0)
+    for (const ids of idChunksOf(events, IDS_MAX))
+      for (const { name } of this.#oldRows.tables) await this.#store.makeDue(ids, undefined, name)
+  }
+
+  /** Gives the events another destination, from `parseDestination`. Those of a key keep their order. */
+  async redirect(events: readonly WaitingEvent[], destination: string): Promise<void> {
+    for (const ids of idChunksOf(events, IDS_MAX)) {
+      await this.#oldRows.move(ids)
+      await this.#store.redirect(ids, destination)
+    }
   }
 
   /** Deletes those of the events that still wait, in order, each after `keep` has resolved for its JSON text. Returns their number. */
@@ -203,72 +149,79 @@ export class WaitingEvents {
     events: readonly WaitingEvent[],
     keep: (event: WaitingEvent, json: string) => Promise<void>,
   ): Promise<number> {
-    const byId = new Map(events.map((event) => [event.messageId, event]))
     let dropped = 0
-    for (const [table, ids] of this.#idsOf(events, BODIES_MAX)) {
-      const name = this.#store.nameOf(table)
-      const text = `select message_id as id, event from ${name} where message_id in ${listOf(ids)}`
-      const rows = await this.#store.query<{ id: string; event: string }>(text, ids)
-      // The white space after the JSON text is the trace.
-      const bodies = new Map(rows.map(({ id, event }) => [id, event.trimEnd()]))
-      for (const id of ids) if (bodies.has(id)) await keep(byId.get(id)!, bodies.get(id)!)
-      await this.#store.remove(name, ids)
-      dropped += rows.length
+    for (const chunk of chunksOf(events, BODIES_MAX)) {
+      const ids = chunk.map(({ messageId }) => messageId)
+      const bodies = await this.#texts(ids, 'event')
+      for (const event of chunk) {
+        const body = bodies.get(event.messageId)
+        if (body) await keep(event, body.text)
+      }
+      for (const { name } of this.#oldRows.tables.toReversed()) await this.#store.remove(ids, undefined, name)
+      dropped += bodies.size
     }
     return dropped
   }
 
-  *#idsOf(
-    events: readonly WaitingEvent[],
-    size: number,
-  ): Generator<readonly [EventTableName, readonly string[]]> {
-    for (const table of this.#tables) {
-      const ids = events.flatMap((event) => (event.table === table ? event.messageId : []))
-      for (const chunk of chunksOf(ids, size)) yield [table, chunk]
+  /** Reads an expression of the column `event`, for those of the events that still wait. */
+  async #texts(ids: readonly string[], expression: string): Promise<ReadonlyMap<string, EventPreview>> {
+    const store = this.#store
+    const columns = [
+      ...eventColumns(store.events),
+      `${expression} as event`,
+      `${store.events.eventBytes} as bytes`,
+    ]
+    const texts = new Map<string, EventPreview>()
+    for (const { source } of this.#oldRows.tables.toReversed()) {
+      const select = `select ${columns} from ${source} e where message_id in ${listOf(ids)}`
+      for (const row of await store.query<Row & { readonly bytes: unknown }>(select, ids)) {
+        const { event: text } = converted(row)
+        const isWhole = text !== row.event && isJson(text)
+        texts.set(row.message_id, { text, bytes: isWhole ? Buffer.byteLength(text) : Number(row.bytes) })
+      }
     }
-  }
-
-  get #hasFailedSql(): string {
-    return this.hasFailures ? 'f.attempts > 0' : '1 = 0'
-  }
-
-  #isStuckSql(table: EventTableName, overdueMs: number): string {
-    return `(${this.#hasFailedSql} or ${this.#store.eventsSql(table, this.hasFailures).ageMs} > ${overdueMs})`
+    return texts
   }
 
   async #read(
-    table: EventTableName,
+    { source }: EventTable,
     condition: string,
     order: string,
     values: readonly string[],
   ): Promise<readonly Numbered[]> {
     const store = this.#store
-    const { source, ageMs } = store.eventsSql(table, this.hasFailures)
-    const earlier = `select 1 from ${store.nameOf(table)} earlier where earlier.key_hash = e.key_hash and earlier.seq < e.seq`
+    const earlier = `select 1 from ${store.name} earlier where earlier.key_hash = e.key_hash and earlier.seq < e.seq`
     const columns = [
-      `e.message_id as id, e.topic as topic, ${ageMs} as age, e.due_ms - ${store.sql.nowMs} as due`,
-      ...(this.hasFailures ? ['f.attempts as attempts, f.error as error'] : []),
-      ...(table === 'fenbu_event'
-        ? [
-            `e.options as options, e.seq as seq, case when exists (${earlier}) then 'yes' else 'no' end as behind`,
-          ]
-        : []),
+      ...eventColumns(store.events),
+      `'' as event, e.destination as stored, last_error, seq, ${store.ageSql} as age, due_ms - ${store.sql.nowMs} as due`,
+      `case when exists (${earlier}) then 'yes' else 'no' end as behind`,
     ]
-    const text = `select ${columns} from ${source} where ${condition} order by ${order} limit ${IDS_MAX}`
-    const rows = await store.query<Row>(text, values)
-    return rows.map((row) => ({
-      messageId: row.id,
-      topic: topicNameOf(row.topic),
-      table,
-      seq: Number(row.seq ?? 0),
-      ...(JSON.parse(row.options ?? '{}') as StoredOptions),
+    const text = `select ${columns} from ${source} e where ${condition} order by ${order} limit ${IDS_MAX}`
+    return (await store.query<Row>(text, values)).map(converted<Row>).map((row) => ({
+      messageId: row.message_id,
+      topic: topicNameOf(row.destination),
+      ...(row.stored !== null && { destination: row.stored }),
+      seq: Number(row.seq),
+      ...optionsOf(row),
       ageMs: Math.max(0, Number(row.age)),
       dueInMs: Math.max(0, Number(row.due)),
       isBehind: row.behind === 'yes',
-      attempts: Number(row.attempts ?? 0),
-      ...(typeof row.error === 'string' && { lastError: row.error }),
+      attempts: Number(row.attempts),
+      ...(row.last_error !== null && { lastError: row.last_error }),
     }))
   }
+}
+
+/** `($1, $2, …)` for these values. */
+function listOf(values: readonly string[]): string {
+  return `(${values.map((_, at) => `$${at + 1}`)})`
+}
+
+function idChunksOf(events: readonly WaitingEvent[], size: number): Iterable<readonly string[]> {
+  return chunksOf(
+    events.map(({ messageId }) => messageId),
+    size,
+  )
 }
 
 function isJson(text: string): boolean {
@@ -281,11 +234,8 @@ function isJson(text: string): boolean {
 }
 
 /**
- * Sorts events by age, but keeps the events of a key in their order.
- *
- * The age of an event is measured from its `due_ms`, and a relay moves that time ahead when it leases the event or backs off.
- * A key's first event may thus show an age of 0 s, while the second, which was stored later and waits behind it, shows 60 s.
- * An event cannot be younger than a later one of its key, so the first one is given an age of 60 s too.
+ * Sorts events by age, but keeps the events of a key in their order. A transaction that began first may commit last, so an
+ * event is given at least the age of the later events of its key.
  */
 function oldestFirst(events: readonly Numbered[]): readonly WaitingEvent[] {
   // Goes through each key from its last event to its first, and carries the greatest age along.

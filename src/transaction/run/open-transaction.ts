@@ -5,11 +5,11 @@ import { ISOLATION_LEVELS, isConflict, TransactionHolder, txError } from '../../
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { TransactionCoordinator } from '../coordinator/coordinator.ts'
 import { TxAborted } from '../errors.ts'
-import { checkEvent, inCallOrder } from '../outbox/event-check.ts'
-import type { EventTopic } from '../outbox/event-topic.ts'
+import type { RoutedTopic } from '../outbox/destination.ts'
+import { checkEvent, type PublishOptions } from '../outbox/event-check.ts'
+import { insertsOf } from '../outbox/event-inserts.ts'
 import { asTopic, type OutboxDestination } from '../outbox/queue-topic.ts'
 import { withStoreAdvice } from '../outbox/store-advice.ts'
-import { type PublishOptions, storeEventStatements } from '../outbox/stored-event.ts'
 import { Branch, type Work } from '../resource/branch.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
 import type { LastAgent } from '../resource/last-agent.ts'
@@ -44,8 +44,6 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly branches: Map<string, Promise<Branch>> = new Map()
   /** The databases whose outbox has events to publish after the commit. */
   readonly publishedIn: Set<string> = new Set()
-  /** True if one of those events has a key, a delay or headers. */
-  hasEventOptions = false
   /** The last database in which a branch failed to begin. */
   refusedBy: string | undefined
   /** The error of `run`, if the coordinator has ended the transaction before its function had succeeded. */
@@ -67,7 +65,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   #lastCheck: Promise<void> | undefined
   readonly #coordinator: TransactionCoordinator | undefined
   readonly #databases: ReadonlyMap<DatabaseHandle, ResourceManager>
-  readonly #topics: ReadonlyMap<string, EventTopic>
+  readonly #topics: ReadonlyMap<string, RoutedTopic>
   readonly #steps: Steps
   #limits: Limits
   #view: Transaction | undefined
@@ -84,7 +82,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     gid: TransactionId,
     coordinator: TransactionCoordinator | undefined,
     databases: ReadonlyMap<DatabaseHandle, ResourceManager>,
-    topics: ReadonlyMap<string, EventTopic>,
+    topics: ReadonlyMap<string, RoutedTopic>,
     steps: Steps,
     limits: Limits,
     holder: TransactionHolder = TransactionHolder.inCurrentChain(),
@@ -131,12 +129,13 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     options: PublishOptions = {},
   ): Promise<void> {
     const topic = asTopic(destination)
-    if (!isSameObject(this.#topics.get(topic.name), topic))
+    const known = this.#topics.get(topic.name)
+    if (known === undefined || !isSameObject(known.topic, topic))
       throw invalidOption(
         'tx.publish',
         'topic',
         topic.name,
-        this.#topics.has(topic.name)
+        known
           ? withReloadAdvice(
               'the handle that was passed to connect(), not another one of that name; app.topic(name) without options returns it, as does app.queue(name) for a queue, and in NestJS an entry of forFeature with only the name',
             )
@@ -146,20 +145,19 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     // A schema may validate asynchronously. The events are still numbered and stored in the order of the calls.
     const { maxEventBytes } = this.#limits
     const { text, stored, pending } = checkEvent('tx.publish', topic, event, options, maxEventBytes)
-    this.#lastCheck = inCallOrder(this.#lastCheck, pending)
+    this.#lastCheck = this.#lastCheck
+      ? Promise.allSettled([this.#lastCheck, pending]).then(() => pending)
+      : pending
     if (this.#lastCheck) await this.#lastCheck
 
-    const row = { message_id: `${this.#name}/${++this.#events}`, topic: topic.name, event: text }
-    const database = this.outboxDatabase(stored?.key !== undefined)
+    const events = [{ messageId: `${this.#name}/${++this.#events}`, text, stored }]
+    const database = this.outboxDatabase(stored.key !== undefined)
     this.publishedIn.add(database.name)
-    this.hasEventOptions ||= stored !== undefined
 
     const branch = await this.branch(database)
     try {
       // Queued together, so that the statements of concurrent calls do not interleave.
-      await Promise.all(
-        storeEventStatements(database, topic, row, stored).map((statement) => branch.insert(...statement)),
-      )
+      await Promise.all(insertsOf(database, known, events).map((statement) => branch.insert(...statement)))
     } catch (error) {
       throw withStoreAdvice(error, database, topic, [stored])
     }

@@ -61,8 +61,7 @@ export class Runner {
     // The decision is final. The changes and the events of a branch become visible only when phase two has committed it.
     if (!transaction.isSettled) await this.#settled(transaction)
     for (const listener of transaction.commitListeners) listener()
-    for (const name of transaction.publishedIn)
-      this.#host.outboxes.get(name)!.wake(transaction.hasEventOptions)
+    for (const name of transaction.publishedIn) this.#host.outboxes.get(name)!.wake()
 
     // Phase two may have found that a participant has lost its part of the transaction. The caller must learn of that.
     const loss = transaction.lossOfSteps && (await lossOfSteps(transaction, coordinator))

@@ -1,6 +1,6 @@
 import type { ConnectionHolder } from '../../platform/base/internal.ts'
+import type { PublishOptions } from '../outbox/event-check.ts'
 import type { OutboxDestination } from '../outbox/queue-topic.ts'
-import type { PublishOptions } from '../outbox/stored-event.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
 import type { Step } from '../saga/step.ts'
 

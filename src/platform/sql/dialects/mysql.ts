@@ -2,15 +2,7 @@ import { classifySqlError, MYSQL_IS_READ_ONLY, mysqlReadOnlyError } from '../../
 import { NOW_MS } from '../clock.ts'
 import type { Session, StatementSession } from '../session.ts'
 import { inOwnTransaction, onPrimary } from './mysql-queries.ts'
-import {
-  type EventTable,
-  isExpiredSql,
-  KEY_BYTES_MAX,
-  KEYED_EVENT_COLUMNS,
-  type KeyedEventTable,
-  type TableSql,
-  valuesSql,
-} from './table-sql.ts'
+import { isExpiredSql, KEY_BYTES_MAX, type TableSql } from './table-sql.ts'
 
 /** Most rows that one statement deletes. */
 const REMOVED_MAX = 200
@@ -30,49 +22,13 @@ const WITHOUT_SAFE_UPDATES = '/*M! set statement sql_safe_updates = 0 for */'
 /** MariaDB 10.5 cannot skip locked rows, and waits for them. */
 export const UNLOCKED = 'for update /*M!100600 skip locked */ /*!80001 skip locked */'
 
-const events: EventTable = {
-  columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
-  due_ms bigint not null default (${NOW_MS.mysql}), taker varbinary(36)`,
-}
-
-const keyedEvents: KeyedEventTable = {
-  columns: `${events.columns}, options ${TYPES.text} not null, key_hash varbinary(64), seq bigint not null default 0,
-  index (key_hash, seq)`,
-  counterColumns: 'key_hash varbinary(64) primary key, seq bigint not null',
-
-  append: (tables, values, keyHash) => [
-    [
-      `insert into ${tables.keys} (key_hash, seq) values ($1, ${NOW_MS.mysql} * 1000)
-      on duplicate key update seq = greatest(seq + 1, ${NOW_MS.mysql} * 1000)`,
-      [keyHash],
-    ],
-    [
-      `insert into ${tables.events} (${KEYED_EVENT_COLUMNS}, seq)
-      values ($1, $2, $3, $4, $5, (select seq from ${tables.keys} ${BY_KEY} where key_hash = $5))`,
-      [...values, keyHash],
-    ],
-  ],
-
-  reserve(tables, keyHashes, count) {
-    const least = `${NOW_MS.mysql} * 1000 + ${count - 1}`
-    return `insert into ${tables.keys} (key_hash, seq) ${valuesSql(keyHashes.map((hash) => [hash, least]))}
-      on duplicate key update seq = greatest(seq + ${count}, ${least})`
-  },
-
-  reservedAfter: ({ keys }, keyHash, count) =>
-    `(select seq - ${count} from ${keys} counter ${BY_KEY} where counter.key_hash = cast(${keyHash} as binary))`,
-}
-
 /** SQL for fenbu's own tables in MariaDB and MySQL. */
 export const mysqlTables: TableSql = {
   dialect: 'mysql',
   nowMs: NOW_MS.mysql,
   types: TYPES,
-  events,
-  keyedEvents,
   queryAlone: inOwnTransaction,
   onPrimary,
-  orUpdate: (_, columns) => `on duplicate key update ${columns.map((name) => `${name} = values(${name})`)}`,
 
   /** The two servers spell a derived table of `values` differently. */
   givenRows([first = [], ...others], condition) {

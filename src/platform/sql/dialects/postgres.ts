@@ -13,7 +13,6 @@ export const postgresTables: TableSql = standardTables({
   dialect: 'postgres',
   nowMs: NOW_MS.postgres,
   free: 'for update skip locked',
-  hasRowLocks: true,
   refusesNul: true,
   isAmong: (source) => `ctid = any (array(select ctid from ${source}))`,
   alone: readCommitted,

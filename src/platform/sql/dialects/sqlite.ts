@@ -7,7 +7,6 @@ export const sqliteTables: TableSql = standardTables({
   nowMs: NOW_MS.sqlite,
   // With a single writer there are no locked rows to skip.
   free: '',
-  hasRowLocks: false,
   // With statistics of a few rows, the planner would rather scan than look up the list. The range bounds that scan.
   isAmong: (source, column) =>
     `rowid in (select rowid from ${source}) and ${column} <= (select max(${column}) from (select ${column} from ${source}))`,

@@ -43,10 +43,6 @@ export interface TableSql {
   onPrimary?(text: string): string
   /** Fails with a `read-only` error on such a server. It locks no row. Absent where a demoted primary closes its connections. */
   checkWritable?(session: Session, table: string): Promise<void>
-  /** Suffix of an `insert` that updates these columns of a row whose primary key `key` exists. */
-  orUpdate(key: string, columns: readonly string[]): string
-  readonly events: EventTable
-  readonly keyedEvents: KeyedEventTable
   /** The part after `from` of a query for these rows if the condition holds. Their columns are `given.column1` and so on. */
   givenRows(rows: readonly (readonly string[])[], condition: string): string
 }
@@ -68,72 +64,4 @@ export function isExpiredSql({ column, before, condition }: Expiry): string {
   return condition === undefined ? `${column} < ${before}` : `${condition} and ${column} < ${before}`
 }
 
-export interface EventRow {
-  readonly message_id: string
-  readonly topic: string
-  /** As JSON. */
-  readonly event: string
-}
-
-/** The table `fenbu_outbox`. An event may be published from its `due_ms` on. The relay's statements are in `EventSql`. */
-export interface EventTable {
-  readonly columns: string
-}
-
 export type Statement = readonly [text: string, values: readonly string[]]
-
-export interface KeyedEventRow extends EventRow {
-  /** As JSON. */
-  readonly options: string
-  /** SHA-256 of the topic and the key; null for an event without a key. */
-  readonly key_hash: string | null
-}
-
-/** The qualified names of `fenbu_event` and `fenbu_event_key`. */
-export interface KeyedTableNames {
-  readonly events: string
-  readonly keys: string
-}
-
-/** The table `fenbu_event`, for events with options. */
-export interface KeyedEventTable {
-  readonly columns: string
-  /**
-   * The columns of `fenbu_event_key`, with one counter per key. A transaction holds the counter's row lock until it ends, so
-   * the events of a key are numbered in commit order. A counter is at least the time in µs, so an idle one can be deleted.
-   * Absent in a database with a single writer.
-   */
-  readonly counterColumns?: string
-  /** The statements that insert the next event of a key. Values: message id, topic, event, options. MySQL takes no `condition`. */
-  append(
-    tables: KeyedTableNames,
-    values: readonly string[],
-    keyHash: string,
-    condition?: string,
-  ): readonly Statement[]
-  /**
-   * The insert that locks the counters of keys in the given order, and advances each by at least `count`. `keyHashes` are
-   * expressions. MySQL ignores `condition`. Absent with `counterColumns`.
-   */
-  reserve?(tables: KeyedTableNames, keyHashes: readonly string[], count: number, condition?: string): string
-  /** The expression for the number before those that `reserve` has taken with `count`, for the key with this hash. */
-  reservedAfter(tables: KeyedTableNames, keyHash: string, count: number): string
-}
-
-/** The row of an insert, which is inserted only if the condition holds. */
-export function rowSql(values: string, condition: string | undefined): string {
-  return condition === undefined ? `values (${values})` : `select ${values} where ${condition}`
-}
-
-/** The rows of an insert. */
-export function valuesSql(rows: readonly (readonly string[])[]): string {
-  return `values ${rows.map((row) => `(${row})`)}`
-}
-
-/** The columns of a `KeyedEventRow`. */
-export const KEYED_EVENT_COLUMNS = 'message_id, topic, event, options, key_hash'
-
-/** The columns of `fenbu_outbox_failure`. */
-export function failureColumns({ types }: TableSql): string {
-  return `message_id ${types.key} primary key, attempts bigint not null, error ${types.text} not null, since_ms bigint not null`
-}

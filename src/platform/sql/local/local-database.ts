@@ -14,13 +14,10 @@ import {
   insertWhileOpen,
   type Orm,
   ormOf,
-  postgresMarker,
   type Query,
   type Send,
   type StatementStopper,
-  sqliteMarker,
   TransactionEnded,
-  type TransactionMarker,
   writeResultOf,
 } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
@@ -242,26 +239,6 @@ export class LocalDatabase implements TableDatabase {
       countsRows: () => this.#counting.has(orm),
       ...(isOwn && commitOf(orm, transaction as object)),
     }
-  }
-
-  /** Marks a transaction for an insert that follows `wait`. Undefined if the client needs no marker, and on MySQL. */
-  mark(transaction: unknown, wait: Promise<unknown>): TransactionMarker | undefined {
-    const { orm } = this
-    const { dialect, refusesAfterEnd, queryAtOnce } = orm
-    if (refusesAfterEnd || dialect === 'mysql') return undefined
-
-    // A later marker could fall into a savepoint that the application sets next, and be rolled back with it.
-    if (queryAtOnce) return sqliteMarker((text) => queryAtOnce(text, []))
-
-    // The marker takes the path of the insert, which could otherwise overtake it: TypeORM runs the
-    // application's subscribers before any other statement.
-    const marked = Object(transaction)
-    const read = async <Row>(text: string): Promise<readonly Row[]> => {
-      const query = await orm.queryIn(marked)
-      if (query === undefined) return []
-      return queryOf(dialect, (await orm.insertIn?.(marked)) ?? query)<Row>(text)
-    }
-    return postgresMarker(marked, read, wait)
   }
 
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */

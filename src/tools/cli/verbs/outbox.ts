@@ -12,6 +12,7 @@ interface Flags extends TlsFlags {
   readonly url: readonly string[]
   readonly schema?: string
   readonly topic?: string
+  readonly destination?: string
   readonly failed?: true
   readonly json?: true
   readonly yes?: true
@@ -22,7 +23,17 @@ interface Selection extends NamedOutbox {
   readonly selected: readonly WaitingEvent[]
 }
 
-const COLUMNS = ['MESSAGE ID', 'DATABASE', 'TOPIC', 'KEY', 'AGE', 'ATTEMPTS', 'STATE', 'LAST ERROR'] as const
+const COLUMNS = [
+  'MESSAGE ID',
+  'DATABASE',
+  'TOPIC',
+  'KEY',
+  'AGE',
+  'ATTEMPTS',
+  'STATE',
+  'DESTINATION',
+  'LAST ERROR',
+] as const
 /** Most events that `drop` shows without `--yes`. */
 const PREVIEW_MAX = 20
 
@@ -30,15 +41,17 @@ const EXAMPLES = `
 Examples:
   fenbu outbox list --url postgres://localhost/shop --failed
   fenbu outbox retry --url postgres://localhost/shop --topic order.placed
+  fenbu outbox redirect --url postgres://localhost/shop --topic order.placed \\
+    --to '{"topic":"order.placed","exchange":"orders"}'
   fenbu outbox drop --url postgres://localhost/shop 5f0c…/3/17/1                  only show the event
   fenbu outbox drop --url postgres://localhost/shop 5f0c…/3/17/1 --yes > dropped.jsonl
 
 The relays of the application publish the events; these commands do not connect to the broker.
-If an event stays due without an attempt, no relay of its topic is running and connected to its broker.`
+If an event stays due without an attempt, no relay of its destination is running and connected to its broker.`
 
 export function outboxCommand(): Command {
   return new Command('outbox')
-    .description('Inspect, retry and drop the events that wait in a transactional outbox.')
+    .description('Inspect, retry, redirect and drop the events that wait in a transactional outbox.')
     .addHelpText('after', EXAMPLES)
     .addCommand(
       withPageFlags(
@@ -57,8 +70,16 @@ export function outboxCommand(): Command {
     )
     .addCommand(
       subcommand(
+        'redirect',
+        'Give events another destination, as after a topic has got another exchange or a service another name. Needs message ids, --topic or --destination.',
+      )
+        .requiredOption('--to <json>', 'the new destination, in the form that list shows')
+        .action(redirect),
+    )
+    .addCommand(
+      subcommand(
         'drop',
-        'Delete events without publishing them, and print each as a line of JSON. Needs message ids or --topic. The later events of their keys are then published.',
+        'Delete events without publishing them, and print each as a line of JSON. Needs message ids, --topic or --destination. The later events of their keys are then published.',
       )
         .option('--yes', 'confirm the deletion; without it, only show the events')
         .action(drop),
@@ -71,6 +92,7 @@ function subcommand(name: string, description: string): Command {
     .argument('[message-id...]', 'only these events')
     .option('--schema <name>', 'PostgreSQL: the schema of the tables; default: that of the search_path')
     .option('--topic <name>', 'only the events of this topic; a queue is named #.queue.NAME')
+    .option('--destination <json>', 'only the events of this destination, as list shows it')
     .option('--failed', 'only the events with a recorded failure')
     .addHelpText('after', EXAMPLES)
   const about =
@@ -81,20 +103,15 @@ function subcommand(name: string, description: string): Command {
 
 async function withSelections(
   ids: readonly string[],
-  { url, schema, topic, failed, ...tls }: Flags,
+  { url, schema, topic, destination, failed, ...tls }: Flags,
   action: (all: readonly Selection[]) => Promise<void>,
 ): Promise<void> {
   const { withOutboxes } = await import('../clients/with-outboxes.ts')
   await withOutboxes(url, schema, tls, async (outboxes) => {
     const all: Selection[] = []
     for (const outbox of outboxes) {
-      if (!outbox.events.hasFailures) {
-        const text = `${outbox.database} has no readable table fenbu_outbox_failure, so attempts and errors are not known; run fenbu schema migrate --for outbox, and grant the table to the application`
-        if (failed) throw cliError('CLI_SCHEMA_OUTDATED', text)
-        printMessage(text)
-      }
-      const found = await outbox.events.list({ topic, messageIds: ids.length > 0 ? ids : undefined })
-      all.push({ ...outbox, selected: found.filter(({ attempts }) => !failed || attempts > 0) })
+      const filter = { topic, destination, hasFailed: failed, messageIds: ids.length > 0 ? ids : undefined }
+      all.push({ ...outbox, selected: await outbox.events.list(filter) })
     }
     await action(all)
   })
@@ -114,12 +131,25 @@ async function retry(all: readonly Selection[], ids: readonly string[]): Promise
   print(`${count} due now`)
 }
 
+async function redirect(ids: readonly string[], flags: Flags & { readonly to: string }): Promise<void> {
+  checkNamed('redirect', ids, flags)
+  const { parseDestination } = await import('../../../transaction/internal.ts')
+  const destination = parseDestination('fenbu outbox redirect', '--to', flags.to)
+  await withSelections(ids, flags, async (all) => {
+    checkFound(all, ids)
+    for (const { events, selected } of all) await events.redirect(selected, destination)
+    print(`${eventsOf(all).length} redirected`)
+  })
+}
+
+function checkNamed(verb: string, ids: readonly string[], { topic, destination }: Flags): void {
+  if (ids.length > 0 || topic !== undefined || destination !== undefined) return
+  const text = `name the events to ${verb}: give message ids from fenbu outbox list, --topic or --destination`
+  throw cliError('CLI_ARGUMENT_INVALID', text)
+}
+
 async function drop(ids: readonly string[], flags: Flags): Promise<void> {
-  if (ids.length === 0 && flags.topic === undefined)
-    throw cliError(
-      'CLI_ARGUMENT_INVALID',
-      'name the events to drop: give message ids from fenbu outbox list, or --topic',
-    )
+  checkNamed('drop', ids, flags)
   await withSelections(ids, flags, async (all) => {
     checkFound(all, ids)
     const found = eventsOf(all)
@@ -133,8 +163,8 @@ async function drop(ids: readonly string[], flags: Flags): Promise<void> {
     }
     let count = 0
     for (const { database, events, selected } of all)
-      count += await events.drop(selected, ({ messageId, topic, key, atMs, headers }, json) =>
-        saveJsonLine({ database, messageId, topic, key, atMs, headers, json }),
+      count += await events.drop(selected, ({ messageId, topic, destination, key, atMs, headers }, json) =>
+        saveJsonLine({ database, messageId, topic, destination, key, atMs, headers, json }),
       )
     printMessage(`${count} dropped`)
   })
@@ -169,6 +199,7 @@ function row(event: Listed): readonly string[] {
     `${Math.floor(ageMs / 1_000)} s`,
     `${attempts}`,
     stateOf(event),
+    event.destination ?? 'any relay of the topic',
     lastError,
   ]
 }

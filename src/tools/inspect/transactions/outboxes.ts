@@ -10,7 +10,7 @@ export interface OutboxDatabase {
   close(): unknown
 }
 
-export interface OutboxState extends Pick<OutboxList, 'waiting' | 'withoutFailures' | 'failure'> {
+export interface OutboxState extends Pick<OutboxList, 'waiting' | 'failure'> {
   /** Oldest first. Of a large backlog, only a part. */
   readonly events: readonly OutboxEvent[]
   /** The topics with events that have failed or are overdue. */
@@ -22,8 +22,6 @@ interface Opened {
   close(): unknown
 }
 
-/** Age from which an event without a recorded failure counts as stuck, in ms: no relay may be running. */
-const OVERDUE_MS = 60_000
 /** Each poll reads this much of up to 1,000 events. */
 const PAYLOAD_BYTES_MAX = 2 * 1024
 
@@ -37,16 +35,16 @@ export async function openOutboxDatabase(
     ? openFile(name, url)
     : openPool(name, url, statementMs))
   return {
-    events: () => WaitingEvents.open(database, dialect, dialect === 'postgres' ? schema : undefined),
+    events: () => WaitingEvents.open(database, dialect === 'postgres' ? schema : undefined),
     close,
   }
 }
 
 /** The events that have failed or are overdue. Its cost on the client does not grow with the backlog. */
 export async function readOutbox(database: string, events: WaitingEvents): Promise<OutboxState> {
-  const topics = await events.count(OVERDUE_MS)
+  const topics = await events.count()
   const stuck = topics.filter(({ stuck }) => stuck > 0)
-  const found = stuck.length === 0 ? [] : await events.listStuck(OVERDUE_MS)
+  const found = stuck.length === 0 ? [] : await events.listStuck()
 
   // With one character more than `shownValue` examines, it knows that the text continues, and keeps a cut secret hidden.
   const previews = await events.previews(found, PAYLOAD_BYTES_MAX + LOOKAHEAD + 1)
@@ -72,7 +70,6 @@ export async function readOutbox(database: string, events: WaitingEvents): Promi
       return { database, topic, count, ageMs, ...(error !== undefined && { error }) }
     }),
     waiting: topics.reduce((sum, { events }) => sum + events, 0),
-    withoutFailures: events.hasFailures ? [] : [database],
   }
 }
 

@@ -1,34 +1,8 @@
-import type { EventRow, KeyedEventRow, Session } from '../../../platform/sql/internal.ts'
-import { dueRangesSql, dueSql } from '../../log/work-lease.ts'
-import { bytesOf, type SizedRow, withinBytes } from '../batch-limit.ts'
-import type { StoredOptions } from '../stored-event.ts'
+import type { Session } from '../../../platform/sql/internal.ts'
+import { dueRangesSql } from '../../log/work-lease.ts'
 
-/** The events that a relay may lease. */
-export interface Selection {
-  /** Values of the column `topic`. */
-  readonly topics: readonly string[]
-  /** The events that it leaves to other relays. */
-  readonly skippedIds: readonly string[]
-  /** Least time for which they have been due, in ms. Default 0. */
-  readonly ageMs?: number
-}
-
-/** A lease ends with the event that reaches one of these limits. */
-export interface LeaseLimits {
-  readonly events: number
-  readonly bytes: number
-}
-
-export interface LeasedEvents {
-  readonly rows: readonly EventRow[]
-  /** True if the search has stopped at a limit. */
-  readonly hasMore: boolean
-}
-
-export interface LeasedRow extends KeyedEventRow {
-  /** Null if an earlier lease has marked the event. */
-  readonly original: string | null
-}
+/** Most ids in one statement. */
+export const IDS_MAX = 500
 
 /** A table with the hints that make a statement use its indexes. */
 export interface IndexedTable {
@@ -44,11 +18,47 @@ export interface IndexHint {
   readonly hint: string
 }
 
+export interface IdRow {
+  readonly message_id: string
+}
+
+/** A row that a search has found, and that `take` may change. */
+export interface Candidate extends IdRow {
+  /** The size of its event. */
+  readonly bytes: number
+  /** The `ctid` on PostgreSQL, and empty elsewhere. */
+  readonly address: string
+}
+
+/** An update of the rows that still meet a condition. */
+export interface Change {
+  readonly assignments: string
+  readonly condition: string
+  /** Each is a column, or an expression with `as`. */
+  readonly returning: readonly string[]
+}
+
+/** A lease ends with the event that reaches one of these limits. */
+export interface LeaseLimits {
+  readonly events: number
+  readonly bytes: number
+}
+
+/** The result of a lease of the oldest due events. */
+export interface OldestLeased<Row> {
+  /** The events without a key among them, and the first event of each of their keys, as far as those could be leased. */
+  readonly rows: readonly Row[]
+  /** The number of the oldest due events, by key hash. */
+  readonly counts: ReadonlyMap<string | null, number>
+}
+
 /** The parts of a query that differ between the databases. */
 export interface QueryFragments {
   readonly nowMs: string
   /** The size of the column `event`, in bytes. */
   readonly eventBytes: string
+  /** A row as one text, so that a scalar subquery can return it: its size, its address and its id, with spaces between them. */
+  readonly candidate: string
   /** A list of strings as the value of one parameter. */
   list(values: readonly string[]): unknown
   /** Condition for a column whose value is in such a parameter. */
@@ -64,125 +74,97 @@ export interface QueryFragments {
 export interface EventSql extends QueryFragments {
   /** The `order by` with which the events without a key are read through the index on `key_hash`. */
   readonly orderWithoutKey: string
+  /** Suffix of an insert into `fenbu_event` that skips the ids that exist. */
+  readonly orSkip: string
   query<Row>(session: Session, text: string, values: readonly unknown[]): Promise<readonly Row[]>
   /** Reads the catalog, because an ORM's migration may have given the indexes other names. */
   indexHints(session: Session, name: string): Promise<readonly IndexHint[]>
   /** An integer as text, which passes no type parser of the application. */
   asText(expression: string): string
+  /** The part after `from` of a query for the rows whose ids are in the list `$1`. */
+  withIds(table: IndexedTable): string
   /**
-   * A query for the keys after `$3` in `fenbu_event`, without gaps except for those in the list `$4`. It returns `key_hash` and
-   * `events`, the number of index entries that it has read for the key. If their sum is below `limit`, no key follows.
+   * A query for the keys after `$3`, without gaps except for those in the list `$4`. It returns `key_hash` and `events`, the
+   * number of index entries that it has read for the key. If their sum is below `limit`, no key follows.
    */
   keysAfter(table: IndexedTable, limit: number): string
   /** A query for the oldest rows of the keys `$1`, `$2` and so on, each with its limit. */
   oldestOfKeys(table: IndexedTable, columns: string, limits: readonly number[]): string
-  /** Takes a work lease on the oldest due events of `fenbu_outbox`. No row lock is kept. */
-  leaseDue(
+  /** Changes rows that a search has just found, of which there may be none. It may skip those that others have changed or locked. */
+  take<Row>(
     session: Session,
     table: IndexedTable,
-    selection: Selection,
-    limits: LeaseLimits,
-    workLeaseMs: number,
-  ): Promise<LeasedEvents>
-  /**
-   * Takes a work lease on those of these events of `fenbu_event` that are still due, and marks them like
-   * `markLeased`. It takes the oldest first, and ends with the one that reaches `bytesMax`.
-   */
-  leaseByIds(
-    session: Session,
-    table: IndexedTable,
-    ids: readonly string[],
-    bytesMax: number,
-    workLeaseMs: number,
-  ): Promise<readonly LeasedRow[]>
-  /** Adds `"leased":true` to the options of those events that lack it. No two calls return the same event. */
-  markLeased(session: Session, table: IndexedTable, ids: readonly string[]): Promise<readonly IdRow[]>
-  /** Reads rows by `message_id`. */
-  find<Row>(
-    session: Session,
-    table: IndexedTable,
-    columns: string,
-    ids: readonly string[],
+    candidates: readonly Candidate[],
+    change: Change,
   ): Promise<readonly Row[]>
-  postpone(session: Session, table: IndexedTable, ids: readonly string[], delayMs: number): Promise<unknown>
+  /** Searches the oldest due events that meet `isSelected`, and leases them with the same statement. It passes locked rows. */
+  leaseOldest?<Row>(
+    session: Session,
+    table: IndexedTable,
+    search: { readonly isSelected: string; readonly values: readonly unknown[] },
+    limits: LeaseLimits,
+    lease: Change,
+  ): Promise<OldestLeased<Row>>
+  /** The `assignments` have the `values` as `$2` and so on. */
+  update(
+    session: Session,
+    table: IndexedTable,
+    ids: readonly string[],
+    assignments: string,
+    values: readonly string[],
+  ): Promise<unknown>
   remove(session: Session, table: IndexedTable, ids: readonly string[]): Promise<unknown>
 }
 
-export type IdRow = Pick<EventRow, 'message_id'>
-
-/** The columns of an `EventRow`. */
-export const EVENT_COLUMNS = 'message_id, topic, event'
-/** Replaces the opening brace of the options of an event. */
-const LEASED = '{"leased":true,'
-export const LEASED_PREFIX: string = `'${LEASED}'`
-/** Condition for an event whose options lack that prefix. */
-export const UNMARKED_SQL = `options not like '{"leased"%'`
-
-/** Parses the column `options` as it was inserted. With the prefix, empty options are not valid JSON. */
-export function optionsOf(text: string): StoredOptions {
-  return JSON.parse(text.startsWith(LEASED) ? `{${text.slice(LEASED.length)}` : text)
+/** Parses `QueryFragments.candidate`. */
+export function candidateOf(text: string): Candidate {
+  const [bytes, address = '', ...id] = text.split(' ')
+  return { message_id: id.join(' '), bytes: Number(bytes), address }
 }
 
-/** Condition for the events of a `Selection`. With `not in`, MySQL could choose to read the ranges between the ids. */
-export function isSelectedSql({ isIn }: QueryFragments): string {
-  return `${isIn('topic', '$1')} and (${isIn('message_id', '$2')}) is not true`
+interface OldestDue {
+  /** Each is a column, or an expression with `as`. */
+  readonly columns: readonly string[]
+  readonly limit: number
+  /** Least time for which the events have been due, in ms. Default 0. */
+  readonly ageMs?: number | undefined
+  readonly locking?: string
 }
 
-/** The parameters of `isSelectedSql`. */
-export function selectionValues({ list }: QueryFragments, selection: Selection): readonly unknown[] {
-  return [list(selection.topics), list(selection.skippedIds)]
-}
-
-/** A query for the oldest due events of a `Selection`. It reads no event that is not due. */
+/** A query for the oldest due events that meet a condition. It reads no event that is not due. */
 export function oldestDueSql(
   sql: QueryFragments,
   table: IndexedTable,
-  { ageMs }: Selection,
-  columns: string,
-  limit: number,
-  locking = '',
+  isSelected: string,
+  { columns, limit, ageMs, locking = '' }: OldestDue,
 ): string {
   const ranges = dueRangesSql(sql.nowMs, ageMs).map((isInRange) =>
     sql.operand(
-      `select ${columns} from ${table.by('due_ms')} where ${isInRange} and ${isSelectedSql(sql)} order by due_ms limit ${limit} ${locking}`,
+      `select ${columns} from ${table.by('due_ms')} where ${isInRange} and ${isSelected} order by due_ms limit ${limit} ${locking}`,
     ),
   )
-  const names = columns.split(', ').map((column) => column.split(' as ').at(-1))
-  return `select ${names} from (${ranges.join(' union all ')}) as due limit ${limit}`
+  return `select ${namesOf(columns)} from (${ranges.join(' union all ')}) as due limit ${limit}`
 }
 
-/** Like `withinBytes`, for a query with the columns `bytes` and `due_ms`. */
-export function withinBytesSql(columns: string, query: string, bytesMax: number): string {
-  return `select ${columns} from (
-  select *, sum(bytes) over (order by due_ms rows unbounded preceding) as total from (${query}) as sized
-) as summed where total - bytes < ${bytesMax}`
+/** The names of columns and of expressions with `as`. */
+export function namesOf(columns: readonly string[]): readonly string[] {
+  return columns.map((column) => column.split(' as ').at(-1) ?? column)
 }
 
-/** The result of a statement that both searches and leases. */
-export function leasedEventsOf(rows: readonly EventRow[], limits: LeaseLimits): LeasedEvents {
-  return { rows, hasMore: rows.length === limits.events || bytesOf(rows) >= limits.bytes }
-}
-
-type Candidate = SizedRow & Pick<LeasedRow, 'original'>
-
-/** Reads which events `leaseByIds` should take. */
-export async function findCandidates(
-  sql: EventSql,
-  session: Session,
-  table: IndexedTable,
-  ids: readonly string[],
-  bytesMax: number,
-): Promise<readonly Candidate[]> {
-  const columns = `message_id, ${sql.asText(sql.eventBytes)} as bytes, case when ${UNMARKED_SQL} then 'yes' end as original,
-  case when ${dueSql(sql.nowMs)} then ${sql.asText('due_ms')} end as due`
-  const rows = await sql.find<Candidate & { readonly due: string | null }>(session, table, columns, ids)
-
-  const oldestFirst = rows.filter(({ due }) => due !== null).sort((a, b) => Number(a.due) - Number(b.due))
-  return withinBytes(oldestFirst, bytesMax)
+/** An expression with a value for each message id, for `EventSql.update`. It appends its parameters to `parameters`. */
+export function byIdSql(values: ReadonlyMap<string, string | number>, parameters: string[]): string {
+  const sqlOf = (value: string | number): string =>
+    typeof value === 'number' ? String(value) : `$${parameters.push(value) + 1}`
+  const cases = [...values].map(([id, value]) => `when ${sqlOf(id)} then ${sqlOf(value)}`)
+  return `case message_id ${cases.join(' ')} end`
 }
 
 export function idsOf(rows: readonly IdRow[]): readonly string[] {
   return rows.map((row) => row.message_id)
+}
+
+export function* chunksOf<Item>(items: readonly Item[], size: number = IDS_MAX): Generator<readonly Item[]> {
+  for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size)
 }
 
 /** `EventSql.keysAfter` as a loose index scan, which reads one entry for each key. */

@@ -133,7 +133,6 @@ export function OutboxView(): VNode {
       {(page) => (
         <>
           {page.failure && <FailureNotice failure={page.failure} />}
-          <DatabasesNotice text={words.withoutFailures} databases={page.withoutFailures} />
           {page.unlisted > 0 && <Notice tone="warning">{words.unlisted(number(page.unlisted))}</Notice>}
           <List
             title={t.list.total(number(page.total))}

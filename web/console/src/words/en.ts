@@ -370,7 +370,6 @@ export const ENGLISH = {
     none: 'No event has failed or is overdue.',
     waiting: (count: string) => `${some(count, 'event')} unpublished`,
     unlisted: (count: string) => `Stuck events beyond the limit of this list: ${count}.`,
-    withoutFailures: 'Attempts and errors are unknown until `fenbu schema migrate` has run on:',
     event: 'Event',
     payload: 'Payload',
     attempts: 'Attempts',

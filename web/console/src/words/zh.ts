@@ -310,7 +310,6 @@ export const CHINESE: Words = {
     none: '没有失败或逾期的事件。',
     waiting: (count) => `${count} 个事件未发布`,
     unlisted: (count) => `另有 ${count} 个积压事件超出列表上限，未显示。`,
-    withoutFailures: '以下数据库运行 `fenbu schema migrate` 后才会记录尝试次数和错误：',
     event: '事件',
     payload: '消息体',
     attempts: '尝试次数',

@@ -1,0 +1,197 @@
+// Converts the event rows of the versions 1 to 5, which docs/reference/formats.md describes. No other file knows them.
+//
+// Processes of 0.6.0 keep storing such rows during a rolling deploy. They share `fenbu_event` and its key hashes with this
+// version, so neither relay lets an event overtake one of the other version. Their rows are converted as they are read, and
+// stay valid for those processes. The rows of `fenbu_outbox` are first moved to `fenbu_event`.
+import { dueSql } from '../log/work-lease.ts'
+import { topicNameIn } from './destination.ts'
+import type { EventStore } from './event-store.ts'
+import {
+  byIdSql,
+  type Candidate,
+  candidateOf,
+  IDS_MAX,
+  type IdRow,
+  idsOf,
+  oldestDueSql,
+} from './sql/event-sql.ts'
+import { type EventRow, keyHashOf, type StoredOptions } from './stored-event.ts'
+
+/** Old rows have no destination, and are selected by their column `topic`. */
+export const DESTINATION_SQL = 'coalesce(destination, topic)'
+/** The columns that `converted` needs. */
+export const OLD_COLUMNS: readonly string[] = ['topic', 'options']
+/** The values of those columns in a new row. They cannot be null, and no relay of 0.6.0 selects this topic. */
+export const OLD_COLUMN_VALUES = `'', '{}'`
+
+export interface OldColumns {
+  readonly topic: string
+  readonly options: string
+}
+
+const HEADERS_PREFIX = '#.headers.'
+/** Marks a topic with its own routing key, routing headers or exchange type. The key hash covers this prefix. */
+const ROUTE_PREFIX = '#.routed.'
+/** Replaces the opening brace of `options` once the row has been leased. */
+const LEASED = '{"leased":true,'
+
+/** The values of `DESTINATION_SQL` in the old rows of a topic. Any relay of that name publishes them. */
+export function oldDestinationsOf(name: string): readonly string[] {
+  return [name, HEADERS_PREFIX + name, ROUTE_PREFIX + name]
+}
+
+/** The name of the topic, from the value of `DESTINATION_SQL` in any row. */
+export function topicNameOf(destination: string): string {
+  const prefix = [HEADERS_PREFIX, ROUTE_PREFIX].find((each) => destination.startsWith(each))
+  return topicNameIn(destination) ?? destination.slice(prefix?.length ?? 0)
+}
+
+/** Returns a row in its present form. */
+export function converted<Row extends EventRow>(row: Row & OldColumns): Row {
+  if (row.topic === '') return row
+
+  const { key, atMs, headers } = optionsIn(row.options)
+  const event = row.event.trimEnd()
+  return {
+    ...row,
+    event,
+    event_key: key ?? null,
+    deliver_at_ms: atMs === undefined ? null : String(atMs),
+    headers: headers === undefined ? null : JSON.stringify(headers),
+    trace: traceIn(row.event.slice(event.length)),
+    leases: String(Number(row.leases) + Number(row.options.startsWith(LEASED))),
+  }
+}
+
+/** With the prefix, empty options are not valid JSON. */
+function optionsIn(text: string): StoredOptions {
+  return JSON.parse(text.startsWith(LEASED) ? `{${text.slice(LEASED.length)}` : text)
+}
+
+/** The white space after an event has the bits of its trace's JSON, with a tab for 1. A row written by hand may have any other. */
+function traceIn(suffix: string): string | null {
+  const bytes = Buffer.alloc(Math.ceil(suffix.length / 8))
+  for (let at = 0; at < suffix.length; at++) if (suffix[at] === '\t') bytes[at >> 3]! |= 0x80 >> (at % 8)
+
+  const text = bytes.toString()
+  if (!text.startsWith('{"')) return null
+  try {
+    return JSON.stringify(JSON.parse(text))
+  } catch {
+    return null
+  }
+}
+
+/** A table with events. */
+export interface EventTable {
+  /** The qualified name. */
+  readonly name: string
+  /** For a `from`: the table with the columns of `fenbu_event`. It needs an alias. */
+  readonly source: string
+}
+
+/** The conversions that write. They need no right to DDL, and each step can be repeated after a crash. */
+export class OldRows {
+  readonly #store: EventStore
+  /** `fenbu_outbox`, once it has been found. It has the events without options. */
+  #table: EventTable | undefined
+  /** The id after which `rehash` continues. Undefined once it has seen all rows. */
+  #rehashedId: string | undefined = ''
+
+  constructor(store: EventStore) {
+    this.#store = store
+  }
+
+  /** `fenbu_event`, and `fenbu_outbox` if `find` has found it. */
+  get tables(): readonly EventTable[] {
+    const { name } = this.#store
+    return [{ name, source: name }, ...(this.#table ? [this.#table] : [])]
+  }
+
+  /** Looks for `fenbu_outbox`. A process of 0.6.0 may create it at any time, and an operator may drop it. */
+  async find(signal?: AbortSignal): Promise<void> {
+    const name = this.#store.nameOf('fenbu_outbox')
+    const texts = ['destination', 'event_key', 'key_hash', 'deliver_at_ms', 'headers', 'trace', 'last_error']
+    const columns = `message_id, topic, event, due_ms, due_ms as stored_ms, '{}' as options, 0 as seq, 0 as leases, 0 as attempts`
+    const source = `(select ${columns}, ${texts.map((column) => `null as ${column}`)} from ${name})`
+    this.#table = (await this.#store.exists(name, signal)) ? { name, source } : undefined
+  }
+
+  /**
+   * Moves a batch of due events of these topics out of `fenbu_outbox`, and returns whether more may be left. It leases them
+   * first, so that no other relay publishes them from there. Other topics may belong to a service that still runs 0.6.0.
+   */
+  async moveDue(topics: readonly string[], workLeaseMs: number, signal: AbortSignal): Promise<boolean> {
+    if (this.#table === undefined || topics.length === 0) return false
+
+    const { events: sql } = this.#store
+    let due: readonly Candidate[] = []
+    const leased = await this.#store.withTable(
+      async (session, table) => {
+        const columns = [`${sql.candidate} as candidate`]
+        const text = oldestDueSql(sql, table, sql.isIn('topic', '$1'), { columns, limit: IDS_MAX })
+        const values = [sql.list(topics.flatMap(oldDestinationsOf))]
+        due = (await sql.query<{ candidate: string }>(session, text, values)).map(({ candidate }) =>
+          candidateOf(candidate),
+        )
+        return sql.take<IdRow>(session, table, due, {
+          assignments: `due_ms = ${sql.nowMs} + ${workLeaseMs}`,
+          condition: dueSql(sql.nowMs),
+          returning: ['message_id'],
+        })
+      },
+      signal,
+      this.#table.name,
+    )
+    await this.move(idsOf(leased), signal)
+    return due.length === IDS_MAX
+  }
+
+  /** Moves those of these events that are in `fenbu_outbox`. They stay in the database meanwhile, however large they are. */
+  async move(ids: readonly string[], signal?: AbortSignal): Promise<void> {
+    if (this.#table === undefined || ids.length === 0) return
+
+    const store = this.#store
+    await store.withTable(
+      async (session, table) => {
+        // They become the oldest due events, so the same batch publishes them.
+        const text = `insert into ${store.name} (message_id, topic, event, options, stored_ms, due_ms)
+  select message_id, topic, event, '{}', ${store.sql.nowMs}, 0 from ${store.events.withIds(table)} ${store.events.orSkip}`
+        await store.sql.queryAlone(session, text, [store.events.list(ids) as string])
+        await store.events.remove(session, table, ids)
+      },
+      signal,
+      this.#table.name,
+    )
+  }
+
+  /**
+   * Gives a batch of the routed events of these ordered topics their present key hash, and returns whether more may be left.
+   * Until then a relay must lease nothing, because a later event of their keys would overtake them.
+   */
+  async rehash(topics: readonly string[], signal: AbortSignal): Promise<boolean> {
+    if (this.#rehashedId === undefined || topics.length === 0) return false
+
+    const { events: sql } = this.#store
+    const values = [sql.list(topics.map((name) => ROUTE_PREFIX + name)), this.#rehashedId]
+    const rows = await this.#store.withTable(async (session, table) => {
+      const text = `select message_id, key_hash, ${OLD_COLUMNS} from ${table.by('message_id')}
+  where ${sql.isIn('topic', '$1')} and message_id > $2 order by message_id limit ${IDS_MAX}`
+      const found = await sql.query<IdRow & OldColumns & Pick<EventRow, 'key_hash'>>(session, text, values)
+
+      const hashes = new Map<string, string>()
+      for (const { message_id: id, key_hash: stored, topic, options } of found) {
+        const { key } = optionsIn(options)
+        const hash = key === undefined ? null : keyHashOf(topicNameOf(topic), key)
+        if (hash !== null && hash !== stored) hashes.set(id, hash)
+      }
+      const parameters: string[] = []
+      const assignment = `key_hash = ${byIdSql(hashes, parameters)}`
+      if (hashes.size > 0) await sql.update(session, table, [...hashes.keys()], assignment, parameters)
+      return found
+    }, signal)
+
+    this.#rehashedId = rows[IDS_MAX - 1]?.message_id
+    return this.#rehashedId !== undefined
+  }
+}
