@@ -52,10 +52,10 @@ async function drainRate(pool, key, count) {
   let sent = 0
   const topic = { name: 'placed', ordered: key !== undefined, publish: async () => void sent++ }
   await pool.query('drop table if exists fenbu_outbox, fenbu_event')
-  await (await openOutbox(pool, { topics: [topic] })).close()
+  await (await openOutbox(pool, { service: 'shop', topics: [topic] })).close()
   await pool.query(backlogSql(key, count))
 
-  const outbox = await openOutbox(pool, { topics: [topic] })
+  const outbox = await openOutbox(pool, { service: 'shop', topics: [topic] })
   const startedMs = performance.now()
   await outbox.flush()
   const ms = performance.now() - startedMs

@@ -40,7 +40,7 @@ export async function run({ log, quick }) {
 }
 
 async function measure(database, pool, takeConnection, { events, rounds }, log) {
-  const outbox = await openOutbox(pool, { topics: Object.values(TOPICS), relay: false })
+  const outbox = await openOutbox(pool, { service: 'shop', topics: Object.values(TOPICS), relay: false })
   const tx = await takeConnection()
   const ways = {
     all: (topic, items) => outbox.publishAll(tx, topic, items),

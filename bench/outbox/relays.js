@@ -44,11 +44,11 @@ async function drainRate({ stored, events }, drain) {
 async function fenbuRelay({ pool, events, key, topic }) {
   const topics = [topic]
   await pool.query('drop table if exists fenbu_outbox, fenbu_event')
-  await (await openOutbox(pool, { topics })).close()
+  await (await openOutbox(pool, { service: 'shop', topics })).close()
   await pool.query(backlogSql(key, events))
 
   return async () => {
-    const outbox = await openOutbox(pool, { topics })
+    const outbox = await openOutbox(pool, { service: 'shop', topics })
     await outbox.flush()
     await outbox.close()
   }

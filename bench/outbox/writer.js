@@ -44,7 +44,7 @@ const topic = {
   name: placed.name,
   publish: (event, options) => placed.publish(event, options).then(() => void counts.confirmed++),
 }
-const outbox = await openOutbox(client, { topics: [topic] })
+const outbox = await openOutbox(client, { service: 'shop', topics: [topic] })
 let lastId = 0
 let lastItemId = 0
 

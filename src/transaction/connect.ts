@@ -147,7 +147,7 @@ function checkTablesOf(database: ResourceManager, options: ResolvedTransactionsO
   return usingSchema(database, async () => {
     if (isPostgres(database))
       await withSession(database, (session) => checkNoRowsLeftBehind(session, database.schema, 'transaction'))
-    if (options.topics.length === 0) return
+    if (options.topics.size === 0) return
 
     const tables = outboxTables(database.dialect.tables!.dialect)
     await checkTables(database, 'transaction', tables, { privileges: outboxPrivileges(options.relay) })

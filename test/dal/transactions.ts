@@ -36,6 +36,7 @@ export function transactionsAcrossShards(engine) {
         log,
         databases: { shop: db, stock },
         keys: { database: db },
+        service: 'shop',
         topics: [topic],
         lockTimeoutMs: 1_000,
       })

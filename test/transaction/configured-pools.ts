@@ -115,7 +115,12 @@ export function itFindsItsTablesOn(
     const targets = await targetsOf(configured)
     const sent: unknown[] = []
     const topic = { name: 'created', publish: async (event: unknown) => void sent.push(event) }
-    const transactions = await connect({ ...targets, keys: { database: handle }, topics: [topic] })
+    const transactions = await connect({
+      ...targets,
+      keys: { database: handle },
+      service: 'shop',
+      topics: [topic],
+    })
     onTestFinished(() => transactions.close())
     const other = url.startsWith('postgres') ? undefined : (await sharedMariaDb()).url.split('/').at(-1)
     const work = async (tx, event: string): Promise<string> => {

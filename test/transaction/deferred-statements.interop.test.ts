@@ -43,7 +43,7 @@ describe('a commit on PostgreSQL that needs no separate inspection', () => {
     })
     const sent = []
     const topic = { name: 'noted', async publish() {} }
-    const transactions = await connect({ log: url, databases: { pool }, topics: [topic] })
+    const transactions = await connect({ log: url, databases: { pool }, service: 'shop', topics: [topic] })
     onTestFinished(() => transactions.close())
     const step = transactions.step('nothing', { async action() {}, async cancel() {} })
     const note = async (tx) => void (await (await tx.use(pool)).query(NOTE))

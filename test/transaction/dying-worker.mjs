@@ -33,6 +33,7 @@ const transactions = await connect({
   log,
   databases: { database },
   keys: { database },
+  service: 'shop',
   topics: [topic],
   ...LONG_TIMEOUTS,
 })

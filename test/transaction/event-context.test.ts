@@ -11,7 +11,7 @@ import { openVirtualOutbox, samplesOf } from './virtual-outbox.ts'
 /** Each opens an outbox, and returns a function that commits one event. */
 const OUTBOXES = {
   async openOutbox(topic, db = new Libsql(':memory:')) {
-    const outbox = await openOutbox(db, { topics: [topic] })
+    const outbox = await openOutbox(db, { service: 'shop', topics: [topic] })
     onTestFinished(() => outbox.close())
     return async (event, options) => {
       db.exec('begin')
@@ -21,7 +21,7 @@ const OUTBOXES = {
   },
   async connect(topic) {
     const { log, left } = await openFileBank()
-    const transactions = await connect({ log, databases: { left }, topics: [topic] })
+    const transactions = await connect({ log, databases: { left }, service: 'shop', topics: [topic] })
     onTestFinished(() => transactions.close())
     return (event, options) => transactions.run((tx) => tx.publish(topic, event, options))
   },
@@ -65,14 +65,14 @@ it('a relay without OpenTelemetry passes the trace on', async () => {
   const db = new Libsql(':memory:')
   startSdk()
   const topic = { name: 'placed', publish: vi.fn(async () => {}) }
-  const traced = await openOutbox(db, { topics: [topic] })
+  const traced = await openOutbox(db, { service: 'shop', topics: [topic] })
   await traced.close()
   db.exec('begin')
   const traceId = await inRequest(() => traced.publish(db, topic, 'a'))
   db.exec('commit')
 
   stopSdk()
-  await (await openOutbox(db, { topics: [topic] })).close()
+  await (await openOutbox(db, { service: 'shop', topics: [topic] })).close()
   expect(topic.publish.mock.calls).toMatchObject([
     ['a', { headers: { traceparent: expect.stringContaining(traceId) } }],
   ])
@@ -125,7 +125,7 @@ it('reports the events of a topic that no process relays, until they are gone', 
 it('publishes the stored rows of version 3', async () => {
   const db = new Libsql(':memory:')
   const topic = { name: 'placed', publish: vi.fn(async () => {}) }
-  await (await openOutbox(db, { topics: [topic] })).close()
+  await (await openOutbox(db, { service: 'shop', topics: [topic] })).close()
   db.exec(readFileSync(new URL('fixtures/event-rows-3.sql', import.meta.url), 'utf8'))
 
   await OUTBOXES.openOutbox(topic, db)

@@ -26,7 +26,7 @@ if (role === 'relay') {
     kafkaTopic(producer, 'keyed', { ordered: true, batch }),
     kafkaTopic(producer, 'plain', { batch }),
   ]
-  await openOutbox(pool, { topics, pollMs: 200, leaseMs: 5_000 })
+  await openOutbox(pool, { service: 'shop', topics, pollMs: 200, leaseMs: 5_000 })
 } else {
   const inbox = await openInbox(pool)
   const handle = inbox.idempotent('effects', async ({ key, n }, tx) => {

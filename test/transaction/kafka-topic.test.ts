@@ -258,13 +258,17 @@ describe('an outbox', () => {
 
   it('refuses another destination with the name of a Kafka topic', async () => {
     const topics = [kafkaTopic(recordingProducer(), 'placed'), { name: 'placed', async publish() {} }]
-    await expect(openOutbox(new Libsql(':memory:'), { topics })).rejects.toThrow('each Kafka producer')
+    await expect(openOutbox(new Libsql(':memory:'), { service: 'shop', topics })).rejects.toThrow(
+      'each Kafka producer',
+    )
   })
 
   it('refuses a Kafka topic of the same name only if it has another producer or serializer', async () => {
     const producer = recordingProducer()
     const topics = [kafkaTopic(producer, 'placed'), kafkaTopic(recordingProducer(), 'placed')]
-    await expect(openOutbox(new Libsql(':memory:'), { topics })).rejects.toThrow('each Kafka producer')
+    await expect(openOutbox(new Libsql(':memory:'), { service: 'shop', topics })).rejects.toThrow(
+      'each Kafka producer',
+    )
 
     const { db, outbox, waiting } = await outboxFor(topics[0])
     db.exec('begin')

@@ -168,7 +168,7 @@ async function startWriter(pool) {
   const producer = kafkaClient(kafka.brokers).producer()
   const keyed = kafkaTopic(producer, 'keyed', { ordered: true })
   const plain = kafkaTopic(producer, 'plain')
-  const outbox = await openOutbox(pool, { topics: [keyed, plain] })
+  const outbox = await openOutbox(pool, { service: 'shop', topics: [keyed, plain] })
   await outbox.close()
 
   const random = seededRandom(firstSeed + 1)

@@ -58,7 +58,7 @@ it.each([true, false])(
     const pool = new pg.Pool({ connectionString: url })
     onTestFinished(() => pool.end())
     const topic = kafkaTopic(producer, name, { ordered: true })
-    const outbox = await openOutbox(pool, { topics: [topic] })
+    const outbox = await openOutbox(pool, { service: 'shop', topics: [topic] })
     onTestFinished(() => outbox.close())
 
     const traceIds = {}

@@ -44,7 +44,13 @@ async function start(database: DatabaseHandle, sent: Published[], refuses = (_ev
   ]
   const { log } = await openFileBank()
   const topics = [steps, reminders]
-  const transactions = await connect({ log, databases: { database }, topics, lockTimeoutMs: 60_000 })
+  const transactions = await connect({
+    log,
+    databases: { database },
+    service: 'shop',
+    topics,
+    lockTimeoutMs: 60_000,
+  })
   onTestFinished(() => transactions.close())
   return { transactions, steps, reminders }
 }

@@ -63,6 +63,7 @@ async function afterKill(open: Open, openLog: OpenLog, during: string) {
     log,
     databases: { database },
     keys: { database },
+    service: 'shop',
     topics: [{ name: 'created', publish }],
   })
   onTestFinished(() => transactions.close())

@@ -95,7 +95,7 @@ describe.each([
     const { client, transaction } = await openShop(name, dialect)
     const checks = [() => Promise.resolve(), () => setImmediate(), () => undefined]
     const topic = { ...recordingTopic(true), checkOutboxEvent: (event) => checks[event % 3]() }
-    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
     const inbox = await closing(openInbox(client))
     const publish = (events, tx) =>
       Promise.all(events.map((event) => outbox.publish(tx, topic, event, { key: 'k' })))

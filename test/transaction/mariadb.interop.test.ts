@@ -467,6 +467,7 @@ it.each(['a log on PostgreSQL', 'a replicated log'])(
       log: tree ? tree.url : urls.left,
       databases: { right, left },
       keys: { database: right },
+      service: 'shop',
       topics: [topic],
     })
     onTestFinished(() => transactions.close())

@@ -25,7 +25,13 @@ async function start(database: DatabaseHandle, failure?: Error) {
     },
   }
   const { log } = await openFileBank()
-  const transactions = await connect({ log, databases: { database }, topics: [topic], lockTimeoutMs: 60_000 })
+  const transactions = await connect({
+    log,
+    databases: { database },
+    service: 'shop',
+    topics: [topic],
+    lockTimeoutMs: 60_000,
+  })
   onTestFinished(() => transactions.close())
   const handled: unknown[] = []
   const query = (text: string) =>

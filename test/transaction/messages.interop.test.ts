@@ -19,7 +19,12 @@ interface Created {
 
 async function transactionsOf(bank: Bank, topic: EventTopic<Created>): Promise<Transactions> {
   const { urls, left, right } = bank
-  const transactions = await connect({ log: urls.left, databases: { left, right }, topics: [topic] })
+  const transactions = await connect({
+    log: urls.left,
+    databases: { left, right },
+    service: 'shop',
+    topics: [topic],
+  })
   onTestFinished(() => transactions.close())
   return transactions
 }

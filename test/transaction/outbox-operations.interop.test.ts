@@ -45,7 +45,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
       await driver(url),
       topicsOf(new Set(['a', 'b'])),
     ]
-    const outbox = await closing(openOutbox(client, { topics, pollMs: 600_000 }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics, pollMs: 600_000 }))
     await transaction(async (tx) => {
       await outbox.publish(tx, topics[0], 'a')
       await outbox.publish(tx, topics[1], 'b', { key: 'k', headers: { tenant: 't' } })
@@ -81,7 +81,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     await query(`update fenbu_outbox set due_ms = ${Date.now() + 170_000}`)
     expect((await outboxCommand('retry', a.messageId)).stdout).toBe('1 due now\n')
     refused.clear()
-    const next = await closing(openOutbox(client, { topics }))
+    const next = await closing(openOutbox(client, { service: 'shop', topics }))
     await next.flush()
     expect([sent.sort(), await listed(url)]).toEqual([['a', 'c'], []])
     await expect
@@ -127,7 +127,7 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
     await database.query(`drop table ${schema}.fenbu_outbox_failure`)
     const url = await restrictedUrl(dialect, database)
     const [{ client, transaction }, { topics, sent }] = [await driver(url), topicsOf(new Set(['a']))]
-    const outbox = await closing(openOutbox(client, { topics }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics }))
     await transaction((tx) => Promise.all(['a', 'b'].map((event) => outbox.publish(tx, topics[0], event))))
     await expect
       .poll(async () => {
@@ -196,7 +196,7 @@ it('refuses an event above the packet limit of MySQL, and keeps the transaction 
 
 it('fenbu outbox works on a file of the transaction manager, with more events than one statement takes', async () => {
   const { log, left, folder } = await openFileBank()
-  await (await connect({ log, databases: { left }, topics: topicsOf().topics })).close()
+  await (await connect({ log, databases: { left }, service: 'shop', topics: topicsOf().topics })).close()
   await left.query(`with recursive numbers (n) as (select 1 union all select n + 1 from numbers where n < 1001)
     insert into fenbu_outbox (message_id, topic, event) select n || '/1', 'old', n from numbers`)
   const url = `sqlite:${folder}/left.db`
@@ -254,8 +254,8 @@ it.each([
   })
   onTestFinished(() => shop.end())
   const { topics } = topicsOf()
-  const transactions = await closing(connect({ log: url, databases: { shop }, topics }))
-  const outbox = await closing(openOutbox(shop, { topics }))
+  const transactions = await closing(connect({ log: url, databases: { shop }, service: 'shop', topics }))
+  const outbox = await closing(openOutbox(shop, { service: 'shop', topics }))
   const given = [topics[1], 1, { key: 'customer-7' }]
   /** Takes the snapshot of the client's transaction, and then commits an event with the key in another. */
   const overtake = async (client) => {
@@ -294,7 +294,7 @@ it('a role without rights on fenbu_event publishes within a trace', async () => 
   startSdk()
   const { client, transaction } = await driver(url)
   const { topics, sent } = topicsOf()
-  const outbox = await closing(openOutbox(client, { topics }))
+  const outbox = await closing(openOutbox(client, { service: 'shop', topics }))
 
   await inRequest(() => transaction((tx) => outbox.publish(tx, topics[0], 'a')))
   await outbox.flush()

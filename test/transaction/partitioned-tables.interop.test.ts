@@ -28,13 +28,13 @@ it.each([
 ])('a relay leaves the other partitions of %s unchanged', async (table, columns, values) => {
   const { client, query } = await open()
   const topic = recordingTopic(table === 'fenbu_event')
-  await (await openOutbox(client, { topics: [topic] })).close()
+  await (await openOutbox(client, { service: 'shop', topics: [topic] })).close()
   await partition(query, table, 'message_id')
   await query(`insert into ${table} (message_id, topic, event${columns}) select id || '/1', topic, '1'${values}
     from (select 'a', '${topic.name}' union all select 'b' || n, 'other' from generate_series(1, 9) as n) as events (id, topic)`)
   const others = await query('table high')
 
-  await (await closing(openOutbox(client, { topics: [topic] }))).flush()
+  await (await closing(openOutbox(client, { service: 'shop', topics: [topic] }))).flush()
   expect([topic.events(), await query('table low'), await query('table high')]).toEqual([[1], [], others])
 })
 

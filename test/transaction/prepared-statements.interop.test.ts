@@ -15,7 +15,12 @@ async function open(url, inside = async () => {}) {
   ]
   await left.query('create table note (kind text)')
   const topic = { name: 'noted', async publish() {} }
-  const transactions = await connect({ log: url, databases: { left, right }, topics: [topic] })
+  const transactions = await connect({
+    log: url,
+    databases: { left, right },
+    service: 'shop',
+    topics: [topic],
+  })
   onTestFinished(() => transactions.close())
   const note = async (tx, pool, kind) => {
     const client = await tx.use(pool)

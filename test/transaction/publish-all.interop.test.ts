@@ -15,7 +15,7 @@ async function open(name, dialect, more = {}) {
   const shop = await openShop(name, dialect)
   const plain = { ...recordingTopic(), name: 'plain', ...more }
   const ordered = { ...recordingTopic(true), ...more }
-  const outbox = await closing(openOutbox(shop.client, { topics: [plain, ordered] }))
+  const outbox = await closing(openOutbox(shop.client, { service: 'shop', topics: [plain, ordered] }))
   return { ...shop, plain, ordered, outbox }
 }
 

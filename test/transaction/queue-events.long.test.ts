@@ -29,7 +29,7 @@ it('a queue takes keys, delays and headers, and is kept apart from a topic of it
   const [mails, ordered, events] = [[], await listen(steps), []]
   await emails.consume((body, { headers }) => void mails.push([body, headers.tenant]))
   await topic.subscribe('audit', (event) => void events.push(event))
-  const outbox = await closing(openOutbox(client, { topics: [emails, steps, topic] }))
+  const outbox = await closing(openOutbox(client, { service: 'shop', topics: [emails, steps, topic] }))
 
   await transaction(async (tx) => {
     await outbox.publish(tx, app.queue('emails'), 'now', { headers: { tenant: 'a' } })
@@ -52,7 +52,7 @@ it('a queue takes keys, delays and headers, and is kept apart from a topic of it
 it("refuses before the commit what the queue's options forbid", async () => {
   const { app, client, transaction } = await open()
   const steps = app.queue('steps', { ordered: true, schema: z.number() })
-  const outbox = await closing(openOutbox(client, { topics: [steps] }))
+  const outbox = await closing(openOutbox(client, { service: 'shop', topics: [steps] }))
   const publish = (...values) => transaction((tx) => outbox.publish(tx, ...values))
 
   await expect(publish(steps, 'text', { key: 'k' })).rejects.toMatchObject({ code: 'MQ_BODY_INVALID' })
@@ -70,13 +70,13 @@ it.each([
   const emails = app.queue('emails')
   const wrapper = Object.assign(wrap(emails), { publish: (event, options) => emails.send(event, options) })
   const received = await listen(emails)
-  await (await openOutbox(db, { topics: [wrapper] })).close()
+  await (await openOutbox(db, { service: 'shop', topics: [wrapper] })).close()
   db.exec(readFileSync(new URL('fixtures/event-rows-5.sql', import.meta.url), 'utf8'))
   db.exec(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'emails', '"wrapped"')`)
 
-  await (await openOutbox(db, { topics: [wrapper] })).close()
+  await (await openOutbox(db, { service: 'shop', topics: [wrapper] })).close()
   expect(db.prepare('select topic from fenbu_outbox').all()).toMatchObject([{ topic: '#.queue.emails' }])
-  await closing(openOutbox(db, { topics: [wrapper, emails] }))
+  await closing(openOutbox(db, { service: 'shop', topics: [wrapper, emails] }))
   await expect.poll(() => received.toSorted()).toEqual(['plain', 'with headers', 'wrapped'])
 })
 

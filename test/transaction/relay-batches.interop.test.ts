@@ -25,7 +25,7 @@ describe.each([
   async function leave(keyOf, texts, publish) {
     const shop = await openShop(name, dialect)
     const topic = { name: 'placed', ordered: keyOf(0) !== undefined, publish }
-    const writer = await closing(openOutbox(shop.client, { topics: [topic], relay: false }))
+    const writer = await closing(openOutbox(shop.client, { service: 'shop', topics: [topic], relay: false }))
     let count = 0
     const store = (texts) =>
       shop.transaction(async (tx) => {
@@ -63,7 +63,9 @@ describe.each([
       if (++pending === 4) confirm.open()
       return confirm.opened
     })
-    const outbox = await closing(openOutbox(client, { topics: [topic], batchBytes: 2 ** 24 }))
+    const outbox = await closing(
+      openOutbox(client, { service: 'shop', topics: [topic], batchBytes: 2 ** 24 }),
+    )
 
     await outbox.flush()
     expect([pending, outbox.problems]).toEqual([4, []])
@@ -77,7 +79,7 @@ describe.each([
       if (sent.push(text) < 1_000) storing = storing.then(() => store(['later']))
       await storing
     })
-    const outbox = await closing(openOutbox(client, { topics: [topic], batchSize: 2 }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic], batchSize: 2 }))
 
     await outbox.flush()
     topic.publish = () => storing
@@ -91,7 +93,7 @@ it('the relay, the inbox and workflows work with the dialect of fenbu/dal on MyS
   const db = new Kysely({ dialect: dalDialect((await openDatabase('mysql')).url) })
   onTestFinished(() => db.destroy())
   const topic = recordingTopic(true)
-  const outbox = await closing(openOutbox(db, { topics: [topic] }))
+  const outbox = await closing(openOutbox(db, { service: 'shop', topics: [topic] }))
   await db.transaction().execute(async (tx) => {
     for (const event of ['一', '二']) await outbox.publish(tx, topic, event, { key: 'k' })
   })

@@ -165,7 +165,7 @@ describe('a request that switches to the role of its tenant', () => {
       publish: async (_, { headers }) => void published.push(headers.traceparent),
     }
     startSdk()
-    const outbox = await closing(openOutbox(left, { topics: [topic] }))
+    const outbox = await closing(openOutbox(left, { service: 'shop', topics: [topic] }))
     await left.query(`grant insert on fenbu_outbox to ${tenant}`)
 
     const client = await left.connect()
@@ -198,7 +198,7 @@ describe('a request that switches to the role of its tenant', () => {
     const topic = { name: 'added', ordered: true, publish: async () => {} }
     const [inbox, outbox] = [
       await closing(openInbox(left)),
-      await closing(openOutbox(left, { topics: [topic] })),
+      await closing(openOutbox(left, { service: 'shop', topics: [topic] })),
     ]
     const handler = inbox.idempotent('adder', async (_, tx) => {
       await tx.query(`set local role ${tenant}; ${ADD}`)

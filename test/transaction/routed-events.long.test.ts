@@ -33,14 +33,14 @@ it('lists and publishes the stored rows of version 4, and those from before the 
   const db = new Libsql(url.slice('sqlite:'.length))
   const topic = (await closing(connect('embedded:'))).topic('placed', FANOUT)
   const received = await listen(topic)
-  await (await openOutbox(db, { topics: [topic] })).close()
+  await (await openOutbox(db, { service: 'shop', topics: [topic] })).close()
   await query(ROWS)
   await query(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'placed', '"earlier"')`)
 
   const { stdout } = await fenbu('outbox', 'list', '--topic', 'placed', '--json', '--url', url)
   expect(JSON.parse(stdout).map(({ topic }) => topic)).toEqual(['placed', 'placed', 'placed'])
 
-  await closing(openOutbox(db, { topics: [topic] }))
+  await closing(openOutbox(db, { service: 'shop', topics: [topic] }))
   await expect.poll(() => received.toSorted()).toEqual(['earlier', 'plain', 'with headers'])
 })
 
@@ -63,14 +63,16 @@ it('refuses topics that share a name and differ only in their exchange', async (
   const options = ['internal', 'partners'].map((exchange) => ({ exchange }))
   const [internal, partners] = options.map((each) => app.topic('placed', each))
   const duplicate = /a different one for each exchange/
-  await expect(openOutbox(db, { topics: [partners, internal] })).rejects.toThrow(duplicate)
+  await expect(openOutbox(db, { service: 'shop', topics: [partners, internal] })).rejects.toThrow(duplicate)
 
   const { log, left } = await openFileBank()
   const topics = options.map((each) => ({ name: 'placed', ...each }))
   const transactions = { log, databases: { left }, topics }
   await expect(connect('embedded:', { transactions })).rejects.toThrow(duplicate)
 
-  const outbox = await closing(openOutbox(db, { topics: [internal, app.topic('placed', options[0])] }))
+  const outbox = await closing(
+    openOutbox(db, { service: 'shop', topics: [internal, app.topic('placed', options[0])] }),
+  )
   db.exec('begin')
   await expect(outbox.publish(db, partners, 1)).rejects.toThrow(/exchange and routing options/)
   db.exec('rollback')
@@ -94,7 +96,7 @@ it('stores the events of a key in one order, with and without declareExchange', 
   const db = new Libsql(':memory:')
   for (const declareExchange of [true, false]) {
     const topic = app.topic('placed', { exchange: 'orders', ordered: true, declareExchange })
-    const outbox = await openOutbox(db, { topics: [topic] })
+    const outbox = await openOutbox(db, { service: 'shop', topics: [topic] })
     await outbox.close()
     db.exec('begin')
     await outbox.publish(db, topic, 1, { key: 'k' })
@@ -110,7 +112,7 @@ it('outbox.publish refuses a handle with another route, and headers that contrad
   const app = await closing(connect('embedded:'))
   const db = new Libsql(':memory:')
   const topic = app.topic('placed', { exchange: 'x', exchangeType: 'headers', routingHeaders: { kind: 'a' } })
-  const outbox = await closing(openOutbox(db, { topics: [topic] }))
+  const outbox = await closing(openOutbox(db, { service: 'shop', topics: [topic] }))
 
   db.exec('begin')
   for (const other of [app.topic('placed'), app.topic('placed', FANOUT)])

@@ -111,7 +111,7 @@ describe.each([
     async (table) => {
       const { shop, rows, schemas } = await openShop()
       const open = async (schema, more = {}) =>
-        (await openOutbox(shop, { topics: [recordingTopic()], schema, ...more })).close()
+        (await openOutbox(shop, { service: 'shop', topics: [recordingTopic()], schema, ...more })).close()
       await open(before)
       await rows(
         `create table if not exists ${old}.fenbu_outbox (message_id text primary key, topic text, event text, due_ms bigint)`,
@@ -174,7 +174,7 @@ it('lets two services share a database, each with its own schema, without a warn
   const handler = vi.fn(async () => {})
   for (const schema of ['orders', 'billing', 'orders', 'billing']) {
     await start(schema, { databases: { [schema]: shop } })
-    await (await openOutbox(shop, { topics: [recordingTopic()], schema })).close()
+    await (await openOutbox(shop, { service: 'shop', topics: [recordingTopic()], schema })).close()
     await rows(`insert into ${schema}.fenbu_event values (gen_random_uuid(), 'other', '1', 0, '{}')`)
     await (await closing(openInbox(shop, { schema }))).idempotent('delivery', handler)(1, { messageId: 'm' })
   }

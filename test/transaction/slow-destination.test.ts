@@ -101,7 +101,11 @@ it('connect takes relay and batchSize', async () => {
 it.each([{ batchSize: 0 }, { batchSize: 1_001 }, { relay: 'false' }])(
   'openOutbox refuses %o',
   async (options) => {
-    const opening = openOutbox(new Libsql(':memory:'), { topics: [recordingTopic()], ...options })
+    const opening = openOutbox(new Libsql(':memory:'), {
+      service: 'shop',
+      topics: [recordingTopic()],
+      ...options,
+    })
     await expect(opening).rejects.toMatchObject({ code: 'OPTION_INVALID' })
   },
 )

@@ -3,12 +3,13 @@ import { onTestFinished } from 'vitest'
 import { seededRandom, VirtualTime } from '../../sim/simulator/index.ts'
 import { LocalDatabase } from '../../src/platform/sql/local/local-database.ts'
 import { LocalOutbox } from '../../src/transaction/local/outbox.ts'
+import { routeTopics } from '../../src/transaction/outbox/destination.ts'
 
 /** The outbox of `openOutbox` with virtual timers. The database keeps its own clock. */
 export async function openVirtualOutbox(client, topics, options = {}) {
   const { world, advance } = virtualWorld()
   const database = await LocalDatabase.open('test', client, options)
-  const byName = new Map(topics.map((topic) => [topic.name, topic]))
+  const byName = routeTopics('test', topics, 'shop')
   const settings = {
     pollMs: 1_000,
     leaseMs: 120_000,

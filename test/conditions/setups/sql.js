@@ -54,7 +54,9 @@ export async function callAndRollBack(transactions, step, input = 1) {
 
 export async function openOutbox(topic, engine) {
   const { db, url } = await openKysely(engine)
-  const outbox = closing(await (await import('fenbu/transaction')).openOutbox(db, { topics: [topic] }))
+  const outbox = closing(
+    await (await import('fenbu/transaction')).openOutbox(db, { service: 'shop', topics: [topic] }),
+  )
   const publish = (...event) => db.transaction().execute((tx) => outbox.publish(tx, topic, ...event))
   const publishWithAnother = async (event) =>
     db

@@ -43,7 +43,7 @@ async function expectOneEffect({ query, bypasses }, client, text: string, scope:
   const shipped = recordingTopic()
   const [inbox, outbox] = [
     await closing(openInbox(client)),
-    await closing(openOutbox(client, { topics: [shipped] })),
+    await closing(openOutbox(client, { service: 'shop', topics: [shipped] })),
   ]
   let attempts = 0
   const publish = async (...given) => {

@@ -26,7 +26,11 @@ describe.each(['prisma', 'prismaBinary', 'drizzle', 'typeorm', 'kysely', 'knex',
     async function open() {
       const shop = await openShop(name, 'mysql')
       const topic = recordingTopic()
-      return { ...shop, topic, outbox: await closing(openOutbox(shop.client, { topics: [topic] })) }
+      return {
+        ...shop,
+        topic,
+        outbox: await closing(openOutbox(shop.client, { service: 'shop', topics: [topic] })),
+      }
     }
 
     // MySQL cannot prepare SAVEPOINT.
@@ -88,7 +92,7 @@ describe.each(['prisma', 'prismaBinary', 'drizzle', 'typeorm', 'kysely', 'knex',
 it('publish may be the first statement of a connection without autocommit', async () => {
   const { client, url } = await openShop('driver', 'mysql')
   const topic = recordingTopic()
-  const outbox = await closing(openOutbox(client, { topics: [topic] }))
+  const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
   const connection = await mysql.createConnection(url)
   await connection.query('set autocommit = 0')
   for (const end of ['rollback', 'commit']) {

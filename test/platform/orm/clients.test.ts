@@ -11,7 +11,10 @@ it.each([
   ['an unknown client', { connect: async () => ({}), query() {} }],
   ['nothing', undefined],
 ])('the outbox and the inbox refuse %s, and list the clients that they take', async (_, client) => {
-  for (const opening of [() => openOutbox(client, { topics: [topic] }), () => openInbox(client)]) {
+  for (const opening of [
+    () => openOutbox(client, { service: 'shop', topics: [topic] }),
+    () => openInbox(client),
+  ]) {
     const error = await opening().catch((thrown) => thrown)
     expect(error).toMatchObject({
       code: 'OPTION_INVALID',
@@ -34,8 +37,10 @@ it('the outbox refuses bad options, an unknown topic, and an event that is not J
   onTestFinished(() => void db.close())
   const invalid = { code: 'OPTION_INVALID' }
   for (const options of [{ topics: [] }, { topics: ['placed'] }, { schema: 'a' }, { leaseMs: 1 }])
-    await expect(openOutbox(db, { topics: [topic], ...options })).rejects.toMatchObject(invalid)
-  const outbox = await openOutbox(db, { topics: [topic] })
+    await expect(openOutbox(db, { service: 'shop', topics: [topic], ...options })).rejects.toMatchObject(
+      invalid,
+    )
+  const outbox = await openOutbox(db, { service: 'shop', topics: [topic] })
   db.exec('begin')
   await expect(outbox.publish(db, { ...topic, name: 'other' }, 1)).rejects.toMatchObject(invalid)
   await expect(outbox.publish(db, topic, 1n)).rejects.toMatchObject(invalid)
@@ -53,7 +58,7 @@ it('the outbox keeps reporting a refused event while others are published, until
     if (isRefusing && event === 'large') throw new Error('too large')
     published.push(event)
   }
-  await using outbox = await openOutbox(db, { topics: [{ ...topic, publish }] })
+  await using outbox = await openOutbox(db, { service: 'shop', topics: [{ ...topic, publish }] })
   for (const event of ['large', 'small']) {
     db.exec('begin')
     await outbox.publish(db, topic, event)

@@ -11,7 +11,7 @@ const topic = {
   publish: (_, { messageId }) => new Promise(() => process.send(messageId, onSent)),
 }
 setInterval(() => {}, 1_000)
-const outbox = await openOutbox(orm.client, { topics: [topic] })
+const outbox = await openOutbox(orm.client, { service: 'shop', topics: [topic] })
 const place = async (tx, id) => {
   await orm.insert(tx, id)
   await outbox.publish(tx, topic, id)

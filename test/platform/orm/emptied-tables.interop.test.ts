@@ -32,7 +32,7 @@ const driverOf = (url) => closing(Promise.resolve(openClient('driver', url)))
 const MODULES = {
   async outbox([{ url }]) {
     const [{ client, transaction }, topic] = [await driverOf(url), recordingTopic(true)]
-    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
     const use = async (id) => {
       await transaction((tx) => outbox.publish(tx, topic, id, { key: 'k' }))
       await expect.poll(topic.events).toContain(id)

@@ -52,7 +52,7 @@ const USES = {
 
   async relay(shop, dialect) {
     const topic = recordingTopic()
-    const outbox = await closing(openOutbox(shop.client, { topics: [topic] }))
+    const outbox = await closing(openOutbox(shop.client, { service: 'shop', topics: [topic] }))
     await demote(shop, dialect)
     await shop.query(
       `insert into fenbu_outbox (message_id, topic, event) values ('x/1', '${topic.name}', '1')`,

@@ -143,7 +143,7 @@ export function itHandlesMessagesAtomicallyUnderFaults(name: string, dialect: st
     const { client, proxy, insert, raw, ids, query } = await openBehindProxy(name, dialect)
     const down = { ...recordingTopic(), publish: () => Promise.reject(new Error('the broker is down')) }
     const inbox = await closing(openInbox(client))
-    const outbox = await openOutbox(client, { topics: [down] })
+    const outbox = await openOutbox(client, { service: 'shop', topics: [down] })
     // Without its relay, the events stay in the table.
     await outbox.close()
     const handle = inbox.idempotent('shop', async (id, tx) => {

@@ -91,7 +91,7 @@ it('a Prisma extension that batches each operation moves nothing out of a transa
   const $allOperations = async ({ args, query }) =>
     (await base.$transaction([base.$executeRaw`select set_config('app.tenant', 'a', true)`, query(args)]))[1]
   const [client, topic] = [base.$extends({ query: { $allOperations } }), recordingTopic()]
-  const outbox = await closing(openOutbox(client, { topics: [topic] }))
+  const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
   const publish = (event, end) =>
     client.$transaction(async (tx) => {
       await outbox.publish(tx, topic, event)

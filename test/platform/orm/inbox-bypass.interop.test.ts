@@ -24,7 +24,7 @@ it.each([
     recordingTopic(),
     recordWarnings(),
   ]
-  const outbox = await closing(openOutbox(client, { topics: [topic] }))
+  const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
   const inbox = await closing(openInbox(client))
   const bypass = (id) => insert(name === 'sequelize' ? undefined : client, id)
   let end!: (value?: unknown) => void

@@ -40,7 +40,7 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
   it('publishes an event unchanged after the commit, and never after a rollback', async () => {
     const { client, transaction, insert, ids, query } = await open()
     const topic = recordingTopic()
-    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
     const failing = transaction(async (tx) => {
       await insert(tx, 1)
       await outbox.publish(tx, topic, 'never')
@@ -66,7 +66,7 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
   it('refuses the client in place of its transaction', async () => {
     const { client, query } = await open()
     const topic = recordingTopic()
-    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
     const inbox = await closing(openInbox(client))
     const refused = { code: 'TX_NOT_IN_TRANSACTION' }
     for (const given of [client, client.manager, undefined, {}]) {
@@ -82,7 +82,7 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
   it('publishes the events of a key in order, and passes a delay on', async () => {
     const { client, transaction } = await open()
     const [ordered, plain] = [recordingTopic(true), { ...recordingTopic(), name: 'reminder' }]
-    const outbox = await closing(openOutbox(client, { topics: [ordered, plain] }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [ordered, plain] }))
     const at = new Date(Date.now() + 3_600_000)
     for (const events of [[1, 2, 3], [4]])
       await transaction((tx) =>
@@ -98,7 +98,7 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     const { client, transaction, another } = await open()
     const topic = recordingTopic()
     const down = { ...topic, publish: () => Promise.reject(new Error('the broker is down')) }
-    const first = await openOutbox(client, { topics: [down] })
+    const first = await openOutbox(client, { service: 'shop', topics: [down] })
     const events = Array.from({ length: 250 }, (_, at) => at)
     await transaction(async (tx) => {
       for (const event of events) await first.publish(tx, down, event)
@@ -107,7 +107,8 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     await first.close()
     // Two synchronous SQLite connections in one process would block each other.
     const clients = dialect === 'sqlite' ? [client, client] : [client, (await another()).client]
-    for (const each of clients) await closing(openOutbox(each, { topics: [topic], pollMs: 20 }))
+    for (const each of clients)
+      await closing(openOutbox(each, { service: 'shop', topics: [topic], pollMs: 20 }))
     await expect.poll(() => topic.sent.length).toBeGreaterThanOrEqual(events.length)
     expect(topic.events().sort((a, b) => a - b)).toEqual(events)
   })
@@ -119,7 +120,7 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     child.on('message', (message) => (messageId = message))
     expect(await once(child, 'close')).toEqual([null, 'SIGKILL'])
     const topic = recordingTopic()
-    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
     await outbox.flush()
     expect(topic.sent).toEqual([])
     await query('update fenbu_outbox set due_ms = 0')
@@ -185,7 +186,7 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
       onTestFinished(() => warn.mockRestore())
       const { client, transaction } = await open()
       const topic = recordingTopic()
-      const outbox = await closing(openOutbox(client, { topics: [topic] }))
+      const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
       for (const event of [1, 2]) await transaction((tx) => outbox.publish(tx, topic, event))
       await outbox.flush()
       expect(topic.events().toSorted()).toEqual([1, 2])
@@ -198,7 +199,7 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     it('stores no event and no inbox row that is in flight when the transaction fails', async () => {
       const { client, transaction, query } = await open()
       const topic = recordingTopic()
-      const outbox = await closing(openOutbox(client, { topics: [topic] }))
+      const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
       const inbox = await closing(openInbox(client))
       for (let ticks = 0; ticks < 30; ticks++) {
         let writing: Promise<unknown>
@@ -246,7 +247,7 @@ export function itFailsAfterServerRollback(name: string, dialect: string): void 
     const shop = await openShop(name, dialect)
     const { client, transaction, insert, ids, query } = shop
     const topic = recordingTopic()
-    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
     const inbox = await closing(openInbox(client))
     const loseTransaction = await transactionLoser(shop, dialect)
     const goOn = async (tx) => {

@@ -103,7 +103,7 @@ describe.each(['debian', 'conda'])('settings of the server: %s', (build) => {
       recordingTopic(),
       { ...recordingTopic(true), name: 'keyed' },
     ]
-    const outbox = await closing(openOutbox(pool, { topics: [plain, ordered] }))
+    const outbox = await closing(openOutbox(pool, { service: 'shop', topics: [plain, ordered] }))
     const inbox = await closing(openInbox(pool))
     await inTransaction(pool, async (tx) => {
       await tx.query('insert into item values (1)')
@@ -131,7 +131,7 @@ describe.each(['debian', 'conda'])('settings of the server: %s', (build) => {
 
   it('an insert after a rollback is still refused', async () => {
     const [pool, topic] = [await newPool(), recordingTopic()]
-    const outbox = await closing(openOutbox(pool, { topics: [topic] }))
+    const outbox = await closing(openOutbox(pool, { service: 'shop', topics: [topic] }))
     await inTransaction(pool, async (tx) => {
       await outbox.publish(tx, topic, 0)
       await tx.query('commit and chain')
@@ -147,7 +147,7 @@ describe.each(['debian', 'conda'])('settings of the server: %s', (build) => {
       await primary.query('flush binary logs')
       const [{ File }] = await rows(primary, 'show master status')
       const [pool, topic] = [await newPool(), recordingTopic()]
-      const outbox = await closing(openOutbox(pool, { topics: [topic] }))
+      const outbox = await closing(openOutbox(pool, { service: 'shop', topics: [topic] }))
       await inTransaction(pool, async (tx) => {
         await tx.query('insert into item values (1)')
         await outbox.publish(tx, topic, 1)

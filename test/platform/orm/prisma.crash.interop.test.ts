@@ -13,7 +13,7 @@ describe('Prisma on PostgreSQL', () => {
     const { client } = await openShop('prisma', 'postgres')
     const topic = recordingTopic(true)
     const plain = { ...recordingTopic(), name: 'plain' }
-    const outbox = await closing(openOutbox(client, { topics: [topic, plain] }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic, plain] }))
     const adapter = createRequire(new URL('../../interop/package.json', import.meta.url)).resolve(
       '@prisma/adapter-pg',
     )
@@ -36,7 +36,7 @@ describe('Prisma on PostgreSQL', () => {
   it('keeps its tables in a schema of their own', async () => {
     const { client, transaction, query } = await openShop('prisma', 'postgres')
     const topic = recordingTopic()
-    const outbox = await closing(openOutbox(client, { topics: [topic], schema: 'Fenbu-1' }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic], schema: 'Fenbu-1' }))
     const inbox = await closing(openInbox(client, { schema: 'Fenbu-1' }))
     await transaction((tx) =>
       inbox.once(tx, { consumer: 'c', messageId: '1' }, () => outbox.publish(tx, topic, 1)),
@@ -53,7 +53,7 @@ describe('Drizzle on MySQL', () => itFailsAfterServerRollback('drizzle', 'mysql'
 it('recognises the transaction of a pg client', async () => {
   const { client: pool } = await openShop('driver', 'postgres')
   const topic = recordingTopic()
-  const outbox = await closing(openOutbox(pool, { topics: [topic] }))
+  const outbox = await closing(openOutbox(pool, { service: 'shop', topics: [topic] }))
   const client = await pool.connect()
   await expect(outbox.publish(client, topic, 1)).rejects.toMatchObject({ code: 'TX_NOT_IN_TRANSACTION' })
   await client.query('begin')

@@ -20,7 +20,7 @@ it.each(['drizzle', 'typeorm', 'knex', 'kysely', 'prisma'])(
     const topic = recordingTopic()
     const databases = { left: orms[0].client, right: orms[1].client }
     const transactions = await closing(
-      connect({ log: (await openDatabase('sqlite')).url, databases, topics: [topic] }),
+      connect({ log: (await openDatabase('sqlite')).url, databases, service: 'shop', topics: [topic] }),
     )
 
     const handler = transactions.idempotent('stock', databases.left, async (id, tx) => {

@@ -31,7 +31,7 @@ it.each([
 ])('the outbox and the inbox work on Drizzle with %s', async (_, open) => {
   const db = await open()
   const [plain, ordered] = [{ ...recordingTopic(), name: 'plain' }, recordingTopic(true)]
-  const outbox = await closing(openOutbox(db, { topics: [plain, ordered] }))
+  const outbox = await closing(openOutbox(db, { service: 'shop', topics: [plain, ordered] }))
   const inbox = await closing(openInbox(db))
   const handle = inbox.idempotent('consumer', async (order_id, tx) => {
     await outbox.publish(tx, plain, { order_id })
@@ -50,7 +50,7 @@ it.each([
   ['rewrites', (value) => value?.replace?.('order_id', 'orderId') ?? value],
 ])('the outbox refuses a client that %s the values of text columns', async (_, from) => {
   const db = await onPostgresJs(() => ({ value: { from } }))
-  await expect(openOutbox(db, { topics: [recordingTopic()] })).rejects.toMatchObject({
+  await expect(openOutbox(db, { service: 'shop', topics: [recordingTopic()] })).rejects.toMatchObject({
     code: 'OPTION_INVALID',
     message: expect.stringContaining('transforms and type parsers'),
   })

@@ -30,7 +30,7 @@ function usesOf(dialect: string, url: string, logUrl: string, options: { createT
   return {
     async outbox() {
       const [{ client, transaction }, topic] = [await driver(), recordingTopic(true)]
-      const outbox = await closing(openOutbox(client, { topics: [topic], ...options }))
+      const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic], ...options }))
       await transaction((tx) => outbox.publish(tx, topic, 1, { key: 'k' }))
       await outbox.close()
       expect(topic.events()).toEqual([1])
@@ -43,7 +43,14 @@ function usesOf(dialect: string, url: string, logUrl: string, options: { createT
       const database = dialect === 'sqlite' ? await closing(openSqlite(url)) : (await driver()).client
       const topic = recordingTopic()
       const transactions = await closing(
-        connect({ log: logUrl, databases: { database }, keys: { database }, topics: [topic], ...options }),
+        connect({
+          log: logUrl,
+          databases: { database },
+          keys: { database },
+          service: 'shop',
+          topics: [topic],
+          ...options,
+        }),
       )
       await transactions.run({ key: 'request' }, (tx) => tx.publish(topic, 1))
       await transactions.close()

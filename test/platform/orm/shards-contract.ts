@@ -76,7 +76,10 @@ export function shardsContract(orm: string, engine: string, made): void {
       const { open, helpers, ids } = await threeSources(made, orm)
       const [db, topic] = [await open(), recordingTopic()]
       const outboxes = new Map(
-        await db.each(async (client) => [client, await closing(openOutbox(client, { topics: [topic] }))]),
+        await db.each(async (client) => [
+          client,
+          await closing(openOutbox(client, { service: 'shop', topics: [topic] })),
+        ]),
       )
       for (const id of [3, 7]) {
         const client = await db.of(id)

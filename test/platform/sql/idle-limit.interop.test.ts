@@ -132,7 +132,7 @@ describe("fenbu's own statements", () => {
   ])('commit the lease of a relay without another message, with %s on %s', async (name, dialect) => {
     const { client, proxy, query } = await openBehindProxy(name, dialect)
     const topic = recordingTopic()
-    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
     const stalled = proxy.arm('stall-request', 0, 'set due_ms')
     onTestFinished(() => void proxy.resume())
     await query(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', '${topic.name}', '1')`)
@@ -255,12 +255,12 @@ describe('beside an open transaction of another process', () => {
   it('the relay on Kysely publishes an event behind many locked ones', async () => {
     const { client, query, url } = await openShop('kysely', 'postgres')
     const topic = recordingTopic()
-    await (await openOutbox(client, { topics: [topic] })).close()
+    await (await openOutbox(client, { service: 'shop', topics: [topic] })).close()
     await query(`insert into fenbu_outbox select n, '${topic.name}', n, n from generate_series(1, 5000) as n`)
     const tx = await begin(await openPgPool({ connectionString: url }))
     await tx.query('select from fenbu_outbox where due_ms < 5000 for update')
 
-    await (await closing(openOutbox(client, { topics: [topic] }))).flush()
+    await (await closing(openOutbox(client, { service: 'shop', topics: [topic] }))).flush()
     expect(topic.events()).toEqual([5000])
   })
 
@@ -284,7 +284,7 @@ describe('beside an open transaction of another process', () => {
     const { url, pool } = await openPool()
     const start = async () => {
       const schema = 'shop'
-      await (await openOutbox(pool, { schema, topics: [recordingTopic()] })).close()
+      await (await openOutbox(pool, { schema, service: 'shop', topics: [recordingTopic()] })).close()
       await (await openInbox(pool, { schema })).close()
       await (await openWorkflows(pool, { schema })).close()
       await (await connect({ log: url, databases: { pool }, schema })).close()

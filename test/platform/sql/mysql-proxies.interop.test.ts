@@ -15,7 +15,7 @@ const plainTopic = () => ({ ...recordingTopic(), name: 'plain' })
 
 async function openAll(client, topics, options) {
   return {
-    outbox: await closing(openOutbox(client, { topics, pollMs: 20, ...options })),
+    outbox: await closing(openOutbox(client, { service: 'shop', topics, pollMs: 20, ...options })),
     inbox: await closing(openInbox(client, options)),
     workflows: await closing(openWorkflows(client, { pollMs: 20, ...options })),
   }
@@ -104,7 +104,7 @@ describe.each(CLIENTS)('%s behind ProxySQL', (name) => {
     const { client, transaction, raw, direct } = await openBehindProxy(name)
     const topic = plainTopic()
     const outbox = await closing(
-      openOutbox(client, { topics: [topic], relay: false, sessionSettings: false }),
+      openOutbox(client, { service: 'shop', topics: [topic], relay: false, sessionSettings: false }),
     )
 
     await transaction(async (tx) => {
@@ -125,7 +125,7 @@ describe('sessionSettings: false', () => {
       const { client, transaction, query } = await openShop(name, 'mysql')
       const topic = plainTopic()
       const outbox = await closing(
-        openOutbox(client, { topics: [topic], relay: false, sessionSettings: false }),
+        openOutbox(client, { service: 'shop', topics: [topic], relay: false, sessionSettings: false }),
       )
       const warnings = emittedWarnings()
 

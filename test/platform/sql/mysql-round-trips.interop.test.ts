@@ -91,7 +91,7 @@ it("opening a relay and a worker puts no failed statement into an ORM's log", as
   const db = new Kysely({ dialect: new MysqlDialect({ pool: mysql.createPool(url).pool }), log })
   onTestFinished(() => db.destroy())
   const openAndClose = async () => {
-    await (await openOutbox(db, { topics: [recordingTopic()] })).close()
+    await (await openOutbox(db, { service: 'shop', topics: [recordingTopic()] })).close()
     await (await openWorkflows(db)).close()
   }
 

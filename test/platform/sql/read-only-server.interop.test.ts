@@ -33,7 +33,7 @@ async function openDatabase(privileges) {
   await query(`create database ${name}; create user ${name}@'127.0.0.1'; use ${name}`)
   const url = Object.assign(new URL(server.url), { pathname: `/${name}` })
   const pool = mysql.createPool(url.href)
-  await (await openOutbox(pool, { topics: [recordingTopic()], relay: false })).close()
+  await (await openOutbox(pool, { service: 'shop', topics: [recordingTopic()], relay: false })).close()
   await (await openWorkflows(pool)).close()
   await pool.end()
   if (privileges === undefined) return url.href
@@ -55,7 +55,9 @@ async function openWorker(name, url, options = {}) {
   onTestFinished(() => orm.close())
   const topic = recordingTopic()
   const { relay, concurrency, ...shared } = options
-  const outbox = await closing(openOutbox(orm.client, { topics: [topic], pollMs: 20, relay, ...shared }))
+  const outbox = await closing(
+    openOutbox(orm.client, { service: 'shop', topics: [topic], pollMs: 20, relay, ...shared }),
+  )
   const workflows = await closing(openWorkflows(orm.client, { pollMs: 20, concurrency, ...shared }))
   const job = workflows.define('job', () => 'done')
   return { ...orm, topic, outbox, job, problems: () => [outbox.problems, workflows.problems] }
@@ -123,7 +125,7 @@ describe('the check for a read-only server', () => {
       )
     const root = await openClient('driver', Object.assign(new URL(url), { username: 'root' }).href)
     onTestFinished(() => root.close())
-    await closing(openOutbox(root.client, { topics: [recordingTopic()], pollMs: 20 }))
+    await closing(openOutbox(root.client, { service: 'shop', topics: [recordingTopic()], pollMs: 20 }))
 
     const checks = async () => (await logOf('root')).filter((sql) => sql.includes('as is_read_only')).length
     await expect.poll(checks).toBeGreaterThan(2)

@@ -31,7 +31,7 @@ it.each([
   onTestFinished(() => orm.close())
 
   const topic = { ...recordingTopic(), checkOutboxEvent: () => setImmediate() }
-  const outbox = await closing(openOutbox(orm.client, { topics: [topic] }))
+  const outbox = await closing(openOutbox(orm.client, { service: 'shop', topics: [topic] }))
   const handle = (await closing(openInbox(orm.client))).idempotent('billing', async (_, tx) => {
     await orm.insert(tx, 1)
     await outbox.publish(tx, topic, 'plain')

@@ -28,7 +28,9 @@ function ending(pool) {
 const poolOf = (connectionString) => ending(new pg.Pool({ connectionString }).on('error', () => {}))
 
 async function createOutbox(pool) {
-  await (await openOutbox(pool, { topics: [{ name: 'a', publish: async () => {} }] })).close()
+  await (
+    await openOutbox(pool, { service: 'shop', topics: [{ name: 'a', publish: async () => {} }] })
+  ).close()
 }
 
 /** Keeps the views and the overview open while the engine is killed and started again. */
@@ -161,7 +163,9 @@ it('loses nothing when it is killed in the middle of a retry', async () => {
   await (await startConsole(flags)).act('retry', { database: 'shop' })
   expect((await pool.query(`select from fenbu_outbox where due_ms <= ${Date.now()}`)).rowCount).toBe(20)
   const sent = []
-  await closing(openOutbox(pool, { topics: [{ name: 'a', publish: async (n) => void sent.push(n) }] }))
+  await closing(
+    openOutbox(pool, { service: 'shop', topics: [{ name: 'a', publish: async (n) => void sent.push(n) }] }),
+  )
   await expect.poll(() => sent.toSorted((a, b) => a - b)).toEqual([...Array(20).keys()].map((n) => n + 1))
 })
 

@@ -48,7 +48,10 @@ export async function openWorld(kind: WorldKind) {
   await (await connectTransactions({ log, databases })).close()
   const orm = await closing(Promise.resolve(openClient('driver', events)))
   await (
-    await openOutbox(orm.client, { topics: [{ name: 'order.placed', publish: async () => {} }] })
+    await openOutbox(orm.client, {
+      service: 'shop',
+      topics: [{ name: 'order.placed', publish: async () => {} }],
+    })
   ).close()
   const app = await closing(connect(engines.targets, { timeoutMs: 60_000, registry: { cacheFolder: false } }))
   const flags = [
@@ -194,7 +197,7 @@ export async function stuckStep({ urls, databases }: World) {
 export async function stuckOutboxEvent({ orm, urls }: World, event: unknown = { id: 1 }) {
   const sent = []
   const failing = { name: 'order.placed', publish: () => Promise.reject(new Error('the broker refused it')) }
-  const first = await openOutbox(orm.client, { topics: [failing], pollMs: 100 })
+  const first = await openOutbox(orm.client, { service: 'shop', topics: [failing], pollMs: 100 })
   await orm.transaction((tx) => first.publish(tx, failing, event))
   const handle = await openHandle(urls.events)
   await expect
@@ -204,6 +207,7 @@ export async function stuckOutboxEvent({ orm, urls }: World, event: unknown = { 
   await handle.query('update fenbu_outbox set due_ms = due_ms + 120000')
   await closing(
     openOutbox(orm.client, {
+      service: 'shop',
       topics: [{ ...failing, publish: async (event) => void sent.push(event) }],
       pollMs: 100,
     }),

@@ -37,7 +37,9 @@ async function lockWaiters(pool) {
 }
 
 async function createOutbox(pool) {
-  await (await openOutbox(pool, { topics: [{ name: 'a', publish: async () => {} }] })).close()
+  await (
+    await openOutbox(pool, { service: 'shop', topics: [{ name: 'a', publish: async () => {} }] })
+  ).close()
 }
 
 it.each([

@@ -55,7 +55,7 @@ placed.publish = async (...values) => {
 }
 
 const topics = role === 'express worker' ? [expressPlaced] : [placed, charged]
-const outbox = await openOutbox(pool, { topics, pollMs: POLL_MS, leaseMs: LEASE_MS })
+const outbox = await openOutbox(pool, { service: 'shop', topics, pollMs: POLL_MS, leaseMs: LEASE_MS })
 // As the guide recommends, the workflows have a pool of their own.
 const workflows = await openWorkflows(mysql.createPool(databaseUrl), { pollMs: POLL_MS, leaseMs: LEASE_MS })
 const shipping = workflows.define(role === 'express worker' ? 'express shipping' : 'shipping', ship, {
@@ -95,7 +95,7 @@ async function openShop() {
     partitions: 2,
   })
 
-  const expressOutbox = await openOutbox(pool, { topics: [expressPlaced], relay: false })
+  const expressOutbox = await openOutbox(pool, { service: 'shop', topics: [expressPlaced], relay: false })
   const expressShipping = workflows.handle('express shipping')
 
   async function write(tx, { id, customer, isExpress }: Order): Promise<void> {

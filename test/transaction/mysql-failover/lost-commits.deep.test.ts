@@ -21,7 +21,7 @@ describe.each(REPLICATED_ENGINES)('a failover of %s', (engine) => {
       name: 'placed',
       publish: async (id, { messageId }) => void published.push({ id, messageId }),
     }
-    const outbox = await closing(openOutbox(pool, { topics: [topic], relay: false }))
+    const outbox = await closing(openOutbox(pool, { service: 'shop', topics: [topic], relay: false }))
     const shipping = (await closing(openWorkflows(pool, { concurrency: 0 }))).handle('shipping')
 
     async function place(id: string): Promise<void> {
@@ -37,7 +37,7 @@ describe.each(REPLICATED_ENGINES)('a failover of %s', (engine) => {
     const steps = []
     /** Runs a relay and a worker until they have no work left. */
     async function work(): Promise<void> {
-      await using _relay = await openOutbox(pool, { topics: [topic] })
+      await using _relay = await openOutbox(pool, { service: 'shop', topics: [topic] })
       await using worker = await openWorkflows(pool)
       worker.define('shipping', async (flow) => {
         await flow.step('pack', () => void steps.push(flow.id))

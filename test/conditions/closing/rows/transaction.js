@@ -12,7 +12,7 @@ const IS_LEASED = { postgres: 'lease_ends > now()', mysql: 'lease_ends_ms > 1000
 
 async function relaying(topic, beneath) {
   const pool = await applicationPool(given.postgres)
-  const outbox = await openOutbox(pool, { topics: [topic] })
+  const outbox = await openOutbox(pool, { service: 'shop', topics: [topic] })
   async function use() {
     const client = await pool.connect()
     await client.query('begin')
@@ -88,6 +88,7 @@ export const rows = {
     covers: ['transaction Outbox.close'],
     async open(url) {
       const outbox = await openOutbox(await applicationPool(url), {
+        service: 'shop',
         topics: [kafkaTopic({ send: ignore }, NAME)],
       })
       return { handle: outbox, use: () => outbox.flush() }

@@ -49,7 +49,7 @@ export const rows = {
   'problems of tx.publish': {
     async read(publish) {
       const topic = { name: 'paid', publish }
-      const { transactions } = await openTransactions('sqlite', { topics: [topic] })
+      const { transactions } = await openTransactions('sqlite', { service: 'shop', topics: [topic] })
       await transactions.run((tx) => tx.publish(topic, 1))
       return firstProblem(transactions)
     },

@@ -28,7 +28,7 @@ export const rows = {
     failsOnly: true,
     async open(url) {
       const [pool, topic] = [await poolAt(url), (await openMq()).topic(uniqueName())]
-      const outbox = closing(await openOutbox(pool, { topics: [topic] }))
+      const outbox = closing(await openOutbox(pool, { service: 'shop', topics: [topic] }))
       return { use: () => outbox.flush().then(() => pool.query('select 1')), problem: () => outbox.problems }
     },
   }),

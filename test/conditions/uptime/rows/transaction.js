@@ -117,7 +117,7 @@ export const rows = {
     async open() {
       const topic = { name: 'paid', publish: async () => {} }
       const { db: client, inbox } = await openInbox('postgres')
-      const { db, transactions } = await openTransactions('postgres', { topics: [topic] })
+      const { db, transactions } = await openTransactions('postgres', { service: 'shop', topics: [topic] })
       const guards = [
         transactions.guarded(db, ignore),
         inbox.guarded(ignore),

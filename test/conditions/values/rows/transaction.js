@@ -22,7 +22,7 @@ async function relaying(open, options, read = (body) => body) {
 }
 
 async function openPublisher(topic) {
-  const { transactions } = await openTransactions('sqlite', { topics: [topic] })
+  const { transactions } = await openTransactions('sqlite', { service: 'shop', topics: [topic] })
   return { publish: (event) => transactions.run((tx) => tx.publish(topic, event)) }
 }
 

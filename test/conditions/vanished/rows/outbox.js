@@ -10,7 +10,9 @@ const topicOf = (ordered = false, publish = async () => {}) => ({ name: 'placed'
 
 async function open({ client }, options) {
   const { openOutbox } = await import('fenbu/transaction')
-  return closing(await openOutbox(client, { topics: [topicOf()], leaseMs: TIMEOUT_MS, ...options }))
+  return closing(
+    await openOutbox(client, { service: 'shop', topics: [topicOf()], leaseMs: TIMEOUT_MS, ...options }),
+  )
 }
 
 /** Resolves with a function that stores an event, and starts no relay. */
