@@ -56,10 +56,12 @@ const BODIES_MAX = 20
 export class WaitingEvents {
   readonly #store: EventStore
   readonly #oldRows: OldRows
+  readonly #tables: readonly EventTable[]
 
-  private constructor(store: EventStore, oldRows: OldRows) {
+  private constructor(store: EventStore, oldRows: OldRows, tables: readonly EventTable[]) {
     this.#store = store
     this.#oldRows = oldRows
+    this.#tables = tables
   }
 
   /** Fails with `ENGINE_TABLE_MISSING` if the database has no outbox, or one that needs a migration. */
@@ -76,7 +78,7 @@ export class WaitingEvents {
         `the database has no table ${store.name}: if the application sets the option schema, pass the same name as --schema; otherwise check the URL, and that the application has opened its outbox`,
       )
     await ensureTables(database, 'outbox', outboxTables(store.sql.dialect).slice(0, 1))
-    return new WaitingEvents(store, oldRows)
+    return new WaitingEvents(store, oldRows, await oldRows.tablesWithAttempts())
   }
 
   /** The committed events that match, oldest first, and those of a key in their order. */
@@ -91,7 +93,7 @@ export class WaitingEvents {
         )
           events.push(event)
     }
-    for (const table of this.#oldRows.tables) {
+    for (const table of this.#tables) {
       if (messageIds)
         for (const ids of chunksOf([...new Set(messageIds)]))
           keep(await this.#read(table, `${failed}message_id in ${listOf(ids)}`, 'message_id', ids))
@@ -106,14 +108,14 @@ export class WaitingEvents {
   }
 
   async count(): Promise<readonly TopicBacklog[]> {
-    return byTopic(await this.#store.backlog(this.#oldRows.tables))
+    return byTopic(await this.#store.backlog(this.#tables))
   }
 
   /** Up to `IDS_MAX` of the stuck events of each table, oldest first. Those that have failed are chosen first. */
   async listStuck(): Promise<readonly WaitingEvent[]> {
     const events: Numbered[] = []
     const order = 'case when e.attempts > 0 then 0 else 1 end, coalesce(stored_ms, due_ms), message_id'
-    for (const table of this.#oldRows.tables)
+    for (const table of this.#tables)
       events.push(...(await this.#read(table, this.#store.isStuckSql, order, [])))
     return oldestFirst(events)
   }
@@ -133,7 +135,7 @@ export class WaitingEvents {
   /** Makes the events due now. One that a relay is publishing may then be published twice. */
   async retry(events: readonly WaitingEvent[]): Promise<void> {
     for (const ids of idChunksOf(events, IDS_MAX))
-      for (const { name } of this.#oldRows.tables) await this.#store.makeDue(ids, undefined, name)
+      for (const { name } of this.#tables) await this.#store.makeDue(ids, undefined, name)
   }
 
   /** Gives the events another destination, from `parseDestination`. Those of a key keep their order. */
@@ -157,7 +159,7 @@ export class WaitingEvents {
         const body = bodies.get(event.messageId)
         if (body) await keep(event, body.text)
       }
-      for (const { name } of this.#oldRows.tables.toReversed()) await this.#store.remove(ids, undefined, name)
+      for (const { name } of this.#tables.toReversed()) await this.#store.remove(ids, undefined, name)
       dropped += bodies.size
     }
     return dropped
@@ -172,7 +174,7 @@ export class WaitingEvents {
       `${store.events.eventBytes} as bytes`,
     ]
     const texts = new Map<string, EventPreview>()
-    for (const { source } of this.#oldRows.tables.toReversed()) {
+    for (const { source } of this.#tables.toReversed()) {
       const select = `select ${columns} from ${source} e where message_id in ${listOf(ids)}`
       for (const row of await store.query<Row & { readonly bytes: unknown }>(select, ids)) {
         const { event: text } = converted(row)

@@ -1,0 +1,42 @@
+// The outbox tables and rows of the event rows 1 to 5, written with plain SQL in any number.
+import { createHash } from 'node:crypto'
+
+/** Adds `fenbu_outbox` to a database that has the present tables. */
+export async function createOldTable(query, dialect) {
+  const [key, text] = dialect === 'mysql' ? ['varbinary(800)', 'longblob'] : ['text', 'text']
+  await query(`create table fenbu_outbox (message_id ${key} primary key, topic ${text} not null, event ${text} not null,
+    due_ms bigint not null default 1, taker varchar(36))`)
+  await query('create index fenbu_outbox_due on fenbu_outbox (due_ms)')
+}
+
+async function insert(query, table, columns, numbers, rowOf) {
+  for (let at = 0; at < numbers; at += 2_000) {
+    const rows = Array.from(
+      { length: Math.min(2_000, numbers - at) },
+      (_, offset) => `(${rowOf(at + offset)})`,
+    )
+    await query(`insert into ${table} (${columns}) values ${rows}`)
+  }
+}
+
+/** Stores the events 0 to `count` - 1 without options. */
+export function storePlain(query, topic, count) {
+  return insert(
+    query,
+    'fenbu_outbox',
+    'message_id, topic, event',
+    count,
+    (n) => `'${topic}-${n}/1', '${topic}', '${n}'`,
+  )
+}
+
+/** Stores the events 0 to `count` - 1 of a topic with a custom route. The key of each is its remainder by `keys`. */
+export function storeRouted(query, topic, count, keys) {
+  const stored = `#.routed.${topic}`
+  return insert(query, 'fenbu_event', 'message_id, topic, event, options, key_hash, seq', count, (n) => {
+    const hash = createHash('sha256')
+      .update(JSON.stringify([stored, `${n % keys}`]))
+      .digest('hex')
+    return `'${topic}-${n}/1', '${stored}', '${n}', '{"key":"${n % keys}"}', '${hash}', ${n - count}`
+  })
+}
