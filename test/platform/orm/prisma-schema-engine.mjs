@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // Prisma's CLI downloads its native schema engine, which the tests cannot rely on. As `PRISMA_SCHEMA_ENGINE_BINARY`, this
-// program passes the CLI's JSON-RPC requests to Prisma's WebAssembly build of the same engine. Only for PostgreSQL.
+// program passes the CLI's JSON-RPC requests to Prisma's WebAssembly build of the same engine. Only for PostgreSQL and SQLite.
 import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -35,7 +35,9 @@ async function openEngine(url) {
   bindings.__wbg_set_wasm(instance.exports)
   instance.exports.__wbindgen_start()
   readCharAsText()
-  const adapter = postgresAdapter(url)
+  const adapter = url.startsWith('file:')
+    ? new (load('@prisma/adapter-libsql').PrismaLibSql)({ url })
+    : postgresAdapter(url)
   const datamodels = valuesOf('--datamodels').map((file) => [file, readFileSync(file, 'utf8')])
   const { bindMigrationAwareSqlAdapterFactory } = load('@prisma/driver-adapter-utils')
   return bindings.SchemaEngine.new({ datamodels }, () => {}, bindMigrationAwareSqlAdapterFactory(adapter))

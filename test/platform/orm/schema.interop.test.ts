@@ -199,6 +199,19 @@ it('knows every table that the source creates', async () => {
   expect(created.map(([, name]) => name).filter((name) => !printed.includes(`exists ${name} `))).toEqual([])
 })
 
+it('only a table whose module migrates it at the start has added columns', async () => {
+  for (const dialect of ['postgres', 'mysql', 'sqlite']) {
+    const { stdout } = await fenbu('schema', 'sql', dialect, '--from', '0.6.0')
+    const altered = [...stdout.matchAll(/alter table (fenbu_\w+)/g)].map(([, name]) => name)
+    expect(altered).toContain('fenbu_event')
+    expect(
+      altered.filter(
+        (name) => !/_(event|event_key|barrier|key|part|workflow|coordinator|decision|saga)$/.test(name),
+      ),
+    ).toEqual([])
+  }
+})
+
 it('no column default on MySQL has a string literal, which Prisma could not create again', async () => {
   const { url, query } = await openDatabase('mysql')
   await fenbu('schema', 'migrate', url)

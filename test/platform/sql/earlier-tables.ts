@@ -8,7 +8,7 @@ const standard = (
   due_ms bigint not null default (${NOW_MS[dialect]}), options text not null, key_hash text, seq bigint not null default 0,
   unique (key_hash, seq, message_id))`
 
-const EARLIER_TABLES = {
+export const EARLIER_TABLES = {
   postgres: [
     standard('postgres'),
     'create index on fenbu_event (due_ms)',
