@@ -47,11 +47,12 @@ describe.each([
   },
   {
     object: 'the decision log',
-    code: 'TX_UNAVAILABLE',
-    advice: 'connect once with a role',
+    code: 'ENGINE_TABLE_MISSING',
+    otherCode: 'ENGINE_REFUSED',
+    advice: 'run: fenbu schema migrate URL --for log',
     optionsFor: async (log) => ({ log, databases: { left: poolOf(await usable()) } }),
   },
-])('connect that cannot create $object', ({ code, advice, optionsFor }) => {
+])('connect that cannot create $object', ({ code, otherCode = code, advice, optionsFor }) => {
   const failureOn = async (url) => connect(await optionsFor(url)).catch((error) => error)
 
   it('gives advice for a missing privilege', async () => {
@@ -61,7 +62,7 @@ describe.each([
 
   it('names any other cause without that advice', async () => {
     const error = await failureOn(await withFullDisk())
-    expect(error).toMatchObject({ code, message: expect.stringContaining('the disk is full') })
+    expect(error).toMatchObject({ code: otherCode, message: expect.stringContaining('the disk is full') })
     expect(error.message).not.toMatch(/role|grant|migrate/)
   })
 })

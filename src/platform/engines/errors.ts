@@ -40,9 +40,9 @@ export const ENGINE_ERRORS: ErrorTable<EngineErrorCode> = {
   ENGINE_TABLE_MISSING: {
     outcome: 'not-executed',
     meaning:
-      "One of fenbu's tables is missing or outdated, and fenbu may not create it, as when the option createTables is false.",
+      "One of fenbu's tables is missing or outdated, and fenbu cannot create or upgrade it, as when the option createTables is false. An outbox also reports a missing privilege on its tables with this code.",
     remedy:
-      'Check the database and the schema. If they are right, run fenbu schema migrate, or apply the output of fenbu schema sql with your migration tool.',
+      'Follow the message. Usually, check the database and the schema, and then run fenbu schema migrate, or apply the output of fenbu schema sql with your migration tool.',
   },
   ENGINE_UNREACHABLE: {
     outcome: 'not-executed',

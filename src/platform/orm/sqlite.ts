@@ -18,11 +18,11 @@ export interface SqliteHandle {
 }
 
 /**
- * Matches fenbu's statements that change rows. `libsql` keeps a prepared statement active after SQLITE_BUSY, until it is garbage
+ * Matches fenbu's statements that change rows or tables. `libsql` keeps a prepared statement active after SQLITE_BUSY, until it is garbage
  * collected. Later writes of that connection then succeed without committing, whereas an explicit COMMIT fails. So a write first
  * takes the lock without a prepared statement, and commits explicitly.
  */
-export const SQLITE_WRITE: RegExp = /^(?:insert|update|delete)\b|\breturning\b/
+export const SQLITE_WRITE: RegExp = /^(?:insert|update|delete|create|alter)\b|\breturning\b/
 
 const POLL_MS = 2
 const WAIT_MS = 30_000

@@ -205,7 +205,7 @@ export const WARNING_TYPES = {
     remedy: 'Correct the rules or their source. The last usable version stays in force.',
   },
   FenbuSchemaChanged: {
-    meaning: 'Another schema has rows or coordinators of fenbu that this process does not read.',
+    meaning: 'Another schema has a decision log with coordinators that this process does not read.',
     remedy: 'If they belong to this service, give the option `schema` its earlier value.',
   },
   FenbuServer: {

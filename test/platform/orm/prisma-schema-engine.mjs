@@ -35,9 +35,7 @@ async function openEngine(url) {
   bindings.__wbg_set_wasm(instance.exports)
   instance.exports.__wbindgen_start()
   readCharAsText()
-  const adapter = url.startsWith('file:')
-    ? new (load('@prisma/adapter-libsql').PrismaLibSql)({ url })
-    : postgresAdapter(url)
+  const adapter = url.startsWith('file:') ? sqliteAdapter(url) : postgresAdapter(url)
   const datamodels = valuesOf('--datamodels').map((file) => [file, readFileSync(file, 'utf8')])
   const { bindMigrationAwareSqlAdapterFactory } = load('@prisma/driver-adapter-utils')
   return bindings.SchemaEngine.new({ datamodels }, () => {}, bindMigrationAwareSqlAdapterFactory(adapter))
@@ -63,5 +61,13 @@ function postgresAdapter(url) {
     await main.executeScript(`create database ${name}`).finally(() => main.dispose())
     return new PrismaPg({ connectionString: url.replace(/[^/]*$/, name) }).connect()
   }
+  return adapter
+}
+
+/** The adapter's own shadow database is in memory, and is lost when a transaction takes its connection. */
+function sqliteAdapter(url) {
+  const { PrismaLibSql } = load('@prisma/adapter-libsql')
+  const adapter = new PrismaLibSql({ url })
+  adapter.connectToShadowDb = () => new PrismaLibSql({ url: `${url}-shadow-${randomUUID()}` }).connect()
   return adapter
 }

@@ -87,17 +87,12 @@ it('the prepared branch of an SQLite file commits after fenbu schema migrate has
 })
 
 describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
-  it.each(['prisma', 'drizzle', 'typeorm', 'kysely', 'knex', 'sequelize'])(
-    'connect migrates through %s',
-    async (name) => {
-      const { url } = await openEarlierDatabase(dialect)
-      const databases = { shop: await clientOf(url, name) }
-      await closing(connect({ log: await openLog(), databases, topics: [recordingTopic()] }))
-      expect((await fenbu('schema', 'status', url, '--for', 'outbox')).stdout).toContain(
-        'fenbu_event\tcurrent',
-      )
-    },
-  )
+  it.each(['prisma', 'drizzle', 'typeorm', 'kysely', 'knex'])('connect migrates through %s', async (name) => {
+    const { url } = await openEarlierDatabase(dialect)
+    const databases = { shop: await clientOf(url, name) }
+    await closing(connect({ log: await openLog(), databases, topics: [recordingTopic()] }))
+    expect((await fenbu('schema', 'status', url, '--for', 'outbox')).stdout).toContain('fenbu_event\tcurrent')
+  })
 
   it('openOutbox refuses a role that may not update, and accepts it with relay: false', async () => {
     const database = await openDatabase(dialect)

@@ -9,7 +9,7 @@ import { createOnce, createSchema, creationLock } from './postgres-creation.ts'
 export interface Ddl {
   /** Creates a missing table. `first` is the name of the first table of its module. */
   create(session: StatementSession, table: PlacedTable, first: string): Promise<void>
-  /** The statements that add columns. They need `addColumns` on MySQL, where they have no lock timeout of their own. */
+  /** The statements that add columns. The caller limits their wait for a lock. */
   addColumnsSql(table: string, columns: readonly string[]): readonly string[]
   /** Fails with a `lock-timeout` if the table is in use. False, with nothing changed, if the session cannot limit the wait. */
   addColumns(session: StatementSession, table: string, columns: readonly string[]): Promise<boolean>
@@ -36,16 +36,21 @@ const postgres: Ddl = {
     await createOnce(session, name, statements.join(';\n'))
   },
 
+  addColumnsSql: (table, columns) => [
+    `alter table ${table}\n${columns.map((column) => `  add column if not exists ${column}`).join(',\n')}`,
+  ],
+
   /**
    * The first lock blocks no reader or writer. It lets one process at a time queue for the exclusive lock, and it waits longer than
    * the default `deadlock_timeout`, after which the server cancels an autovacuum of the table.
    */
-  addColumnsSql: (table, columns) => [
-    `do $$ begin set local lock_timeout = '${2 * LOCK_WAIT_S}s'; lock table ${table} in share update exclusive mode; set local lock_timeout = '${LOCK_WAIT_S}s'; alter table ${table}
-${columns.map((column) => `  add column if not exists ${column}`).join(',\n')}; end $$`,
-  ],
-
-  addColumns: (session, table, columns) => runAll(session, postgres.addColumnsSql(table, columns)),
+  addColumns: (session, table, columns) =>
+    runAll(session, [
+      `do $$ begin
+set local lock_timeout = '${2 * LOCK_WAIT_S}s'; lock table ${table} in share update exclusive mode;
+set local lock_timeout = '${LOCK_WAIT_S}s'; ${postgres.addColumnsSql(table, columns).join('; ')};
+end $$`,
+    ]),
 }
 
 const mysql: Ddl = {

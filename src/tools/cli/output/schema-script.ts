@@ -23,8 +23,21 @@ const UNDATED = '0.6.0'
 const SAVE_SEARCH_PATH = `select set_config('fenbu.search_path', current_setting('search_path'), false)`
 const RESTORE_SEARCH_PATH = `select set_config('search_path', current_setting('fenbu.search_path'), false)`
 
-const LIMIT_MYSQL_WAIT = `set ${MYSQL_LOCK_SETTINGS.map((name) => `@fenbu_${name} = @@${name}, ${name} = ${LOCK_WAIT_S}`).join(', ')}`
-const RESTORE_MYSQL_WAIT = `set ${MYSQL_LOCK_SETTINGS.map((name) => `${name} = @fenbu_${name}`).join(', ')}`
+/** The statements before and after an `alter table`. A DO block would not pass a tool that splits scripts at each semicolon. */
+const LOCK_TIMEOUT: Readonly<Record<SqlDialect, { set: readonly string[]; restore: readonly string[] }>> = {
+  postgres: {
+    set: [
+      `select set_config('fenbu.lock_timeout', current_setting('lock_timeout'), false)`,
+      `set lock_timeout = '${LOCK_WAIT_S}s'`,
+    ],
+    restore: [`select set_config('lock_timeout', current_setting('fenbu.lock_timeout'), false)`],
+  },
+  mysql: {
+    set: MYSQL_LOCK_SETTINGS.map((name) => `set @fenbu_${name} = @@${name}, ${name} = ${LOCK_WAIT_S}`),
+    restore: MYSQL_LOCK_SETTINGS.map((name) => `set ${name} = @fenbu_${name}`),
+  },
+  sqlite: { set: [], restore: [] },
+}
 
 /** Modules share some tables. Each is listed once. */
 export function tablesOf(modules: Modules): readonly TableDefinition[] {
@@ -70,21 +83,21 @@ export function upgradeScript(
   const used = new Set([...added, ...altered.flatMap(moduleOf)].map(nameOf))
   const grants = dialect === 'postgres' ? [[...used].join(', ')] : [...used]
   const comments = [
-    `The changes of fenbu's tables since ${from}. They only add, so running processes of ${UNDATED} keep working.`,
+    `The changes to the tables of fenbu since ${from}. They only add, so running processes of ${UNDATED} keep working.`,
     ...(dialect === 'sqlite'
       ? ['SQLite needs no grants.']
       : [
-          `An "alter table" waits ${LOCK_WAIT_S} s for its lock. If it fails for that reason, run it again.`,
+          `ALTER TABLE waits ${LOCK_WAIT_S} s for its lock. If it fails for that reason, run it again.`,
           'New columns need no new grants. A role that lacks privileges on one of these tables needs:',
           ...grants.map((names) => `  grant ${PRIVILEGES.join(', ')} on ${names} to ROLE`),
         ]),
   ]
 
   const alters = altered.flatMap((table) => DDL[dialect].addColumnsSql(nameOf(table), addedColumnsOf(table)))
-  const limited = dialect === 'mysql' ? [LIMIT_MYSQL_WAIT, ...alters, RESTORE_MYSQL_WAIT] : alters
+  const { set, restore } = LOCK_TIMEOUT[dialect]
   return [
     comments.map((line) => `-- ${line}`).join('\n'),
-    ...(altered.length > 0 ? [scriptOf([limited])] : []),
+    ...(altered.length > 0 ? [scriptOf([[...set, ...alters, ...restore]])] : []),
     ...(added.length > 0 ? [creationScript(added, schema)] : []),
   ].join('\n\n')
 }
