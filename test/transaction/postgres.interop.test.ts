@@ -1,6 +1,6 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { postgresTables } from '../../src/platform/sql/dialects/postgres.ts'
+import { DDL, indexed } from '../../src/platform/sql/index.ts'
 import type { Session } from '../../src/platform/sql/session.ts'
 import { withSession } from '../../src/platform/sql/table-database.ts'
 import { forgetDatabase, markRepaired } from '../../src/transaction/coordinator/in-doubt.ts'
@@ -417,7 +417,8 @@ describe('a transaction over two PostgreSQL databases', () => {
     ['fenbu_receipt', (session: Session) => postgresMarkers().create(session)],
     [
       'work',
-      (session: Session) => postgresTables.createTable(session, 'work', 'a text, b text, c text', '(a)'),
+      (session: Session) =>
+        DDL.postgres.create(session, indexed('postgres', 'work', 'a text, b text, c text', 'a'), 'work'),
     ],
   ])(
     'does not wait for a prepared branch in the table %s, which another process created a moment earlier',

@@ -123,7 +123,10 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
       )
     },
     // A transaction of the relay would make a BEGIN of the application fail with SQLITE_BUSY.
-    queryAlone: dialect === 'sqlite' ? queryOf(db, dialect) : undefined,
+    queryAlone:
+      dialect === 'sqlite'
+        ? async (text) => (SQLITE_DDL.test(text) ? queryOnLibsql(db, text) : db.all(text))
+        : undefined,
     ...(dialect === 'sqlite' && { queryInOneMessage: (text) => queryOnLibsql(db, text) }),
     // After the server has closed the connection of a stalled transaction, later ones of postgres-js 3 can hang.
     ...(isOnPostgresJs(db) && {
@@ -145,6 +148,9 @@ function queryOf(db: Drizzle, dialect: SqlDialect): Query {
     return Array.isArray(rows) ? rows : []
   }
 }
+
+/** A migration repeats these after SQLITE_BUSY. */
+const SQLITE_DDL = /^(?:create|alter) /
 
 /** See `SQLITE_WRITE`. A batch prepares its BEGIN, so the lock is tried before it. */
 async function queryOnLibsql(db: Drizzle, text: string): Promise<readonly object[]> {

@@ -59,6 +59,6 @@ export {
   rowsLeftBehind,
   type StoringModule,
 } from './tables/schemas.ts'
-export { ensureTable, locateTables, tableIn } from './tables/table-names.ts'
+export { locateTables, tableIn } from './tables/table-names.ts'
 export { CLOSE_GRACE_MS, closeTask, IN_PROBLEM_LIST, PollDelay, RUN_TIMEOUT_MS } from './tasks.ts'
 export { WritableCheck } from './writable-check.ts'

@@ -23,7 +23,7 @@ import { FailedEvents } from './failed-events.ts'
 import { OldRows, oldDestinationsOf } from './old-rows.ts'
 import { type EventSource, type PollOptions, RelayTask } from './relay-task.ts'
 import type { Selection } from './sql/key-queries.ts'
-import { outboxTables } from './tables.ts'
+import { outboxPrivileges, outboxTables } from './tables.ts'
 
 /** Times for which `close` waits for the broker's confirms, and then for the database, in ms. */
 const CLOSE_CONFIRM_MS = 1_000
@@ -94,7 +94,8 @@ export class TableRelay {
 
   /** Creates or migrates the tables, and reads the database's limit for an event. */
   async open(): Promise<void> {
-    await ensureTables(this.#database, 'outbox', outboxTables(this.#store.sql.dialect))
+    const privileges = outboxPrivileges(this.#options.relay)
+    await ensureTables(this.#database, 'outbox', outboxTables(this.#store.sql.dialect), { privileges })
     await configureInserts(this.#database, this.#traces)
     await this.#oldRows.find()
   }

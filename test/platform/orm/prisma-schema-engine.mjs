@@ -64,10 +64,16 @@ function postgresAdapter(url) {
   return adapter
 }
 
-/** The adapter's own shadow database is in memory, and is lost when a transaction takes its connection. */
+/** The engine sends a whole migration to the shadow database as one statement, of which libsql would run only the first part. */
 function sqliteAdapter(url) {
   const { PrismaLibSql } = load('@prisma/adapter-libsql')
   const adapter = new PrismaLibSql({ url })
-  adapter.connectToShadowDb = () => new PrismaLibSql({ url: `${url}-shadow-${randomUUID()}` }).connect()
+  adapter.connectToShadowDb = async () => {
+    const shadow = await new PrismaLibSql({ url: `${url}-shadow-${randomUUID()}` }).connect()
+    const executeRaw = shadow.executeRaw.bind(shadow)
+    shadow.executeRaw = (query) =>
+      query.args.length > 0 ? executeRaw(query) : shadow.executeScript(query.sql).then(() => 0)
+    return shadow
+  }
   return adapter
 }

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { openOutbox } from '../../../src/transaction/index.ts'
 import { codeBlocks } from '../../docs/markdown.ts'
-import { EARLIER_TABLES, openEarlierDatabase } from '../sql/earlier-tables.ts'
+import { EARLIER_TABLES, layoutOf, openEarlierDatabase } from '../sql/earlier-tables.ts'
 import { openClient } from './clients.mjs'
 import { closing, openDatabase, recordingTopic } from './databases.ts'
 import { toolProject } from './shards-tools.ts'
@@ -24,7 +24,7 @@ async function openProject(url, files) {
 
 async function start(url, options) {
   const { client } = await closing(Promise.resolve(openClient('driver', url)))
-  await (await openOutbox(client, { topics: [recordingTopic()], ...options })).close()
+  await (await openOutbox(client, { service: 'shop', topics: [recordingTopic()], ...options })).close()
 }
 
 const prismaFiles = (dialect) => ({
@@ -87,7 +87,9 @@ it.each(['postgres', 'mysql'])(
     await run(stepsOf('drizzle-kit generate --custom', dialect))
     await start(url, { createTables: false })
     expect(await run('npx drizzle-kit generate')).toContain('No schema changes')
-    expect(await run('npx drizzle-kit push --force')).toContain('No changes detected')
+    const layout = await layoutOf(dialect, { query })
+    expect(await run('npx drizzle-kit push --force --verbose')).not.toContain('fenbu_')
+    expect(await layoutOf(dialect, { query })).toEqual(layout)
     expect(await query('select last_error from fenbu_event')).toEqual([])
   },
 )

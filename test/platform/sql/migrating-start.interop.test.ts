@@ -37,7 +37,7 @@ async function leaveBranches(dialect) {
   async function expectRecovery() {
     const topic = recordingTopic()
     const databases = { migrated_a: await handleOf(first.url), migrated_b: await handleOf(second.url) }
-    await closing(connect({ log, databases, topics: [topic], leaseMs: 3_000 }))
+    await closing(connect({ log, databases, service: 'shop', topics: [topic], leaseMs: 3_000 }))
     await expect.poll(topic.events, { timeout: 20_000 }).toEqual(['left', 'left'])
     for (const { query } of [first, second]) {
       expect(await query('select item_id from item')).toEqual([{ item_id: 1 }])
@@ -55,14 +55,19 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
   it('openOutbox migrates the table, and publishes its waiting event', async () => {
     const [{ url, query }, topic] = [await openEarlierDatabase(dialect), recordingTopic()]
     await query(INSERT_EVENT('waiting'))
-    await closing(openOutbox(await clientOf(url), { topics: [topic] }))
+    await closing(openOutbox(await clientOf(url), { service: 'shop', topics: [topic] }))
     await expect.poll(topic.events, { timeout: 20_000 }).toEqual(['waiting'])
     expect((await fenbu('schema', 'status', url, '--for', 'outbox')).stdout).toContain('fenbu_event\tcurrent')
   })
 
   it('connect with createTables: false is refused before it has opened the log', async () => {
     const [{ url }, log] = [await openEarlierDatabase(dialect), await openDatabase('sqlite')]
-    const options = { log: log.url, databases: { shop: await handleOf(url) }, topics: [recordingTopic()] }
+    const options = {
+      log: log.url,
+      databases: { shop: await handleOf(url) },
+      service: 'shop',
+      topics: [recordingTopic()],
+    }
     await expect(connect({ ...options, createTables: false })).rejects.toMatchObject(
       refusal(/fenbu_event .* run: fenbu schema migrate URL --for transaction$/),
     )
@@ -90,7 +95,7 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
   it.each(['prisma', 'drizzle', 'typeorm', 'kysely', 'knex'])('connect migrates through %s', async (name) => {
     const { url } = await openEarlierDatabase(dialect)
     const databases = { shop: await clientOf(url, name) }
-    await closing(connect({ log: await openLog(), databases, topics: [recordingTopic()] }))
+    await closing(connect({ log: await openLog(), databases, service: 'shop', topics: [recordingTopic()] }))
     expect((await fenbu('schema', 'status', url, '--for', 'outbox')).stdout).toContain('fenbu_event\tcurrent')
   })
 
@@ -105,7 +110,9 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
         : `revoke update, delete on ${pathname.slice(1)}.* from ${username}@'127.0.0.1'`,
     )
     const [client, topics] = [await clientOf(url), [recordingTopic()]]
-    await expect(openOutbox(client, { topics })).rejects.toMatchObject(refusal(/grant update/))
-    await closing(openOutbox(client, { topics, relay: false }))
+    await expect(openOutbox(client, { service: 'shop', topics })).rejects.toMatchObject(
+      refusal(/grant update/),
+    )
+    await closing(openOutbox(client, { service: 'shop', topics, relay: false }))
   })
 })

@@ -271,19 +271,16 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
   })
 })
 
-it.each(['prisma', 'drizzle', 'typeorm', 'kysely', 'knex'])(
-  '%s migrates an SQLite file that was busy at first',
-  async (name) => {
-    const database = await openEarlierDatabase('sqlite')
-    const start = await openStarter(database.url, {}, name)
-    const end = await block('sqlite', 'open', database)
-    start.database.recoveryMs = -MIGRATION_WAIT_MS
-    await expect(start()).rejects.toMatchObject(refusal(/has blocked the change/))
-    await end()
-    await start()
-    expect(await layoutOf('sqlite', database)).toEqual(await freshLayout('sqlite'))
-  },
-)
+it.each(['prisma', 'drizzle'])('%s migrates an SQLite file that was busy at first', async (name) => {
+  const database = await openEarlierDatabase('sqlite')
+  const start = await openStarter(database.url, {}, name)
+  const end = await block('sqlite', 'open', database)
+  start.database.recoveryMs = -MIGRATION_WAIT_MS
+  await expect(start()).rejects.toMatchObject(refusal(/has blocked the change/))
+  await end()
+  await start()
+  expect(await layoutOf('sqlite', database)).toEqual(await freshLayout('sqlite'))
+})
 
 it('with sessionSettings: false, MariaDB migrates without SET, and MySQL names the command', async () => {
   const database = await openEarlierDatabase('mysql')

@@ -36,11 +36,11 @@ export const mysqlTables: TableSql = {
     return `(${rows.map((row) => `select ${row}`).join(' union all ')}) as given where ${condition} limit ${rows.length}`
   },
 
-  async schemaOf(session) {
+  async schemasOf(session, names) {
     const [{ name }] = (await session.query<{ name: string | null }>('select database() as name')) as [
       { name: string | null },
     ]
-    return name === null ? undefined : `\`${name.replaceAll('`', '``')}\``
+    return names.map(() => (name === null ? undefined : `\`${name.replaceAll('`', '``')}\``))
   },
 
   /** Values are sent in hexadecimal, and the server closes the connection after a statement above its limit. */
@@ -58,13 +58,6 @@ export const mysqlTables: TableSql = {
     session.onConnection?.((one) => checkWritable(one, table)) ?? checkWritable(session, table),
 
   exists,
-
-  async createTable(session, name, columns, index) {
-    if (await exists(session, name)) return
-    await session.query(
-      `create table if not exists ${name} (${columns}, index ${index}) engine = InnoDB row_format = dynamic`,
-    )
-  },
 
   /** `insert ignore` hides other errors too, and the row count of `on duplicate key` depends on a connection flag. */
   async insertIfAbsent(session, table, rows) {

@@ -12,8 +12,4 @@ export const sqliteTables: TableSql = standardTables({
     `rowid in (select rowid from ${source}) and ${column} <= (select max(${column}) from (select ${column} from ${source}))`,
   exists: async (session, name) =>
     (await session.query('select name from sqlite_schema where name = $1', [name])).length > 0,
-  async createTable(session, name, columns, index) {
-    await session.query(`create table if not exists ${name} (${columns})`)
-    await session.query(`create index if not exists ${name}_index on ${name} ${index}`)
-  },
 })

@@ -4,8 +4,7 @@ import { isExpiredSql, type TableSql } from './table-sql.ts'
 /** Most expired rows that one statement deletes. */
 const REMOVED_MAX = 1_000
 
-interface SqlFragments
-  extends Pick<TableSql, 'dialect' | 'nowMs' | 'exists' | 'createTable' | 'schemaOf' | 'refusesNul'> {
+interface SqlFragments extends Pick<TableSql, 'dialect' | 'nowMs' | 'exists' | 'schemasOf' | 'refusesNul'> {
   /** Suffix of a query that selects rows for update, and skips locked ones. */
   readonly free: string
   /** Condition for the rows that `select … from ${source}` finds in the order of `column`. It must not scan the table again. */
@@ -22,12 +21,11 @@ export function standardTables(fragments: SqlFragments): TableSql {
   const { alone = (session) => session } = fragments
   const inserts = new Map<string, string>()
   return {
-    ...(fragments.schemaOf && { schemaOf: fragments.schemaOf }),
+    ...(fragments.schemasOf && { schemasOf: fragments.schemasOf }),
     dialect: fragments.dialect,
     nowMs: fragments.nowMs,
     types: { key: 'text', text: 'text' },
     exists: fragments.exists,
-    createTable: fragments.createTable,
     insertsAtOnce: true,
     refusesNul: fragments.refusesNul ?? false,
     insertIfAbsent(session, table, rows) {

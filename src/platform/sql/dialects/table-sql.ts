@@ -19,13 +19,11 @@ export interface TableSql {
   readonly refusesNul?: boolean
   /** Column types for strings that are compared bytewise. Only a `key` can be indexed. */
   readonly types: { readonly key: string; readonly text: string }
-  /** The quoted schema in which this connection finds or would create the table; absent where there are no schemas. */
-  schemaOf?(session: Session, name: string): Promise<string | undefined>
+  /** The quoted schema in which this connection finds or would create each of fenbu's tables; absent where there are no schemas. */
+  schemasOf?(session: Session, names: readonly string[]): Promise<readonly (string | undefined)[]>
   /** Most bytes that the values of one insert may have together; absent where the server has no such setting. */
   valueBytesMax?(session: Session): Promise<number>
   exists(session: Session, name: string): Promise<boolean>
-  /** Creates a table and its index if absent. A role without the right to create tables can use an existing one. */
-  createTable(session: Session, name: string, columns: string, index: string): Promise<void>
   /**
    * Inserts the rows whose keys are new, within a transaction, and returns them, with at least their last column.
    * Waits for concurrent inserts of a key.

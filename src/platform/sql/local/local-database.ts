@@ -30,7 +30,6 @@ import { warningOfWait } from '../lock-wait.ts'
 import type { LocalSession, Session, StatementSession } from '../session.ts'
 import type { TableDatabase } from '../table-database.ts'
 import { SCHEMA_NAME } from '../tables/definitions.ts'
-import { createSchema } from '../tables/postgres-creation.ts'
 import { checkNoRowsLeftBehind, type StoringModule } from '../tables/schemas.ts'
 import { locateTables } from '../tables/table-names.ts'
 import { keepAliveDuring, limitedTransaction } from './limited-transaction.ts'
@@ -149,7 +148,6 @@ export class LocalDatabase implements TableDatabase {
       if (orm.dialect === 'mysql') await database.#checkProxy(where, options)
       if (orm.dialect === 'postgres' && module)
         await checkNoRowsLeftBehind(await database.open(), schema, module)
-      if (schema !== undefined && createTables) await createSchema(await database.open(), schema)
       await locateTables(database)
     })
     return database
