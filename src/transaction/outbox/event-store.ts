@@ -1,7 +1,6 @@
 import type { SqlDialect } from '../../platform/engines/index.ts'
-import { lacksPrivilege } from '../../platform/sql/index.ts'
 import type { Session, TableDatabase, TableSql } from '../../platform/sql/internal.ts'
-import { tableIn, withSession } from '../../platform/sql/internal.ts'
+import { findTable, tableIn, withSession } from '../../platform/sql/internal.ts'
 import { dueRangesSql } from '../log/work-lease.ts'
 import { DESTINATION_SQL, type EventTable } from './old-rows.ts'
 import { byIdSql, type EventSql, type IdRow, type IndexedTable } from './sql/event-sql.ts'
@@ -65,11 +64,10 @@ export class EventStore {
     return tableIn(this.#database, table)
   }
 
-  /** MySQL refuses an account without rights on a table, whether or not that exists. */
-  exists(name: string, signal?: AbortSignal): Promise<boolean> {
-    return withSession(this.#database, (session) => this.sql.exists(session, name), signal).catch((error) =>
-      this.sql.dialect === 'mysql' && lacksPrivilege(error) ? false : Promise.reject(error),
-    )
+  /** True if the table exists, and this role may read it. */
+  async isReadable(table: string, signal?: AbortSignal): Promise<boolean> {
+    const { columns, denied } = await findTable(this.#database, table, signal)
+    return columns.length > 0 && !denied.includes('select')
   }
 
   query<Row>(text: string, values: readonly string[], signal?: AbortSignal): Promise<readonly Row[]> {

@@ -3,7 +3,6 @@
 // Processes of 0.6.0 keep storing such rows during a rolling deploy. They share `fenbu_event` and its key hashes with this
 // version, so neither relay lets an event overtake one of the other version. Their rows are converted as they are read, and
 // stay valid for those processes. The rows of `fenbu_outbox` are first moved to `fenbu_event`.
-import { lacksPrivilege } from '../../platform/sql/index.ts'
 import { dueSql } from '../log/work-lease.ts'
 import { topicNameIn } from './destination.ts'
 import type { EventStore } from './event-store.ts'
@@ -115,7 +114,7 @@ export class OldRows {
     const texts = ['destination', 'event_key', 'key_hash', 'deliver_at_ms', 'headers', 'trace', 'last_error']
     const columns = `message_id, topic, event, due_ms, due_ms as stored_ms, '{}' as options, 0 as seq, 0 as leases, 0 as attempts`
     const source = `(select ${columns}, ${texts.map((column) => `null as ${column}`)} from ${name})`
-    this.#table = (await this.#store.exists(name, signal)) ? { name, source } : undefined
+    this.#table = (await this.#store.isReadable('fenbu_outbox', signal)) ? { name, source } : undefined
   }
 
   /**
@@ -123,15 +122,9 @@ export class OldRows {
    * shown to operators: a relay counts from its own first failure.
    */
   async tablesWithAttempts(): Promise<readonly EventTable[]> {
-    const failures = `${this.#store.nameOf('fenbu_outbox')}_failure`
-    const isReadable =
-      (await this.#store.exists(failures)) &&
-      (await this.#store.query(`select attempts from ${failures} limit 0`, []).then(
-        () => true,
-        (error) => (lacksPrivilege(error) ? false : Promise.reject(error)),
-      ))
-    if (!isReadable) return this.tables
+    if (!(await this.#store.isReadable('fenbu_outbox_failure'))) return this.tables
 
+    const failures = this.#store.nameOf('fenbu_outbox_failure')
     const columns = `own.message_id, destination, event, event_key, key_hash, seq, deliver_at_ms, headers, trace, due_ms, leases, ${OLD_COLUMNS},
   own.attempts + coalesce(f.attempts, 0) as attempts, coalesce(last_error, f.error) as last_error, coalesce(f.since_ms, stored_ms) as stored_ms`
     return this.tables.map(({ name, source }) => ({

@@ -1,6 +1,6 @@
 import { engineError } from '../../platform/engines/index.ts'
 import type { TableDatabase } from '../../platform/sql/internal.ts'
-import { ensureTables, locateTables } from '../../platform/sql/internal.ts'
+import { ensureTables, findTable, locateTables } from '../../platform/sql/internal.ts'
 import { byTopic, type TopicBacklog } from './backlog-monitor.ts'
 import { EventStore } from './event-store.ts'
 import { converted, type EventTable, type OldColumns, OldRows, topicNameOf } from './old-rows.ts'
@@ -71,7 +71,7 @@ export class WaitingEvents {
     const store = new EventStore(database)
     const oldRows = new OldRows(store)
     await oldRows.find()
-    if (oldRows.tables.length === 1 && !(await store.exists(store.name)))
+    if (oldRows.tables.length === 1 && (await findTable(database, 'fenbu_event')).columns.length === 0)
       // Creating the table would hide the likely cause, and leave empty copies beside the application's tables.
       throw engineError(
         'ENGINE_TABLE_MISSING',

@@ -2,6 +2,7 @@
 
 import type { Session } from '../session.ts'
 import { type TableDatabase, withSession } from '../table-database.ts'
+import type { FoundTable } from './catalog.ts'
 import type { TableDefinition } from './definitions.ts'
 import { MIGRATION_WAIT_MS, Migration, type MigrationOptions } from './migration.ts'
 import { schemaIn } from './table-names.ts'
@@ -27,6 +28,16 @@ export async function ensureTables(
 /** Fails like `ensureTables`, as far as the catalog tells, and changes nothing. */
 export async function checkTables(...given: Parameters<typeof ensureTables>): Promise<void> {
   await migrationOf(...given).check()
+}
+
+/** Reads one table of `tableIn` from the catalog. Unlike a query of a missing table, that leaves no error in any log. */
+export async function findTable(
+  database: TableDatabase,
+  name: string,
+  signal?: AbortSignal,
+): Promise<FoundTable> {
+  const [plan] = await migrationOf(database, '', [{ name, create: [] }], { signal }).plan()
+  return plan!.found
 }
 
 function migrationOf(

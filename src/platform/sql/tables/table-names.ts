@@ -4,6 +4,7 @@ import { withSession } from '../table-database.ts'
 /** The tables that hold events, deduplication rows and runs. */
 const TABLES: readonly string[] = [
   'fenbu_outbox',
+  'fenbu_outbox_failure',
   'fenbu_event',
   'fenbu_event_key',
   'fenbu_key',
