@@ -3,7 +3,7 @@ import { openOutbox } from 'fenbu/transaction'
 import pg from 'pg'
 import { table } from './harness/page.js'
 import { median, rounded } from './harness/statistics.js'
-import { backlogSql } from './outbox/backlog.js'
+import { storeBacklog } from './outbox/backlog.js'
 import { startPostgres } from './transaction/postgres.js'
 
 const FULL = { small: 20_000, large: 200_000, rounds: 3 }
@@ -51,9 +51,7 @@ export async function run({ log, quick, only = Object.keys(SHAPES) }) {
 async function drainRate(pool, key, count) {
   let sent = 0
   const topic = { name: 'placed', ordered: key !== undefined, publish: async () => void sent++ }
-  await pool.query('drop table if exists fenbu_outbox, fenbu_event')
-  await (await openOutbox(pool, { service: 'shop', topics: [topic] })).close()
-  await pool.query(backlogSql(key, count))
+  await storeBacklog(pool, topic, key, count)
 
   const outbox = await openOutbox(pool, { service: 'shop', topics: [topic] })
   const startedMs = performance.now()

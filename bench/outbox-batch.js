@@ -59,8 +59,7 @@ async function measure(database, pool, takeConnection, { events, rounds }, log) 
       for (let round = 1; round <= rounds; round++) {
         log(`${database}, ${kind}: round ${round} of ${rounds}`)
         for (const [way, publish] of Object.entries(ways)) {
-          for (const name of ['fenbu_outbox', 'fenbu_event', 'fenbu_event_key'])
-            await tx.query(`truncate table ${name}`)
+          for (const name of ['fenbu_event', 'fenbu_event_key']) await tx.query(`truncate table ${name}`)
           const startedMs = performance.now()
           await tx.query('begin')
           await publish(topic, items)

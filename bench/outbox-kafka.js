@@ -75,7 +75,7 @@ export function report({ sizes, versions, cases }) {
 One relay drains ${sizes.events.toLocaleString('en')} small events from a local PostgreSQL to three partitions of one Kafka 4 broker, through kafkajs ${versions.kafkajs}. The relay by
 hand locks ${BATCH} rows of a table of its own, sends them as one batch with the same two headers, and deletes them in the same transaction. Unlike fenbu, it keeps
 the order of a key only while it is the only relay, and one refused event stops it. fenbu is slower because its lease is a committed update of each row,
-and because the lease, the send and the delete run one after another. With keys, it also looks up the oldest event of each key, and maintains a third index.
+and because the lease, the send and the delete run one after another. With keys, it also looks up the oldest event of each key.
 The lease is its slowest statement, because the update adds an entry to every index.
 Each figure is the median of ${sizes.rounds} alternating rounds.`
 }

@@ -2,7 +2,7 @@
 import { openOutbox } from 'fenbu/transaction'
 import { ratioCell, table } from '../harness/page.js'
 import { compareRates, median, rounded } from '../harness/statistics.js'
-import { backlogSql } from './backlog.js'
+import { storeBacklog } from './backlog.js'
 
 /** The default batch size of `openOutbox`. */
 export const BATCH = 500
@@ -42,13 +42,10 @@ async function drainRate({ stored, events }, drain) {
 
 /** Stores the backlog, and returns the function that drains it. */
 async function fenbuRelay({ pool, events, key, topic }) {
-  const topics = [topic]
-  await pool.query('drop table if exists fenbu_outbox, fenbu_event')
-  await (await openOutbox(pool, { service: 'shop', topics })).close()
-  await pool.query(backlogSql(key, events))
+  await storeBacklog(pool, topic, key, events)
 
   return async () => {
-    const outbox = await openOutbox(pool, { service: 'shop', topics })
+    const outbox = await openOutbox(pool, { service: 'shop', topics: [topic] })
     await outbox.flush()
     await outbox.close()
   }

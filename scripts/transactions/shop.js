@@ -25,6 +25,7 @@ export class Shop {
       log,
       databases: { orders, stock },
       keys: { database: orders },
+      service: 'shop',
       topics: [this.ordered],
       leaseMs: 300,
     })

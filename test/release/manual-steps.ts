@@ -10,4 +10,29 @@ interface Step {
 }
 
 /** A release empties this list. */
-export const STEPS: readonly Step[] = []
+export const STEPS: readonly Step[] = [
+  {
+    page: 'docs/guide/transaction/kafka.md',
+    changelog: 'add the option `service`',
+    from: '{ topics: [placed] })',
+    to: "{ service: 'shop', topics: [placed] })",
+  },
+  {
+    page: 'docs/guide/transaction/kafka.md',
+    changelog: 'add the option `service`',
+    from: '{ topics: [jobs] })',
+    to: "{ service: 'shop', topics: [jobs] })",
+  },
+  {
+    page: 'docs/guide/transaction/kafka.md',
+    changelog: 'add the option `service`',
+    from: '{ topics: [webhook], batchSize: 32 }',
+    to: "{\n  service: 'shop',\n  topics: [webhook],\n  batchSize: 32,\n}",
+  },
+  {
+    page: 'docs/guide/transaction/kafka.md',
+    changelog: 'add the option `service`',
+    from: "client: DataSource, topics: ['PAID']",
+    to: "client: DataSource, service: 'shop', topics: ['PAID']",
+  },
+]

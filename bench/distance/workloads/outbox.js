@@ -71,7 +71,7 @@ async function withFenbu({ environment, pool, brokerUrl, ordered, arrivals, cons
   const outbox = await openOutbox(pool, { topics: [topic] })
   environment.defer(() => outbox.close())
   return {
-    table: ordered ? 'fenbu_event' : 'fenbu_outbox',
+    table: 'fenbu_event',
     store: (tx, event, key) => outbox.publish(tx, topic, event, ordered ? { key } : {}),
     flush: () => outbox.flush(),
     committed() {},
