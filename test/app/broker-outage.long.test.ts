@@ -76,7 +76,9 @@ it('a NestJS publisher starts and closes without its broker, and keeps its event
     .get(Orders)
     .place()
     .finally(() => nest.close())
-  expect(db.prepare('select topic from fenbu_outbox').all()).toEqual([{ topic: 'placed' }])
+  expect(db.prepare(`select destination ->> 'topic' as topic from fenbu_event`).all()).toEqual([
+    { topic: 'placed' },
+  ])
 })
 
 it('a wrong password or virtual host fails the start although the broker is not required', async () => {

@@ -157,7 +157,7 @@ describe('FenbuModule', () => {
       inject(Orders, undefined, at)
     const options = { imports: [Database], outbox: { client: 'DB' }, inbox: { client: 'DB' } }
     expect(() => FenbuModule.forFeature(options)).toThrow(/outbox has no topics/)
-    const byValue = { ...options.outbox, topics: [{ name: 'placed', publish() {} }] }
+    const byValue = { ...options.outbox, service: 'shop', topics: [{ name: 'placed', publish() {} }] }
     expect(() => FenbuModule.forFeature({ outbox: byValue })).toThrow(/a list of injection tokens/)
     const nest = await boot({
       imports: [FenbuModule.forFeature({ ...options, topics: ['placed'] })],
@@ -169,7 +169,7 @@ describe('FenbuModule', () => {
     db.exec('begin')
     await inbox.once(db, { consumer: 'orders', messageId: '1' }, () => outbox.publish(db, placed, 7))
     db.exec('commit')
-    expect(db.prepare('select event from fenbu_outbox').all()).toMatchObject([{ event: '7' }])
+    expect(db.prepare('select event from fenbu_event').all()).toMatchObject([{ event: '7' }])
   })
 
   it('takes its options from other providers, and its URL from the environment', async () => {

@@ -24,7 +24,7 @@ const ORDER_SPANS = [
 /** The tables and views in which unfinished work waits, by database. */
 const BACKLOGS = {
   log: ['fenbu_saga', 'fenbu_decision', 'pg_prepared_xacts'],
-  orders: ['fenbu_outbox', 'fenbu_event'],
+  orders: ['fenbu_event'],
 }
 const QUEUES = ['order.paid:delivery', 'bookings']
 

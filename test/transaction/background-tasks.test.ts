@@ -8,8 +8,9 @@ import { LocalDatabase } from '../../src/platform/sql/local/local-database.ts'
 import { withSession } from '../../src/platform/sql/table-database.ts'
 import { RUN_TIMEOUT_MS } from '../../src/platform/sql/tasks.ts'
 import { RecoveryManager } from '../../src/transaction/coordinator/recovery.ts'
+import { routeTopics } from '../../src/transaction/outbox/destination.ts'
+import { insertsOf } from '../../src/transaction/outbox/event-inserts.ts'
 import { RelayTask } from '../../src/transaction/outbox/relay-task.ts'
-import { storeEventStatements } from '../../src/transaction/outbox/stored-event.ts'
 import { TableRelay } from '../../src/transaction/outbox/table-relay.ts'
 import { ExpiringTable } from '../../src/transaction/resource/expiring-table.ts'
 import { BARRIER_TABLE } from '../../src/transaction/saga/barrier.ts'
@@ -42,6 +43,8 @@ function virtualWorld() {
 }
 
 describe('the task of a relay', () => {
+  const batchOf = (messageId) => ({ head: { messageId, topic: 'topic' }, bytes: 1 })
+
   /** Batches of two. `leases` has the start time of each batch. */
   function openRelay(options = {}) {
     const world = virtualWorld()
@@ -51,15 +54,13 @@ describe('the task of a relay', () => {
       batchBytes: 2 ** 20,
       mayHaveDue: () => true,
       hasUntried: async () => due.length > 0,
-      bytesOf: () => 1,
       leaseDue: vi.fn(async (_signal) => {
         leases.push(world.clock.monotonicMs())
-        return due.splice(0, 2)
+        return due.splice(0, 2).map(batchOf)
       }),
-      publish: vi.fn(async (event) => void published.push(event)),
+      publish: vi.fn(async ({ head }) => void published.push(head.messageId)),
       remove: vi.fn(async () => {}),
       postpone: vi.fn(async () => {}),
-      firstRowOf: (event) => ({ message_id: event, topic: 'topic' }),
       destinationOf: () => 'the broker',
       timedOut() {},
     }
@@ -88,7 +89,9 @@ describe('the task of a relay', () => {
 
   it('publishes nothing of a lease that arrives after the deadline', async () => {
     const { world, source, published, relay } = openRelay()
-    source.leaseDue.mockImplementationOnce(() => sleep(world.timers, RUN_TIMEOUT_MS + 1).then(() => ['late']))
+    source.leaseDue.mockImplementationOnce(() =>
+      sleep(world.timers, RUN_TIMEOUT_MS + 1).then(() => [batchOf('late')]),
+    )
     relay.startPolling(0)
     await world.advance(RUN_TIMEOUT_MS + 2_000)
     expect(published).toEqual([])
@@ -190,20 +193,17 @@ async function openMemory() {
 it('the events of a key are published once on a broker that is too slow for all of them in one batch', async () => {
   const [world, { database }, published] = [virtualWorld(), await openMemory(), []]
   const publish = (event) => sleep(world.timers, 1_000).then(() => void published.push(event))
-  const topics = new Map([['steps', { name: 'steps', ordered: true, publish }]])
+  const topics = routeTopics('test', [{ name: 'steps', ordered: true, publish }], 'shop')
   const relay = new TableRelay(
     database,
     topics,
-    { pollMs: 1_000, leaseMs: 1_000, batchSize: 100, batchBytes: 2 ** 20 },
+    { pollMs: 1_000, leaseMs: 1_000, batchSize: 100, batchBytes: 2 ** 20, relay: true },
     world,
   )
   await relay.open()
   const [session, events] = [await database.open(), Array.from({ length: 50 }, (_, at) => at)]
-  for (const event of events) {
-    const row = { message_id: `g/${event}`, topic: 'steps', event: String(event) }
-    for (const statement of storeEventStatements(database, { name: row.topic }, row, { key: 'k' }))
-      await session.query(...statement)
-  }
+  const rows = events.map((event) => ({ messageId: `g/${event}`, text: String(event), stored: { key: 'k' } }))
+  for (const statement of insertsOf(database, topics.get('steps'), rows)) await session.query(...statement)
   relay.startPolling()
   await world.advance(60_000)
   expect([published, relay.problem]).toEqual([events, undefined])
@@ -294,7 +294,7 @@ describe('an aborted session', () => {
         : { getConnection: take, query() {}, execute() {} }
     const database = await LocalDatabase.open('test', pool, {})
     ;[isSilent, ends.length] = [true, 0]
-    const used = withSession(database, (session) => session.query('delete from fenbu_outbox'), limit.signal)
+    const used = withSession(database, (session) => session.query('delete from fenbu_event'), limit.signal)
     await settle()
     limit.abort(reason)
     await expect(used).rejects.toBe(reason)

@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { forgetDatabase } from '../../src/transaction/coordinator/in-doubt.ts'
 import { openSqlite, type Transactions } from '../../src/transaction/index.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
+import { insertEvents } from './event-rows.ts'
 import { type FileBank, move, openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'
 
@@ -73,10 +74,12 @@ describe('a clock that is set back by an hour', () => {
   it('does not delay events and steps that wait', async () => {
     const bank = await openFileBank()
     const [publish, cancel] = [vi.fn(async () => {}), vi.fn(async () => {})]
-    const transactions = await bank.start({ topics: [{ name: 'moved', publish }] })
+    const transactions = await bank.start({ service: 'shop', topics: [{ name: 'moved', publish }] })
     transactions.step('take', { action: async () => {}, cancel })
     const dueMs = Date.now() + HOUR_MS
-    await bank.left.query(`insert into fenbu_outbox values ('a/1/1/1', 'moved', '1', $1)`, [dueMs])
+    await bank.left.query(
+      insertEvents('moved', `select 'a/1/1/1', '1', ${dueMs}`, 'message_id, event, due_ms'),
+    )
     const steps = JSON.stringify([{ number: 1, name: 'take', input: '1', hasConfirm: false }])
     await (await open(bank.log)).query(
       `insert into fenbu_saga values ('a/1/2', $1, $2, 'cancel', 1, $1, null)`,

@@ -17,7 +17,7 @@ const textCodec = {
 const OUTBOXES = {
   async openOutbox(options) {
     const db = new Libsql(':memory:')
-    const outbox = await openOutbox(db, options)
+    const outbox = await openOutbox(db, { service: 'shop', ...options })
     onTestFinished(() => outbox.close().then(() => void db.close()))
     return async (work) => {
       db.exec('begin')
@@ -29,7 +29,7 @@ const OUTBOXES = {
   },
   async connect(options) {
     const { log, left } = await openFileBank()
-    const transactions = await connect({ log, databases: { left }, ...options })
+    const transactions = await connect({ log, databases: { left }, service: 'shop', ...options })
     onTestFinished(() => transactions.close())
     return (work) =>
       transactions
@@ -40,8 +40,7 @@ const OUTBOXES = {
         .catch((thrown) => thrown.rows?.map(({ event }) => JSON.parse(event)) ?? Promise.reject(thrown))
   },
 }
-const STORED =
-  'select event, 0 as seq from fenbu_outbox union all select event, seq from fenbu_event order by seq'
+const STORED = 'select event from fenbu_event order by seq'
 
 /** Topics of a client that cannot reach a broker, because it is closed. */
 async function topicsOf(options) {
@@ -136,9 +135,18 @@ describe.each(Object.entries(OUTBOXES))('publish of %s', (_, open) => {
     const run = await open({ topics: [steps] })
     const stored = await run((publish) => {
       setImmediate(first.open)
-      return Promise.all([1, 2, 3].map((event) => publish(steps, event, { key: 'k\0' })))
+      return Promise.all([1, 2, 3].map((event) => publish(steps, event, { key: 'k' })))
     })
     expect(stored).toEqual([1, 2, 3])
+  })
+
+  it.each(['k\0', 'k\ud800'])('refuses the key %j, which a column cannot hold', async (key) => {
+    const [steps] = await topicsOf({ steps: { ordered: true } })
+    const run = await open({ topics: [steps] })
+    const refused = { code: 'OPTION_INVALID', message: expect.stringContaining('NUL') }
+    expect(await run((publish) => expect(publish(steps, 1, { key })).rejects.toMatchObject(refused))).toEqual(
+      [],
+    )
   })
 
   it("has the broker's size limit by default", async () => {

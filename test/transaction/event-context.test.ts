@@ -4,6 +4,7 @@ import Libsql from 'libsql'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
 import { connect, openOutbox } from '../../src/transaction/index.ts'
+import { insertEvent, OLD_TABLE } from './event-rows.ts'
 import { openFileBank } from './file-bank.ts'
 import { inRequest, startSdk, stopSdk } from './tracing.ts'
 import { openVirtualOutbox, samplesOf } from './virtual-outbox.ts'
@@ -109,15 +110,15 @@ it('the metrics count events with and without headers under their topic', async 
 it('reports the events of a topic that no process relays, until they are gone', async () => {
   const db = new Libsql(':memory:')
   const { outbox, advance } = await openVirtualOutbox(db, [{ name: 'placed', publish: async () => {} }])
-  db.exec(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'ordered', '1')`)
+  db.exec(insertEvent('ordered'))
   await advance(10_100)
   expect(outbox.problems).toEqual([])
 
-  db.exec('update fenbu_outbox set due_ms = due_ms - 61000')
+  db.exec('update fenbu_event set stored_ms = due_ms - 61000')
   await advance(10_100)
   expect(outbox.problems).toEqual([expect.stringMatching(/events of .ordered. within/)])
 
-  db.exec('delete from fenbu_outbox')
+  db.exec('delete from fenbu_event')
   await advance(10_100)
   expect(outbox.problems).toEqual([])
 })
@@ -126,6 +127,7 @@ it('publishes the stored rows of version 3', async () => {
   const db = new Libsql(':memory:')
   const topic = { name: 'placed', publish: vi.fn(async () => {}) }
   await (await openOutbox(db, { service: 'shop', topics: [topic] })).close()
+  db.exec(OLD_TABLE)
   db.exec(readFileSync(new URL('fixtures/event-rows-3.sql', import.meta.url), 'utf8'))
 
   await OUTBOXES.openOutbox(topic, db)

@@ -5,6 +5,7 @@ import { connect as connectApp } from '../../src/index.ts'
 import { mqClientError } from '../../src/mq/internal.ts'
 import { kafkaTopic } from '../../src/transaction/index.ts'
 import { InDoubtBranches } from '../../src/transaction/metrics.ts'
+import { insertEvents } from './event-rows.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'
 import { loggedEvents, openVirtualOutbox, samplesOf } from './virtual-outbox.ts'
@@ -30,12 +31,12 @@ async function start(answer, db = new Libsql(':memory:'), options = {}) {
     for (const event of events) await outbox.publish(db, topic, event, key ? { key } : {})
     db.exec('commit')
   }
-  /** Fails the events of the table once more, and returns the delay of the first. */
-  const retry = async (table) => {
-    db.exec(`update ${table} set due_ms = 0`)
+  /** Fails the events once more, and returns the delay of the first. */
+  const retry = async () => {
+    db.exec(`update fenbu_event set due_ms = 0`)
     const beforeMs = Date.now()
     await outbox.flush()
-    const [{ due }] = db.prepare(`select max(due_ms) as due from ${table}`).all()
+    const [{ due }] = db.prepare(`select max(due_ms) as due from fenbu_event`).all()
     return { atLeastMs: due - Date.now() - 2, atMostMs: due - beforeMs + 2 }
   }
   return { db, outbox, advance, tried, sent, store, retry, other }
@@ -49,32 +50,21 @@ function expectBackoff({ atLeastMs, atMostMs }, fullMs: number) {
 }
 
 describe.each([
-  ['fenbu_outbox', undefined],
-  ['fenbu_event', 'key'],
-])('a failing event in %s', (table, key) => {
+  ['without a key', undefined],
+  ['with a key', 'key'],
+])('a failing event %s', (_, key) => {
   it('backs off up to a minute, is kept with its attempts and last error, and another relay continues the count', async () => {
     const first = await start(refusing(new Error('first\0')))
     await first.store(['bad'], key)
-    for (const fullMs of [500, 1_000, 2_000, 4_000]) expectBackoff(await first.retry(table), fullMs)
+    for (const fullMs of [500, 1_000, 2_000, 4_000]) expectBackoff(await first.retry(), fullMs)
     await first.outbox.close()
     const { db, retry, outbox } = await start(refusing(mqClientError('MQ_NOT_TAKEN', 'second')), first.db)
-    for (const fullMs of [8_000, 16_000, 32_000, 60_000, 60_000]) expectBackoff(await retry(table), fullMs)
-    expect(db.prepare('select attempts, error from fenbu_outbox_failure').all()).toMatchObject([
+    for (const fullMs of [8_000, 16_000, 32_000, 60_000, 60_000]) expectBackoff(await retry(), fullMs)
+    expect(db.prepare('select attempts, last_error as error from fenbu_event').all()).toMatchObject([
       { attempts: 9, error: expect.stringMatching(/MQ_NOT_TAKEN.*second/) },
     ])
     await outbox.flush()
     expect(outbox.problems).toEqual([expect.stringContaining('second')])
-  })
-
-  it('backs off without the table of failures, which is logged once', async () => {
-    const created = await start(() => {})
-    await created.outbox.close()
-    created.db.exec('drop table fenbu_outbox_failure')
-    const logged = loggedEvents()
-    const { store, retry } = await start(refusing(new Error('no')), created.db, { createTables: false })
-    await store(['bad'], key)
-    for (const fullMs of [500, 1_000, 2_000, 4_000, 8_000]) expectBackoff(await retry(table), fullMs)
-    expect(logged).toEqual(['outbox.fallback'])
   })
 
   const kafka = (fields) => {
@@ -99,7 +89,7 @@ describe.each([
     const { store, retry } = await start(answer)
     await store(['bad'], key)
     for (const fullMs of [500, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000])
-      expectBackoff(await retry(table), Math.min(fullMs, longestMs))
+      expectBackoff(await retry(), Math.min(fullMs, longestMs))
   })
 
   it('does not delay other events while the broker leaves it unanswered, and is published once', async () => {
@@ -113,12 +103,12 @@ describe.each([
     await advance(1_500)
     expect(sent).toEqual(['quick'])
     // Its work lease expires.
-    db.exec(`update ${table} set due_ms = 0`)
+    db.exec(`update fenbu_event set due_ms = 0`)
     await advance(12_000)
     expect(outbox.problems).toEqual([expect.stringMatching(/the destination of "\S+" has not answered/)])
     confirm.open()
     await advance(2_000)
-    expect([tried, outbox.problems, db.prepare(`select 1 from ${table}`).all()]).toEqual([
+    expect([tried, outbox.problems, db.prepare(`select 1 from fenbu_event`).all()]).toEqual([
       ['slow', 'quick'],
       [],
       [],
@@ -131,10 +121,10 @@ describe.each([
     const { db, outbox, advance, sent, store, retry } = await start(answer)
     await store(['lost'], key)
     await advance(30_100)
-    expect(db.prepare('select error from fenbu_outbox_failure').all()).toMatchObject([
+    expect(db.prepare('select last_error as error from fenbu_event').all()).toMatchObject([
       { error: expect.stringContaining('did not end within') },
     ])
-    await retry(table)
+    await retry()
     expect([sent, outbox.problems]).toEqual([['lost'], []])
   })
 
@@ -145,7 +135,7 @@ describe.each([
     await advance(2_000)
     setImmediate(confirm.open)
     await outbox.flush()
-    expect(db.prepare(`select 1 from ${table}`).all()).toEqual([])
+    expect(db.prepare(`select 1 from fenbu_event`).all()).toEqual([])
   })
 })
 
@@ -168,17 +158,19 @@ it('an event that keeps failing stays a problem after another has failed and suc
   await store(['bad', 'once'])
   await outbox.flush()
   hasFailed = true
-  db.exec(`update fenbu_outbox set due_ms = case event when '"once"' then 0 else ${NOW_MS} + 100000 end`)
+  db.exec(`update fenbu_event set due_ms = case event when '"once"' then 0 else ${NOW_MS} + 100000 end`)
   await outbox.flush()
   expect(outbox.problems).toEqual([expect.stringContaining('refused bad')])
 })
 
-it('the metrics have the age of the oldest event, and an event that is gone leaves no problem and no row', async () => {
+it('the metrics have the age of the oldest event, and an event that is gone leaves no problem', async () => {
   const { db, outbox, advance, store } = await start(refusing(new Error('no')))
   await store(['bad 1', 'bad 2'], 'key')
   await outbox.flush()
-  db.exec(`update fenbu_outbox_failure set since_ms = since_ms - 3600000; update fenbu_event set due_ms = ${NOW_MS} + 100000;
-    insert into fenbu_outbox values ('a/1', 'without a relay', '1', ${NOW_MS} - 7200000)`)
+  db.exec(`update fenbu_event set stored_ms = stored_ms - 3600000, due_ms = ${NOW_MS} + 100000`)
+  db.exec(
+    insertEvents('without a relay', `select 'a/1', '1', ${NOW_MS} - 7200000`, 'message_id, event, stored_ms'),
+  )
   await advance(10_001)
   const hours = (count) => expect.toSatisfy((seconds) => Math.floor(seconds / 3_600) === count)
   expect(samplesOf(outbox.metrics, 'fenbu_outbox_events')).toEqual({
@@ -194,9 +186,9 @@ it('the metrics have the age of the oldest event, and an event that is gone leav
     'without a relay': hours(2),
   })
   expect(outbox.problems).toHaveLength(1)
-  db.exec('delete from fenbu_event; delete from fenbu_outbox')
+  db.exec('delete from fenbu_event')
   await advance(1_001)
-  expect([outbox.problems, db.prepare('select 1 from fenbu_outbox_failure').all()]).toEqual([[], []])
+  expect(outbox.problems).toEqual([])
 })
 
 it('a branch is in doubt from the second scan that finds it prepared', () => {

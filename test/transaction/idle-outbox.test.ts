@@ -1,11 +1,13 @@
 import Libsql from 'libsql'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { insertEvent, OLD_TABLE } from './event-rows.ts'
 import { openVirtualOutbox } from './virtual-outbox.ts'
 
 const POLL_MS = 1_000
 
-async function start() {
+async function start(hasOldTable = true) {
   const db = new Libsql(':memory:')
+  if (hasOldTable) db.exec(OLD_TABLE)
   const sent = []
   const topic = { name: 'placed', publish: async (event) => void sent.push(event) }
   const { outbox, advance } = await openVirtualOutbox(db, [topic])
@@ -15,21 +17,24 @@ async function start() {
   const leave = (table) =>
     db.exec(
       table === 'fenbu_event'
-        ? `insert into fenbu_event (message_id, topic, event, options) values ('a/1', 'placed', '"left"', '{}')`
+        ? insertEvent('placed', '"left"')
         : `insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'placed', '"left"')`,
     )
   return { db, outbox, advance, sent, leave }
 }
 
 describe('an idle outbox', () => {
-  it('polls both tables with one statement, which only reads', async () => {
-    const { db, advance } = await start()
+  it.each([
+    [false, /^select (?!.*fenbu_outbox).*fenbu_event/],
+    [true, /^select .*fenbu_event.*fenbu_outbox/],
+  ])('polls with one statement, which only reads; with fenbu_outbox: %s', async (hasOldTable, poll) => {
+    const { db, advance } = await start(hasOldTable)
     const texts = []
     const prepare = db.prepare.bind(db)
     db.prepare = (text) => texts.push(text) && prepare(text)
     await advance(5 * POLL_MS)
     const polls = texts.filter((text) => /fenbu_(outbox|event)/.test(text))
-    expect(polls).toEqual(Array(5).fill(expect.stringMatching(/^select .*fenbu_outbox.*fenbu_event/)))
+    expect(polls).toEqual(Array(5).fill(expect.stringMatching(poll)))
   })
 
   it.each(['fenbu_outbox', 'fenbu_event'])('finds an event in %s within one interval', async (table) => {
@@ -39,16 +44,21 @@ describe('an idle outbox', () => {
     expect(sent).toEqual(['left'])
   })
 
-  it.each([
-    ['fenbu_outbox', 'fenbu_event'],
-    ['fenbu_event', 'fenbu_outbox'],
-  ])('finds an event in %s while %s is unusable, and reports that', async (table, other) => {
+  it('finds an event soon after an operator has dropped fenbu_outbox', async () => {
     const { db, outbox, advance, sent, leave } = await start()
-    db.exec(`drop table ${other}`)
-    leave(table)
+    db.exec('drop table fenbu_outbox')
+    leave('fenbu_event')
     await advance(3 * POLL_MS)
-    expect(sent).toEqual(['left'])
-    expect(outbox.problems).toEqual([expect.stringContaining(other)])
+    expect([sent, outbox.problems]).toEqual([['left'], []])
+  })
+
+  it('reports that fenbu_event is gone, and keeps the events of fenbu_outbox', async () => {
+    const { db, outbox, advance, leave } = await start()
+    db.exec('drop table fenbu_event')
+    leave('fenbu_outbox')
+    await advance(3 * POLL_MS)
+    expect(outbox.problems).toEqual([expect.stringContaining('fenbu_event')])
+    expect(db.prepare('select 1 from fenbu_outbox').all()).toHaveLength(1)
   })
 
   it('names the database as the source of an error of its driver', async () => {

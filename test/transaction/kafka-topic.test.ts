@@ -34,8 +34,7 @@ async function outboxFor(topic, db = new Libsql(':memory:')) {
     db.exec('begin')
     return outbox.publish(db, topic, event, options).finally(() => db.exec('commit'))
   }
-  const waiting = () =>
-    db.prepare('select event from fenbu_outbox union all select event from fenbu_event').all()
+  const waiting = () => db.prepare('select event from fenbu_event').all()
   return { db, outbox, advance, commit, waiting }
 }
 
@@ -303,7 +302,12 @@ it('tx.publish of an application without mq reaches Kafka, and a refused event r
   onTestFinished(() => shop.close())
   const producer = recordingProducer()
   const placed = kafkaTopic(producer, 'placed')
-  const transactions = { log: `sqlite:${folder}/log.db`, databases: { shop }, topics: [placed] }
+  const transactions = {
+    log: `sqlite:${folder}/log.db`,
+    databases: { shop },
+    service: 'shop',
+    topics: [placed],
+  }
   const app = await connect('static:', { transactions })
   onTestFinished(() => app.close())
 

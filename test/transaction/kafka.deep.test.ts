@@ -84,9 +84,7 @@ it(`each committed event takes effect once and in the order of its key, despite 
   await stopWriting()
 
   // The consumers must also have seen the last duplicate.
-  await expect
-    .poll(() => rowsOf('select 1 from fenbu_outbox union select 1 from fenbu_event'), RECOVERY)
-    .toEqual([])
+  await expect.poll(() => rowsOf('select 1 from fenbu_event'), RECOVERY).toEqual([])
   const stored = await withAdmin(
     async (admin) => (await messageCount(admin, 'keyed')) + (await messageCount(admin, 'plain')),
   )

@@ -3,8 +3,8 @@ import { connect, type DatabaseHandle, type Transactions } from '../../src/trans
 import { mysqlEventSql } from '../../src/transaction/outbox/sql/mysql.ts'
 import { postgresEventSql } from '../../src/transaction/outbox/sql/postgres.ts'
 import { sqliteEventSql } from '../../src/transaction/outbox/sql/sqlite.ts'
-import { traceSuffix } from '../../src/transaction/outbox/stored-trace.ts'
 import { rowsIn } from './committed-rows.ts'
+import { destinationOf, traceSuffix } from './event-rows.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'
 
@@ -81,7 +81,6 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
       .poll(() => first.transactions.problems, WAIT)
       .toEqual([expect.stringContaining('refuses it')])
     expect(eventsOf(sent, '键')).toEqual([0, 1])
-    expect(await query(first.transactions, database, 'select 1 from fenbu_outbox')).toEqual([])
     await first.transactions.close()
     await Promise.all([start(database, sent), start(database, sent)])
     await expect.poll(() => eventsOf(sent, '键'), WAIT).toEqual(numbers)
@@ -90,14 +89,20 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
     expect([flags[0], flags[2], flags[3]]).toEqual([false, true, true])
   })
 
-  it('an event is flagged if another relay marks it after this one has read it', async () => {
+  it('an event is flagged if another relay counts its lease after this one has read it', async () => {
     const [database, sent] = [await open(), [] as Published[]]
     const { transactions, steps } = await start(database, sent)
     for (const sql of [sqliteEventSql, postgresEventSql, mysqlEventSql]) {
-      const { markLeased } = sql
-      const spy = vi.spyOn(sql, 'markLeased').mockImplementationOnce(async (session, table, ids) => {
-        await markLeased(session, table, ids)
-        return markLeased(session, table, ids)
+      const { take } = sql
+      const spy = vi.spyOn(sql, 'take').mockImplementation(async (session, table, candidates, change) => {
+        const ids = candidates.map(({ message_id: id }) => id)
+        const isOfSuccessors = !change.assignments.includes('due_ms =')
+        if (!isOfSuccessors) return take(session, table, candidates, change)
+
+        // PostgreSQL finds the rows by their addresses, which an update changes. The next batch then takes them.
+        spy.mockRestore()
+        await sql.update(session, table, ids, 'leases = leases + 1', [])
+        return take(session, table, candidates, change)
       })
       onTestFinished(() => spy.mockRestore())
     }
@@ -112,7 +117,27 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
       ])
   })
 
-  it('a delayed event is stored with its due time, outside the table of the released relay', async () => {
+  it('the batch of a key ends before an event of another destination, and the later ones wait for that', async () => {
+    const [database, sent] = [await open(), [] as Published[]]
+    const { transactions, steps } = await start(database, sent)
+    const redirect = (topic: string) =>
+      query(
+        transactions,
+        database,
+        `update fenbu_event set destination = '${destinationOf(topic)}' where event = '2'`,
+      )
+    await transactions.run(async (tx) => {
+      for (const event of [1, 2, 3]) await tx.publish(steps, event, { key: 'k' })
+      await redirect('other')
+    })
+    await expect.poll(() => rowsIn(database, 'fenbu_event'), WAIT).toBe(2)
+    expect(eventsOf(sent, 'k')).toEqual([1])
+
+    await redirect('steps')
+    await expect.poll(() => sent, WAIT).toEqual([1, 2, 3].map((event) => ({ event, key: 'k' })))
+  })
+
+  it('a delayed event is stored with its time of delivery', async () => {
     const [database, sent] = [await open(), [] as Published[]]
     let isDown = true
     const { transactions, reminders } = await start(database, sent, () => isDown)
@@ -121,7 +146,8 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
       await tx.publish(reminders, 'a', { delayMs: 3_600_000 })
       await tx.publish(reminders, 'b', { at })
     })
-    expect(await query(transactions, database, 'select 1 from fenbu_outbox')).toEqual([])
+    const delayed = `select 1 from fenbu_event where deliver_at_ms = ${at.getTime()}`
+    expect(await query(transactions, database, delayed)).toHaveLength(1)
     isDown = false
     await expect.poll(() => sent.length, WAIT).toBe(2)
     expect(sent).toContainEqual({ event: 'b', at })
@@ -143,16 +169,20 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
       })
   })
 
-  it('an event with headers keeps its place in its key, and is stored under a topic with a prefix', async () => {
+  it('an event with headers keeps its place in its key, and has the destination of the others', async () => {
     const [database, sent] = [await open(), [] as Published[]]
     const { transactions, steps } = await start(database, sent)
     const headers = { tenant: "租户'\0", count: 2 }
     const stored = await transactions.run(async (tx) => {
       for (const event of [1, 2, 3])
         await tx.publish(steps, event, { key: 'k', ...(event === 2 && { headers }) })
-      return query(transactions, database, `select seq from fenbu_event where topic = 'steps'`)
+      return query(
+        transactions,
+        database,
+        `select seq from fenbu_event where destination = '${destinationOf('steps')}'`,
+      )
     })
-    expect(stored).toHaveLength(2)
+    expect(stored).toHaveLength(3)
     await expect
       .poll(() => sent, WAIT)
       .toEqual([

@@ -56,7 +56,7 @@ async function afterKill(open: Open, openLog: OpenLog, during: string) {
 
   await tables.query('update fenbu_coordinator set lease_ends_ms = 0')
   await tables.query('update fenbu_saga set due_ms = 0 where decision is not null')
-  await ask('update fenbu_outbox set due_ms = 0')
+  await ask('update fenbu_event set due_ms = 0')
   const publish = async (event: unknown, { messageId }: { messageId: string }) =>
     void sent.push([event, messageId])
   const transactions = await connect({

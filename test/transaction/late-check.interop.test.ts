@@ -36,9 +36,7 @@ describe.each([
     expect(topic.events()).toEqual(['stored'])
   })
 
-  // The other clients on MySQL have a known defect.
-  const isProtected = dialect !== 'mysql' || !['driver', 'drizzle', 'typeorm'].includes(name)
-  it.each(isProtected ? [{}, { key: 'k' }] : [])(
+  it.each([{}, { key: 'k' }])(
     'stores nothing in the next transaction of the connection, and does not fail that: %o',
     async (options) => {
       const { client, transaction, insert, ids } = await openShop(name, dialect)
@@ -47,7 +45,7 @@ describe.each([
       const plain = { ...recordingTopic('key' in options), name: 'plain' }
       const { outbox } = await openVirtualOutbox(client, [topic, plain])
 
-      let results: Promise<{ status: string }[]>
+      let results: Promise<unknown>
       const failing = transaction(async (tx) => {
         results = Promise.allSettled(
           [topic, plain].map((each) => outbox.publish(tx, each, 'rolled back', options)),
@@ -65,9 +63,86 @@ describe.each([
 
       await outbox.close()
       expect([topic.events(), plain.events(), await ids()]).toEqual([['committed'], [], [2]])
-      expect(await results).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }])
     },
   )
+
+  describe.each([{}, { key: 'k' }])('with the options %o', (options) => {
+    /** The check of each event waits for `checked`, and then refuses those that begin with "invalid". */
+    async function start() {
+      const shop = await openShop(name, dialect)
+      const checked = gate()
+      const checkOutboxEvent = async (event) => {
+        await checked.opened
+        if (event.startsWith('invalid')) throw new Error('refused')
+      }
+      const topic = { ...recordingTopic('key' in options), checkOutboxEvent }
+      const { outbox } = await openVirtualOutbox(shop.client, [topic], { relay: false })
+      const publish = (tx, event) => outbox.publish(tx, topic, event, options)
+      const publishAll = (tx, events) =>
+        outbox.publishAll(
+          tx,
+          topic,
+          events.map((event) => ({ event, ...options })),
+        )
+      const stored = async () =>
+        (await shop.query('select event from fenbu_event order by message_id')).map(({ event }) =>
+          JSON.parse(event),
+        )
+      return { ...shop, checked, publish, publishAll, stored }
+    }
+
+    it('leaves no row after a failed check, although the caller catches the error and commits', async () => {
+      const { transaction, checked, publish, publishAll, stored } = await start()
+      checked.open()
+      await transaction(async (tx) => {
+        await publish(tx, 'before')
+        await expect(publish(tx, 'invalid')).rejects.toThrow(/^refused$/)
+        await expect(publishAll(tx, ['beside', 'invalid'])).rejects.toThrow(/^refused$/)
+        await publish(tx, 'after')
+      })
+      expect(await stored()).toEqual(['before', 'after'])
+    })
+
+    it.each(['valid', 'invalid'])(
+      'leaves no %s event after a rollback to a savepoint during its check',
+      async (event) => {
+        const { transaction, raw, insert, checked, publish, stored } = await start()
+        await transaction(async (tx) => {
+          await raw(tx, 'savepoint before_event')
+          const result = Promise.allSettled([publish(tx, event)])
+          await insert(tx, 1)
+          await setImmediate()
+          await raw(tx, 'rollback to savepoint before_event')
+          checked.open()
+          await result
+          await publish(tx, 'after')
+        })
+        expect(await stored()).toEqual(['after'])
+      },
+    )
+
+    it('does not harm the next transaction of the connection if it fails after a rollback', async () => {
+      const { transaction, insert, ids, checked, publish, stored } = await start()
+      let result: Promise<unknown>
+      const failing = transaction(async (tx) => {
+        result = Promise.allSettled([publish(tx, 'invalid')])
+        await insert(tx, 1)
+        await setImmediate()
+        throw new Error('declined')
+      })
+      await expect(failing).rejects.toThrow('declined')
+      await transaction(async (tx) => {
+        await insert(tx, 2)
+        checked.open()
+        await Promise.all([result, publish(tx, 'committed')])
+      })
+      expect([await stored(), await ids(), await result]).toMatchObject([
+        ['committed'],
+        [2],
+        [{ status: 'rejected' }],
+      ])
+    })
+  })
 
   it.each(['at once', 'later'])('stores no queued event of a key after a rollback %s', async (when) => {
     const { client, transaction, insert } = await openShop(name, dialect)

@@ -1,11 +1,14 @@
 import { expect, it, onTestFinished } from 'vitest'
+import type { Session } from '../../src/platform/sql/internal.ts'
 import { withSession } from '../../src/platform/sql/table-database.ts'
 import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
 import { workLeaseMsOf } from '../../src/transaction/log/work-lease.ts'
 import { EventStore } from '../../src/transaction/outbox/event-store.ts'
+import { KeyQueries } from '../../src/transaction/outbox/sql/key-queries.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'
 import { rowsIn } from './committed-rows.ts'
+import { destinationOf, insertEvent } from './event-rows.ts'
 import { openFileBank } from './file-bank.ts'
 import { itNumbersKeyedEvents, itOrdersConcurrentKeyedEvents } from './keyed-events-contract.ts'
 import { gate } from './manual-timeout.ts'
@@ -62,7 +65,7 @@ function sweep(handle: DatabaseHandle): Promise<boolean> {
 }
 
 function eventsIn(database: DatabaseHandle): Promise<number> {
-  return rowsIn(database, 'fenbu_outbox')
+  return rowsIn(database, 'fenbu_event')
 }
 
 /** The contract of the outbox and of idempotent handlers, for every dialect. */
@@ -120,32 +123,35 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     const { transactions, topic } = await start(handle)
     await transactions.run(async (tx) => {
       const client = (await tx.use(handle)) as { query(text: string): Promise<unknown> }
-      await client.query(`insert into fenbu_outbox (message_id, topic, event) values ('1', 'other', '1')`)
+      await client.query(insertEvent('other'))
     })
     const database = databaseOf('database', handle)
     const takeAtOnce = async (name: string) => {
-      const { leaseDue } = new EventStore(database).events
-      const table = { name: 'fenbu_outbox', by: () => 'fenbu_outbox' }
-      const selection = { topics: [name], skippedIds: [] }
-      const limits = { events: 10, bytes: 1_000 }
-      const other = () =>
-        withSession(database, (session) => leaseDue(session, table, selection, limits, workLeaseMsOf(DAY_MS)))
+      const { events } = new EventStore(database)
+      const table = { name: 'fenbu_event', by: (_: string, alias = '') => `fenbu_event ${alias}` }
+      const topics = new Map([[destinationOf(name), name]])
+      const selection = { topics, skippedIds: [], workLeaseMs: workLeaseMsOf(DAY_MS) }
+      const lease = (session: Session) =>
+        new KeyQueries(events, session, table, selection).leaseOldest({ events: 10, bytes: 1_000 })
+      const other = () => withSession(database, lease)
       let overtaking: ReturnType<typeof other> | undefined
       const own = await withSession(database, (session) => {
         // The other relay runs right after this one has read the events.
         const query: typeof session.query = (...asked) =>
           session.query<never>(...asked).finally(async () => {
-            if (asked[0].includes('fenbu_outbox')) {
+            if (asked[0].includes('fenbu_event')) {
               overtaking ??= other()
               await overtaking
             }
           })
-        return leaseDue({ ...session, query }, table, selection, limits, workLeaseMsOf(DAY_MS))
+        return lease({ ...session, query })
       })
       return [...own.rows, ...(await overtaking!).rows]
     }
     expect(await takeAtOnce(topic.name)).toEqual([])
-    expect(await takeAtOnce('other')).toEqual([{ message_id: '1', topic: 'other', event: '1' }])
+    expect(await takeAtOnce('other')).toMatchObject([
+      { messageId: 'a/1', topic: 'other', text: '1', isOriginal: true },
+    ])
   })
 
   it('a message is handled once, and identified by every byte of its id', async () => {

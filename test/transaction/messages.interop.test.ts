@@ -49,7 +49,7 @@ describe('events of transactions', () => {
       await tx.use(bank.right)
       await tx.publish(away, { orderId: 'a' })
     })
-    expect((await bank.right.query('select * from fenbu_outbox')).rows).toHaveLength(1)
+    expect((await bank.right.query('select * from fenbu_event')).rows).toHaveLength(1)
   })
 
   it('change something once, however often they arrive', async () => {

@@ -5,11 +5,13 @@ import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { LocalDatabase } from '../../src/platform/sql/local/local-database.ts'
+import { routeTopics } from '../../src/transaction/outbox/destination.ts'
 import { TableRelay } from '../../src/transaction/outbox/table-relay.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { type RealPostgres, startRealPostgres } from '../interop/real-postgres.ts'
 import { sharedMariaDb } from '../interop/shared-engines.ts'
+import { destinationOf, oldTableSql } from './event-rows.ts'
 
 const BACKLOG = 15_000
 /** Number of events whose cost is measured. One scan of the backlog for each batch would add 30 to 150 rows to each. */
@@ -90,7 +92,7 @@ const ENGINES = {
 }
 
 const isOld = (at) => at < BACKLOG - MEASURED
-/** `keyOf`: the key of an event. `isWaiting`: it is in a backoff. `isRetried`: its backoff has ended. */
+/** `keyOf`: the key of an event. `isWaiting`: it is in a backoff. `isRetried`: its backoff has ended. `isInOldTable`: it is in `fenbu_outbox`. */
 const SHAPES = {
   'no key': {},
   '50 keys': { keyOf: (at) => at % 50 },
@@ -109,6 +111,8 @@ const SHAPES = {
     isWaiting: (at) => at === 0,
   },
   'delays and keys': { keyOf: (at) => (at % 2 === 0 && at < 2 * MEASURED ? at % 20 : null) },
+  'rows of the old table': { isInOldTable: true },
+  'rows of the old table, beside failing ones': { isInOldTable: true, isWaiting: isOld },
 }
 const STATISTICS = ['none', 'fresh', 'of an empty table', 'of one row']
 
@@ -119,20 +123,25 @@ const CASES = Object.keys(SHAPES).flatMap((shape, row) =>
   ),
 )
 
-async function insert(run, { keyOf, isWaiting, isRetried }, count) {
+async function insert(run, { keyOf, isWaiting, isRetried, isInOldTable }, count) {
   const nowMs = Date.now()
   const rowOf = (at) => {
     const dueMs = isWaiting?.(at) ? nowMs + 170_000 : nowMs - (isRetried?.(at) ? 1_000 : 100_000 - at)
-    const common = `'${at}/1', 'placed', '${at}', ${dueMs}`
-    if (keyOf === undefined) return `(${common})`
-    if (keyOf(at) === null) return `(${common}, '{"atMs":1}', null, 0)`
+    const common = `'${at}/1', '${at}', ${dueMs}`
+    if (isInOldTable) return `(${common}, 'placed')`
+
+    const present = `${common}, '', '{}', '${destinationOf('placed')}'`
+    if (keyOf === undefined) return `(${present}, null, null, null, 0)`
+    if (keyOf(at) === null) return `(${present}, 1, null, null, 0)`
     const hash = createHash('sha256')
       .update(String(keyOf(at)))
       .digest('hex')
-    return `(${common}, '{"key":"${keyOf(at)}"}', '${hash}', ${at})`
+    return `(${present}, null, '${keyOf(at)}', '${hash}', ${at})`
   }
-  const columns = 'message_id, topic, event, due_ms'
-  const target = keyOf ? `fenbu_event (${columns}, options, key_hash, seq)` : `fenbu_outbox (${columns})`
+  const columns = 'message_id, event, due_ms, topic'
+  const target = isInOldTable
+    ? `fenbu_outbox (${columns})`
+    : `fenbu_event (${columns}, options, destination, deliver_at_ms, event_key, key_hash, seq)`
   await run(`insert into ${target} values ${Array.from({ length: count }, (_, at) => rowOf(at))}`)
 }
 
@@ -143,14 +152,16 @@ describe.each(Object.keys(ENGINES))(
     it.each(cases)('with %s; statistics: %s', async (name, statistics) => {
       const { client, run, keepStatistics, analyze, rowsRead } = await ENGINES[engine]()
       const shape = SHAPES[name]
-      const table = shape.keyOf ? 'fenbu_event' : 'fenbu_outbox'
+      const table = shape.isInOldTable ? 'fenbu_outbox' : 'fenbu_event'
+      if (shape.isInOldTable)
+        for (const text of oldTableSql(engine.replace('kysely', 'postgres'))) await run(text)
       const sent = []
       // Closing the relay ends the flush after the batch in flight.
       const publish = async (event, { key }) => {
         if (sent.push({ event, key }) === MEASURED + 1) void relay.close()
       }
-      const topics = new Map([['placed', { name: 'placed', publish }]])
-      const options = { pollMs: 1_000, leaseMs: 40_000, batchSize: 500, batchBytes: 8 * 2 ** 20 }
+      const topics = routeTopics('test', [{ name: 'placed', publish }], 'shop')
+      const options = { pollMs: 1_000, leaseMs: 40_000, batchSize: 500, batchBytes: 8 * 2 ** 20, relay: true }
       const relay = new TableRelay(await LocalDatabase.open('test', client, {}), topics, options, NODE_WORLD)
       await relay.open()
 

@@ -9,6 +9,7 @@ import { startRelay } from '../platform/engines/relay.ts'
 import { openClient } from '../platform/orm/clients.mjs'
 import { closing, openDatabase, restrictedUrl } from '../platform/orm/databases.ts'
 import { EXIT, fenbu } from '../tools/cli/command-line.ts'
+import { destinationOf, insertEvent, insertEvents, oldTableSql } from './event-rows.ts'
 import { openFileBank } from './file-bank.ts'
 import { inRequest, startSdk } from './tracing.ts'
 import { loggedEvents, openVirtualOutbox, samplesOf } from './virtual-outbox.ts'
@@ -62,7 +63,9 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     ])
     expect(await listed(url, '--failed', '--topic', '步骤')).toMatchObject([{ messageId: b.messageId }])
     const { stdout } = await outboxCommand('list')
-    expect(stdout).toMatch(/\tshop\t步骤\tk\t\d+ s\t0\twaits for an earlier event of its key\t-\n/)
+    expect(stdout).toMatch(
+      /\tshop\t步骤\tk\t\d+ s\t0\twaits for an earlier event of its key\t\{"topic":"步骤","service":"shop"\}\t-\n/,
+    )
     expect(stdout).not.toContain('\u001b')
 
     for (const args of [['--yes'], [b.messageId], ['--topic', '步骤'], [b.messageId, 'mistyped', '--yes']])
@@ -74,11 +77,12 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
       headers: { tenant: 't' },
       messageId: b.messageId,
       topic: '步骤',
+      destination: destinationOf('步骤'),
       key: 'k',
       json: '"b"',
     })
 
-    await query(`update fenbu_outbox set due_ms = ${Date.now() + 170_000}`)
+    await query(`update fenbu_event set due_ms = ${Date.now() + 170_000} where key_hash is null`)
     expect((await outboxCommand('retry', a.messageId)).stdout).toBe('1 due now\n')
     refused.clear()
     const next = await closing(openOutbox(client, { service: 'shop', topics }))
@@ -87,7 +91,6 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     await expect
       .poll(() => samplesOf(next.metrics, 'fenbu_outbox_events'), WAIT)
       .toEqual({ plain: 0, 步骤: 0 })
-    expect(await query('select message_id from fenbu_outbox_failure')).toEqual([])
     expect((await fenbu('schema', 'status', url, '--for', 'transaction')).stdout).not.toContain(
       'fenbu_prepared\tcurrent',
     )
@@ -98,9 +101,9 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     await fenbu('schema', 'migrate', url, '--for', 'outbox')
     const numbers = Array.from({ length: 30 }, (_, at) => at)
     // Neither the ids nor the due times have that order.
-    const rows = numbers.map((n) => `('${99 - n}/1', 'steps', '${n}', '{"key":"k"}', 'h', ${n}, ${n % 3})`)
+    const rows = numbers.map((n) => `select '${99 - n}/1', '${n}', 'k', 'h', ${n}, ${n % 3}`)
     await query(
-      `insert into fenbu_event (message_id, topic, event, options, key_hash, seq, due_ms) values ${rows}`,
+      insertEvents('steps', rows.join(' union all '), 'message_id, event, event_key, key_hash, seq, due_ms'),
     )
     const ids = numbers.map((n) => `${99 - n}/1`)
     expect((await listed(url)).map(({ messageId }) => messageId)).toEqual(ids)
@@ -115,7 +118,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
 })
 
 describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
-  it('a role without DDL rights backs off, measures and uses fenbu outbox on the tables of a release', async () => {
+  it('a role without DDL rights backs off, measures and uses fenbu outbox', async () => {
     const database = await openDatabase(dialect)
     if (dialect === 'mysql') {
       // MariaDB lets every user create tables in a database whose name starts with `test_`.
@@ -123,8 +126,6 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
       await database.query(`create database ${new URL(database.url).pathname.slice(1)}`)
     }
     await fenbu('schema', 'migrate', database.url, '--for', 'outbox')
-    const schema = dialect === 'mysql' ? new URL(database.url).pathname.slice(1) : 'public'
-    await database.query(`drop table ${schema}.fenbu_outbox_failure`)
     const url = await restrictedUrl(dialect, database)
     const [{ client, transaction }, { topics, sent }] = [await driver(url), topicsOf(new Set(['a']))]
     const outbox = await closing(openOutbox(client, { service: 'shop', topics }))
@@ -140,7 +141,6 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
       .poll(() => samplesOf(outbox.metrics, 'fenbu_outbox_oldest_event_age_seconds').plain, WAIT)
       .toBeGreaterThan(0)
     expect([sent, outbox.problems]).toEqual([['b'], [expect.stringContaining('refused')]])
-    expect((await fenbu('outbox', 'list', '--url', url)).stderr).toContain('fenbu schema migrate')
     expect((await fenbu('outbox', 'drop', '--url', url, '--topic', 'plain', '--yes')).stderr).toContain(
       '1 dropped',
     )
@@ -171,7 +171,7 @@ it('refuses an event above the packet limit of MySQL, and keeps the transaction 
   const { url, query } = await openDatabase('mysql')
   const [{ half }] = await query('select @@max_allowed_packet div 2 as half')
   const { topics, sent } = topicsOf()
-  const options = { topics, maxEventBytes: 2 * half }
+  const options = { service: 'shop', topics, maxEventBytes: 2 * half }
   const publishBoth = async (publish) => {
     await expect(publish(topics[0], 'x'.repeat(half))).rejects.toMatchObject({
       code: 'TX_EVENT_TOO_LARGE',
@@ -194,17 +194,28 @@ it('refuses an event above the packet limit of MySQL, and keeps the transaction 
   await expect.poll(() => sent.map(({ length }) => length), WAIT).toEqual([half - 600, half - 600])
 })
 
-it('fenbu outbox works on a file of the transaction manager, with more events than one statement takes', async () => {
-  const { log, left, folder } = await openFileBank()
-  await (await connect({ log, databases: { left }, service: 'shop', topics: topicsOf().topics })).close()
-  await left.query(`with recursive numbers (n) as (select 1 union all select n + 1 from numbers where n < 1001)
-    insert into fenbu_outbox (message_id, topic, event) select n || '/1', 'old', n from numbers`)
-  const url = `sqlite:${folder}/left.db`
-  expect(await listed(url)).toHaveLength(1_001)
-  expect(await listed(url, '--page', '11')).toHaveLength(1)
-  const { stdout } = await fenbu('outbox', 'drop', '--url', url, '--topic', 'old', '--yes')
-  expect([stdout.trim().split('\n').length, await listed(url)]).toEqual([1_001, []])
-})
+it.each(['fenbu_event', 'fenbu_outbox'])(
+  'fenbu outbox works on a file of the transaction manager, with more events in %s than one statement takes',
+  async (table) => {
+    const { log, left, folder } = await openFileBank()
+    await (await connect({ log, databases: { left }, service: 'shop', topics: topicsOf().topics })).close()
+    const rows = `with recursive numbers (n) as (select 1 union all select n + 1 from numbers where n < 1001)
+    select n || '/1', n from numbers`
+    const texts =
+      table === 'fenbu_event'
+        ? [insertEvents('old', rows)]
+        : [
+            ...oldTableSql('sqlite'),
+            `insert into fenbu_outbox (message_id, event, topic) select *, 'old' from (${rows})`,
+          ]
+    for (const text of texts) await left.query(text)
+    const url = `sqlite:${folder}/left.db`
+    expect(await listed(url)).toHaveLength(1_001)
+    expect(await listed(url, '--page', '11')).toHaveLength(1)
+    const { stdout } = await fenbu('outbox', 'drop', '--url', url, '--topic', 'old', '--yes')
+    expect([stdout.trim().split('\n').length, await listed(url)]).toEqual([1_001, []])
+  },
+)
 
 it.each([
   ['a closed pipe', 'exec "$@"'],
@@ -212,9 +223,7 @@ it.each([
 ])('fenbu outbox drop keeps an event that it cannot write to %s', async (_, script) => {
   const { url, query } = await openDatabase('sqlite')
   await fenbu('schema', 'migrate', url, '--for', 'outbox')
-  await query(
-    `insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'old', hex(zeroblob(200000)))`,
-  )
+  await query(insertEvents('old', `select 'a/1', hex(zeroblob(200000))`))
   await query('pragma wal_checkpoint(truncate)')
   const command = [process.execPath, 'dist/cli/main.js', 'outbox', 'drop', '--url', url, 'a/1', '--yes']
   const child = spawn('sh', ['-c', script, `${url.slice('sqlite:'.length)}.jsonl`, ...command])
@@ -228,7 +237,7 @@ it.each([
 it('fenbu outbox reads the schema that is named', async () => {
   const { url, query } = await openDatabase('postgres')
   await fenbu('schema', 'migrate', url, '--for', 'outbox', '--schema', 'My-1')
-  await query(`insert into "My-1".fenbu_outbox values ('a/1', 'plain', '1')`)
+  await query(insertEvent('plain').replace('fenbu_event', '"My-1".fenbu_event'))
   expect(await listed(url, '--schema', 'My-1')).toMatchObject([{ messageId: 'a/1' }])
   expect((await fenbu('outbox', 'list', '--url', url)).stderr).toMatch(/--schema.*ENGINE_TABLE_MISSING/s)
 })
@@ -286,17 +295,18 @@ it.each([
   })
 })
 
-it('a role without rights on fenbu_event publishes within a trace', async () => {
+it('a role that may only insert into fenbu_event stores an event with its trace', async () => {
   const database = await openDatabase('postgres')
   await fenbu('schema', 'migrate', database.url, '--for', 'outbox')
   const url = await restrictedUrl('postgres', database)
-  await database.query(`revoke all on fenbu_event from ${new URL(url).username}`)
+  await database.query(`revoke select, update, delete on fenbu_event from ${new URL(url).username}`)
   startSdk()
   const { client, transaction } = await driver(url)
-  const { topics, sent } = topicsOf()
-  const outbox = await closing(openOutbox(client, { service: 'shop', topics }))
+  const { topics } = topicsOf()
+  const outbox = await closing(openOutbox(client, { service: 'shop', topics, relay: false }))
 
-  await inRequest(() => transaction((tx) => outbox.publish(tx, topics[0], 'a')))
-  await outbox.flush()
-  expect([sent, outbox.problems]).toEqual([['a'], [expect.stringContaining('fenbu_event')]])
+  const traceId = await inRequest(() => transaction((tx) => outbox.publish(tx, topics[0], 'a')))
+  expect(await database.query('select event, trace from fenbu_event')).toEqual([
+    { event: '"a"', trace: expect.stringContaining(traceId) },
+  ])
 })

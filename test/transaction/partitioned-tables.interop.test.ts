@@ -5,6 +5,7 @@ import { openOutbox } from '../../src/transaction/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { closing, recordingTopic } from '../platform/orm/databases.ts'
 import { openDatabase } from '../workflow/faults/databases.ts'
+import { insertEvents } from './event-rows.ts'
 
 async function open() {
   const { url } = await sharedPostgres()
@@ -23,15 +24,24 @@ async function partition(query, table, column) {
 }
 
 it.each([
-  ['fenbu_outbox', '', ''],
-  ['fenbu_event', ', options, key_hash, seq', `, '{"key":"k"}', id, 1`],
-])('a relay leaves the other partitions of %s unchanged', async (table, columns, values) => {
+  ['without a key', '', ''],
+  ['with a key', ', event_key, key_hash, seq', `, 'k', id, 1`],
+])('a relay of events %s leaves the other partitions unchanged', async (_, columns, values) => {
   const { client, query } = await open()
-  const topic = recordingTopic(table === 'fenbu_event')
+  const topic = recordingTopic(columns !== '')
   await (await openOutbox(client, { service: 'shop', topics: [topic] })).close()
-  await partition(query, table, 'message_id')
-  await query(`insert into ${table} (message_id, topic, event${columns}) select id || '/1', topic, '1'${values}
-    from (select 'a', '${topic.name}' union all select 'b' || n, 'other' from generate_series(1, 9) as n) as events (id, topic)`)
+  await partition(query, 'fenbu_event', 'message_id')
+  for (const [name, ids] of [
+    [topic.name, `select 'a'`],
+    ['other', `select 'b' || generate_series(1, 9)`],
+  ])
+    await query(
+      insertEvents(
+        name,
+        `select id || '/1', '1'${values} from (${ids}) as ids (id)`,
+        `message_id, event${columns}`,
+      ),
+    )
   const others = await query('table high')
 
   await (await closing(openOutbox(client, { service: 'shop', topics: [topic] }))).flush()

@@ -72,7 +72,7 @@ describe("fenbu's statements in a branch on PostgreSQL", () => {
     const { left, expectExact } = await open((await sharedPostgres()).url)
     await expectExact(4)
     const used = (await left.query(OWN)).rows.filter(({ runs }) => runs > 0).map(({ statement }) => statement)
-    for (const part of ['lock_timeout', 'fenbu_barrier', 'fenbu_receipt', 'fenbu_outbox'])
+    for (const part of ['lock_timeout', 'fenbu_barrier', 'fenbu_receipt', 'fenbu_event'])
       expect(used).toContainEqual(expect.stringContaining(part))
   })
 

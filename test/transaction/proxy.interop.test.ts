@@ -176,7 +176,7 @@ describe('a lent Kysely', () => {
     const pool = await openPgPool({ max: 2 })
     const db = new Kysely({ dialect: new PostgresDialect({ pool }) })
     const topic = { name: 'created', publish: async () => {} }
-    return { ...(await openItems(pool, { handle: db, topics: [topic] })), db, topic }
+    return { ...(await openItems(pool, { handle: db, service: 'shop', topics: [topic] })), db, topic }
   }
   const add = (db, id) => db.insertInto('item').values({ id }).execute()
 

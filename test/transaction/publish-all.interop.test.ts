@@ -112,56 +112,52 @@ describe.each([
     expect(ordered.sent).toEqual([])
   })
 
-  // The other clients on MySQL have a known defect.
-  if (dialect !== 'mysql' || !['driver', 'drizzle', 'typeorm'].includes(name))
-    it('stores nothing in the next transaction after an asynchronous check', async () => {
-      const checked = gate()
-      const shop = await open(name, dialect, { checkOutboxEvent: () => checked.opened })
-      const { transaction, insert, plain, ordered, outbox } = shop
-      const publishBoth = (tx, events) =>
-        Promise.allSettled([
-          outbox.publishAll(
-            tx,
-            plain,
-            events.map((event) => ({ event })),
-          ),
-          outbox.publishAll(
-            tx,
-            ordered,
-            events.map((event) => ({ event, key: 'k' })),
-          ),
-        ])
+  it('stores nothing in the next transaction after an asynchronous check', async () => {
+    const checked = gate()
+    const shop = await open(name, dialect, { checkOutboxEvent: () => checked.opened })
+    const { transaction, insert, plain, ordered, outbox } = shop
+    const publishBoth = (tx, events) =>
+      Promise.allSettled([
+        outbox.publishAll(
+          tx,
+          plain,
+          events.map((event) => ({ event })),
+        ),
+        outbox.publishAll(
+          tx,
+          ordered,
+          events.map((event) => ({ event, key: 'k' })),
+        ),
+      ])
 
-      let results: Promise<unknown>
-      const failing = transaction(async (tx) => {
-        results = publishBoth(tx, [1, 2])
-        await insert(tx, 1)
-        await setImmediate()
-        throw new Error('declined')
-      })
-      await expect(failing).rejects.toThrow('declined')
-      await transaction(async (tx) => {
-        const committed = publishBoth(tx, [3, 4])
-        await insert(tx, 2)
-        checked.open()
-        await Promise.all([unlessStranded(results), committed])
-      })
-
-      await outbox.flush()
-      await expect
-        .poll(() => [plain.events().toSorted(), ordered.events()])
-        .toEqual([
-          [3, 4],
-          [3, 4],
-        ])
-      if (unlessStranded(results))
-        expect(await results).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }])
+    let results: Promise<unknown>
+    const failing = transaction(async (tx) => {
+      results = publishBoth(tx, [1, 2])
+      await insert(tx, 1)
+      await setImmediate()
+      throw new Error('declined')
     })
+    await expect(failing).rejects.toThrow('declined')
+    await transaction(async (tx) => {
+      const committed = publishBoth(tx, [3, 4])
+      await insert(tx, 2)
+      checked.open()
+      await Promise.all([unlessStranded(results), committed])
+    })
+
+    await outbox.flush()
+    await expect
+      .poll(() => [plain.events().toSorted(), ordered.events()])
+      .toEqual([
+        [3, 4],
+        [3, 4],
+      ])
+  })
 
   it('names the option schema after a test has dropped the tables', async () => {
     const { transaction, query, plain, outbox } = await open(name, dialect)
     await outbox.close()
-    await query('drop table fenbu_outbox')
+    await query('drop table fenbu_event')
     await expect(transaction((tx) => outbox.publish(tx, plain, 1))).rejects.toThrow('the option schema')
   })
 })
@@ -200,10 +196,7 @@ describe.each(DIALECTS)('a rollback between the statements of publishAll on %s',
         expect(inserts).toBeGreaterThan(2)
       })
 
-    expect([
-      await query('select 1 from fenbu_outbox'),
-      (await query('select 1 from fenbu_event')).length,
-    ]).toEqual([[], 1])
+    expect(await query('select 1 from fenbu_event')).toHaveLength(1)
   })
 })
 
@@ -226,7 +219,7 @@ describe.each(['postgres', 'mysql'])('publishAll on %s', (dialect) => {
 
     expect(await insertsOf(numbers(10_000))).toBe(20)
     expect(await insertsOf(Array(30).fill('x'.repeat(300_000)))).toBe(10)
-    expect(Number((await query('select count(*) as n from fenbu_outbox'))[0].n)).toBe(10_030)
+    expect(Number((await query('select count(*) as n from fenbu_event'))[0].n)).toBe(10_030)
   })
 
   it('does not deadlock with a call that has the same keys in the opposite order', async () => {

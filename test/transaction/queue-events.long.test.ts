@@ -6,6 +6,7 @@ import { connect } from '../../src/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { openOutbox } from '../../src/transaction/index.ts'
 import { closing, openShop } from '../platform/orm/databases.ts'
+import { OLD_TABLE } from './event-rows.ts'
 import { openFileBank } from './file-bank.ts'
 
 async function open() {
@@ -71,6 +72,7 @@ it.each([
   const wrapper = Object.assign(wrap(emails), { publish: (event, options) => emails.send(event, options) })
   const received = await listen(emails)
   await (await openOutbox(db, { service: 'shop', topics: [wrapper] })).close()
+  db.exec(OLD_TABLE)
   db.exec(readFileSync(new URL('fixtures/event-rows-5.sql', import.meta.url), 'utf8'))
   db.exec(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'emails', '"wrapped"')`)
 

@@ -49,7 +49,7 @@ describe.each([
 
     const flushed = outbox.flush()
     await expect.poll(() => sent.length).toBe(keyOf(0) === 'k' ? 1 : 3)
-    expect((await query(`select 1 from fenbu_event where options like '%leased%'`)).length).toBeLessThan(4)
+    expect((await query(`select 1 from fenbu_event where leases > 0`)).length).toBeLessThan(4)
     confirm.open()
     await flushed
     expect([sent, outbox.problems]).toEqual([Array(4).fill(true), []])

@@ -3,9 +3,11 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
 import { connect as connectMq } from '../../src/mq/index.ts'
 import { LocalDatabase } from '../../src/platform/sql/local/local-database.ts'
+import { routeTopics } from '../../src/transaction/outbox/destination.ts'
 import { TableRelay } from '../../src/transaction/outbox/table-relay.ts'
 import { refusedAddress } from '../free-port.ts'
 import { closing, recordingTopic } from '../platform/orm/databases.ts'
+import { insertEvent, insertEvents } from './event-rows.ts'
 import { gate } from './manual-timeout.ts'
 import { openVirtualOutbox, virtualWorld } from './virtual-outbox.ts'
 
@@ -33,8 +35,8 @@ async function openRelay(db, topic) {
   const database = await LocalDatabase.open('test', db, {})
   const relay = new TableRelay(
     database,
-    new Map([[topic.name, topic]]),
-    { pollMs: 100, leaseMs: 40_000, batchSize: 100, batchBytes: 8 * 2 ** 20 },
+    routeTopics('test', [topic], 'shop'),
+    { pollMs: 100, leaseMs: 40_000, batchSize: 100, batchBytes: 8 * 2 ** 20, relay: true },
     world,
   )
   await relay.open()
@@ -75,16 +77,16 @@ describe('after a deploy', () => {
     const { problems } = await flush(db, app.topic('changed', after))
     expect(problems).toEqual([expect.stringMatching(/"changed" forbid.*earlier options.*fenbu outbox drop/)])
 
-    db.exec('update fenbu_outbox set due_ms = 0; update fenbu_event set due_ms = 0')
+    db.exec('update fenbu_event set due_ms = 0')
     await flush(db, earlier)
     await expect.poll(() => received).toEqual(['old'])
   })
 })
 
 describe.each([
-  ['fenbu_outbox', {}],
-  ['fenbu_event', { key: 'k' }],
-])('the relay of %s', (table, options) => {
+  ['without a key', {}],
+  ['with a key', { key: 'k' }],
+])('the relay of events %s', (_, options) => {
   const isOrdered = 'key' in options
 
   /** Starts a relay with this `publish` on the events 1 to 3. `healthy` is the topic of another process. */
@@ -106,17 +108,17 @@ describe.each([
 
     await flush(db, healthy)
     expect(healthy.events()).toEqual(isOrdered ? [2, 3] : [])
-    expect(db.prepare(`select 1 from ${table}`).all()).toEqual([])
+    expect(db.prepare(`select 1 from fenbu_event`).all()).toEqual([])
   })
 
   it.each([1, 2])('returns its leases after 1 s if the broker is silent from event %i on', async (first) => {
     const { db, relay, advance, healthy } = await start(async (event) => event >= first && never())
     await Promise.all([relay.close(), advance(1_001)])
 
+    expect(db.prepare('select 1 from fenbu_event where attempts > 0').all()).toEqual([])
     await flush(db, healthy)
     expect(healthy.events()).toEqual([1, 2, 3].slice(first - 1))
-    expect(healthy.sent[0].mayBeDuplicate ?? false).toBe(isOrdered)
-    expect(db.prepare('select 1 from fenbu_outbox_failure').all()).toEqual([])
+    expect(healthy.sent[0].mayBeDuplicate).toBe(true)
   })
 
   it('closes within 3 s if the database is silent too', async () => {
@@ -135,7 +137,7 @@ describe.each([
       throw new Error('no connection')
     })
     tried.length = 0
-    db.exec(`update ${table} set due_ms = 0`)
+    db.exec(`update fenbu_event set due_ms = 0`)
     await advance(1_400)
     expect(tried).toEqual([])
     await advance(600)
@@ -146,7 +148,7 @@ describe.each([
     const mq = connectMq(`amqp://${await refusedAddress()}`)
     onTestFinished(() => mq.close())
     const topic = mq.topic('placed', { ordered: isOrdered })
-    const db = await leave({ ...recordingTopic(isOrdered), name: topic.name }, [1], options)
+    const db = await leave(topic, [1], options)
     const { relay, advance } = await openRelay(db, topic)
     const flushed = relay.flushDue()
     await expect.poll(() => mq.status.sending.messages).toBe(1)
@@ -156,7 +158,9 @@ describe.each([
   })
 
   it('leases nothing while its client cannot connect, and reports that', async () => {
-    const healthy = recordingTopic(isOrdered)
+    const healthy = (await closing(connectApp('embedded:'))).topic('placed', { ordered: isOrdered })
+    const received = []
+    await healthy.subscribe('history', (event) => void received.push(event))
     const db = await leave(healthy, [1, 2, 3], options)
     const mq = connectMq(`amqp://${await refusedAddress()}`)
     onTestFinished(() => mq.close())
@@ -167,20 +171,25 @@ describe.each([
     await expect.poll(() => outbox.problems).toEqual([expect.stringContaining('cannot publish to')])
     await advance(3_000)
     await flush(db, healthy)
-    expect(healthy.events()).toEqual([1, 2, 3])
+    await expect.poll(() => received).toEqual([1, 2, 3])
   })
 })
+
+/** Each row has the id, the event, the key hash, the number within the key and the due time. `numbers` has 2,000 to 5,999. */
+function insertKeyed(db, { name }, rows) {
+  const numbers = 'numbers (n) as (select 2000 union all select n + 1 from numbers where n < 5999)'
+  const columns = 'message_id, event, key_hash, seq, due_ms, event_key'
+  db.exec(insertEvents(name, `with recursive ${numbers} select *, 'k' from (${rows})`, columns))
+}
 
 it('a relay finds a key among more failing ones than a batch holds, wherever its scan stands', async () => {
   const topic = recordingTopic(true)
   const db = await leave(topic, [])
-  const insert = 'insert into fenbu_event (message_id, topic, event, options, key_hash, seq, due_ms)'
-  db.exec(`with recursive numbers (n) as (select 2000 union all select n + 1 from numbers where n < 5999)
-    ${insert} select n || '/1', '${topic.name}', 0, '{"key":"k"}', n / 2, n, (1 - n % 2) * ${Date.now() + 170_000} from numbers`)
+  insertKeyed(db, topic, `select n || '/1', 0, n / 2, n, (1 - n % 2) * ${Date.now() + 170_000} from numbers`)
 
   const outbox = await flush(db, topic)
   for (const hash of ['2999a', '1000a', '2200a']) {
-    db.exec(`${insert} values ('${hash}/1', '${topic.name}', '"${hash}"', '{"key":"k"}', '${hash}', 1, 1)`)
+    insertKeyed(db, topic, `select '${hash}/1', '"${hash}"', '${hash}', 1, 1`)
     await outbox.flush()
     expect(topic.sent.splice(0)).toMatchObject([{ event: hash }])
   }
@@ -189,11 +198,13 @@ it('a relay finds a key among more failing ones than a batch holds, wherever its
 it('a new event is in the next batch, however many failing keys come before it in the scan', async () => {
   const topic = recordingTopic(true)
   const db = await leave(topic, [])
-  const insert = 'insert into fenbu_event (message_id, topic, event, options, key_hash, seq, due_ms)'
   // Each of 2,000 keys has two events. The retry of every hundredth key is due, and ends a step of the scan.
-  db.exec(`with recursive numbers (n) as (select 2000 union all select n + 1 from numbers where n < 5999)
-    ${insert} select n || '/1', '${topic.name}', 0, '{"key":"k"}', n / 2, n, iif(n % 2 = 1 or n % 200 = 0, n, ${Date.now() + 170_000}) from numbers;
-    ${insert} values ('new/1', '${topic.name}', '"new"', '{"key":"k"}', 'z', 1, 6000)`)
+  insertKeyed(
+    db,
+    topic,
+    `select n || '/1', 0, n / 2, n, iif(n % 2 = 1 or n % 200 = 0, n, ${Date.now() + 170_000}) from numbers`,
+  )
+  insertKeyed(db, topic, `select 'new/1', '"new"', 'z', 1, 6000`)
 
   // Closing the relay ends the flush after its first batch.
   const publish = (...values) => topic.publish(...values).then(() => void relay.close())
@@ -206,8 +217,8 @@ it('a relay goes on after a migration has renamed an index', async () => {
   const topic = recordingTopic()
   const db = await leave(topic, [1])
   const outbox = await flush(db, topic)
-  db.exec(`drop index fenbu_outbox_index; create index "by ""due"" time" on fenbu_outbox (due_ms);
-    insert into fenbu_outbox (message_id, topic, event) values ('a/1', '${topic.name}', '2')`)
+  db.exec(`drop index fenbu_event_index; create index "by ""due"" time" on fenbu_event (due_ms)`)
+  db.exec(insertEvent(topic.name, '2'))
 
   // The first batch fails on the old name.
   await outbox.flush()

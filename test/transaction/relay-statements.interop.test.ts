@@ -3,6 +3,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { openOutbox } from '../../src/transaction/index.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { openDatabase, recordingTopic } from '../platform/orm/databases.ts'
+import { insertEvent } from './event-rows.ts'
 import { expectSharedBacklog } from './shared-backlog.ts'
 import { openVirtualOutbox } from './virtual-outbox.ts'
 
@@ -15,16 +16,14 @@ function openPool(url: string) {
 it('two relays share a backlog behind PgBouncer, and leave its connection with the default planner settings', async () => {
   const pooler = await startRealPgBouncer((await openDatabase('postgres')).url, ['default_pool_size = 1'])
   onTestFinished(() => pooler.stop())
-  await expectSharedBacklog(pooler.url, openOutbox, openOutbox)
+  const open = (client, options) => openOutbox(client, { service: 'shop', ...options })
+  await expectSharedBacklog(pooler.url, open, open)
   expect((await openPool(pooler.url).query('show enable_seqscan')).rows).toEqual([{ enable_seqscan: 'on' }])
 })
 
-it.each([
-  [1, 'fenbu_outbox', {}],
-  [2, 'fenbu_event', { key: 'k' }],
-])(
-  'with pg, the relay needs %i round trips before it publishes an event of %s',
-  async (trips, table, options) => {
+it.each([{}, { key: 'k' }])(
+  'with pg, the relay needs one round trip before it publishes an event with the options %o',
+  async (options) => {
     const pool = openPool((await openDatabase('postgres')).url)
     const texts = []
     pool.on('connect', (client) => {
@@ -35,6 +34,8 @@ it.each([
     const before = []
     const topic = { ...recordingTopic('key' in options), publish: async () => void before.push(...texts) }
     const { outbox } = await openVirtualOutbox(pool, [topic])
+    // The first batch also looks for old rows.
+    await outbox.flush()
     const tx = await pool.connect()
     await tx.query('begin')
     await outbox.publish(tx, topic, 1, options)
@@ -42,9 +43,9 @@ it.each([
 
     texts.length = 0
     await outbox.close()
-    expect(before.filter((text) => text.includes(table))).toEqual(
-      Array(trips).fill(expect.stringMatching(/^begin.*commit$/s)),
-    )
+    expect(before.filter((text) => text.includes('fenbu_'))).toEqual([
+      expect.stringMatching(/^begin.*commit$/s),
+    ])
   },
 )
 
@@ -53,14 +54,14 @@ it('on PostgreSQL, the relay deletes a published event that another transaction 
   const pool = openPool(url)
   const other = await pool.connect()
   onTestFinished(() => other.release())
-  const publish = () => other.query('begin; update fenbu_outbox set due_ms = due_ms + 1')
+  const publish = () => other.query('begin; update fenbu_event set due_ms = due_ms + 1')
   const { outbox } = await openVirtualOutbox(pool, [{ name: 'placed', publish }])
-  await query(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'placed', '1')`)
+  await query(insertEvent('placed'))
 
   const flushed = outbox.flush()
   const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
   await expect.poll(() => query(waiting)).toHaveLength(1)
   await other.query('commit')
   await flushed
-  expect(await query('select from fenbu_outbox')).toEqual([])
+  expect(await query('select from fenbu_event')).toEqual([])
 })

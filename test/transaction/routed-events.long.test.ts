@@ -5,6 +5,7 @@ import { connect } from '../../src/index.ts'
 import { openOutbox } from '../../src/transaction/index.ts'
 import { closing, openDatabase } from '../platform/orm/databases.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
+import { OLD_TABLE } from './event-rows.ts'
 import { openFileBank } from './file-bank.ts'
 import { openVirtualOutbox, samplesOf } from './virtual-outbox.ts'
 
@@ -34,6 +35,7 @@ it('lists and publishes the stored rows of version 4, and those from before the 
   const topic = (await closing(connect('embedded:'))).topic('placed', FANOUT)
   const received = await listen(topic)
   await (await openOutbox(db, { service: 'shop', topics: [topic] })).close()
+  db.exec(OLD_TABLE)
   await query(ROWS)
   await query(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', 'placed', '"earlier"')`)
 
@@ -44,17 +46,22 @@ it('lists and publishes the stored rows of version 4, and those from before the 
   await expect.poll(() => received.toSorted()).toEqual(['earlier', 'plain', 'with headers'])
 })
 
-it('a relay whose topic has no custom route leaves the events of one alone, and reports them', async () => {
+it('any relay of their name publishes the stored rows of version 4, and another one reports them', async () => {
   const db = new Libsql(':memory:')
   const sent = []
-  const topic = { name: 'placed', publish: async (event) => void sent.push(event) }
-  const { outbox, advance } = await openVirtualOutbox(db, [topic])
-  db.exec(ROWS)
+  const publish = async (event) => void sent.push(event)
+  const { outbox, advance } = await openVirtualOutbox(db, [{ name: 'other', publish }])
+  db.exec(`${OLD_TABLE}; ${ROWS}`)
   await advance(10_100)
 
   expect(sent).toEqual([])
-  expect(samplesOf(outbox.metrics, 'fenbu_outbox_events')).toEqual({ placed: 2 })
-  expect(outbox.problems).toEqual([expect.stringMatching(/events of .placed. within .* routing options/)])
+  expect(samplesOf(outbox.metrics, 'fenbu_outbox_events')).toEqual({ other: 0, placed: 2 })
+  expect(outbox.problems).toEqual([
+    expect.stringMatching(/events of .placed. within .* fenbu outbox redirect/),
+  ])
+
+  await (await openVirtualOutbox(db, [{ name: 'placed', publish }])).outbox.flush()
+  expect(sent.toSorted()).toEqual(['plain', 'with headers'])
 })
 
 it('refuses topics that share a name and differ only in their exchange', async () => {
@@ -78,17 +85,19 @@ it('refuses topics that share a name and differ only in their exchange', async (
   db.exec('rollback')
 })
 
-it('refuses a second outbox on the same tables whose topic of the same name has another route', async () => {
+it('two outboxes on the same tables may each have a topic of one name, with its own exchange', async () => {
   const app = await closing(connect('embedded:'))
   const db = new Libsql(':memory:')
-  const on = (exchange) => ({ topics: [app.topic('created', { ...FANOUT, exchange })] })
+  const [users, orders] = ['users', 'orders'].map((exchange) => app.topic('created', { ...FANOUT, exchange }))
+  const received = [await listen(users), await listen(orders)]
 
-  const users = await openOutbox(db, on('users'))
-  await expect(openOutbox(db, on('orders'))).rejects.toThrow(/a different one for each exchange/)
-  await closing(openOutbox(new Libsql(':memory:'), on('orders')))
-
-  await users.close()
-  await closing(openOutbox(db, on('orders')))
+  for (const topic of [users, orders]) {
+    const outbox = await closing(openOutbox(db, { topics: [topic] }))
+    db.exec('begin')
+    await outbox.publish(db, topic, topic === users ? 'user' : 'order')
+    db.exec('commit')
+  }
+  await expect.poll(() => received).toEqual([['user'], ['order']])
 })
 
 it('stores the events of a key in one order, with and without declareExchange', async () => {
@@ -103,8 +112,8 @@ it('stores the events of a key in one order, with and without declareExchange', 
     db.exec('commit')
   }
 
-  expect(db.prepare('select distinct topic, key_hash from fenbu_event').all()).toMatchObject([
-    { topic: 'placed' },
+  expect(db.prepare('select distinct destination, key_hash from fenbu_event').all()).toMatchObject([
+    { destination: '{"topic":"placed","exchange":"orders"}' },
   ])
 })
 

@@ -16,7 +16,7 @@ async function start(events, keyOf, options) {
 
   db.exec('begin')
   for (const [at, event] of events.entries()) await outbox.publish(db, topic, event, { key: keyOf?.(at) })
-  db.exec('update fenbu_outbox set due_ms = rowid; update fenbu_event set due_ms = rowid; commit')
+  db.exec('update fenbu_event set due_ms = rowid, stored_ms = rowid; commit')
   return { db, outbox, advance, pending }
 }
 
@@ -59,9 +59,7 @@ describe.each([
     expect(outbox.problems).toEqual([expect.stringContaining('no process has published')])
     await outbox.close()
     expect(pending).toEqual([])
-    expect(db.prepare('select due_ms from fenbu_outbox union select due_ms from fenbu_event').all()).toEqual([
-      { due_ms: 1 },
-    ])
+    expect(db.prepare('select due_ms from fenbu_event').all()).toEqual([{ due_ms: 1 }])
   })
 })
 
@@ -84,7 +82,7 @@ it.each([
 it('connect takes relay and batchSize', async () => {
   const { log, left } = await openFileBank()
   const topic = recordingTopic()
-  const options = { log, databases: { left }, topics: [topic] }
+  const options = { log, databases: { left }, service: 'shop', topics: [topic] }
   const writer = await connect({ ...options, relay: false })
   await writer.run((tx) => Promise.all([1, 2, 3].map((event) => tx.publish(topic, event))))
   await writer.close()

@@ -275,7 +275,7 @@ describe('a transaction over two SQLite files', () => {
       name: 'created',
       publish: async ({ id }) => void sent.push(id),
     }
-    const transactions = await bank.start({ topics: [topic] })
+    const transactions = await bank.start({ service: 'shop', topics: [topic] })
     const failing = transactions.run(async (tx) => {
       await tx.publish(topic, { id: 'never' })
       throw new Error('sold out')
@@ -289,7 +289,7 @@ describe('a transaction over two SQLite files', () => {
     })
     await vi.waitFor(() => expect(sent.toSorted()).toEqual(['a', 'b']), WAIT)
     await vi.waitFor(async () => {
-      expect((await bank.left.query('select * from fenbu_outbox')).rows).toEqual([])
+      expect((await bank.left.query('select * from fenbu_event')).rows).toEqual([])
     }, WAIT)
     const deliver = transactions.idempotent('delivery', bank.right, (_: unknown, tx) =>
       add(tx, bank.right, 5),

@@ -41,7 +41,7 @@ class Shop {
   async start(): Promise<Process> {
     const databases = new Map([this.orders, this.stock].map((database) => [database.handle, database]))
     const times = { timeoutMs: 600_000, lockTimeoutMs: 1_000, commitTimeoutMs: 600_000, leaseMs: 100 }
-    const options = { log: '', databases: {}, topics: [], ...times }
+    const options = { log: '', databases: {}, topics: new Map(), ...times }
     const transactions = new Transactions(this.decisions, databases, options, QUICK)
     onTestFinished(() => transactions.close())
     const does =

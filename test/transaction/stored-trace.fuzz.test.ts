@@ -1,18 +1,20 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { storedTraceOf, traceSuffix } from '../../src/transaction/outbox/stored-trace.ts'
+import { converted } from '../../src/transaction/outbox/old-rows.ts'
 import { effort, firstSeed } from '../effort.ts'
+import { traceSuffix } from './event-rows.ts'
 
 const RUNS = { seed: firstSeed, numRuns: Math.ceil(300 * effort) }
 const texts = fc.string({ unit: 'binary' })
 const events = fc.oneof(fc.json(), fc.constant('" \\t "'))
 const traces = fc.dictionary(texts, texts, { minKeys: 1 })
 
-it('a stored trace is read back, and does not change the event for a JSON parser', () => {
+const convertedRow = (event: string) => converted({ topic: 'placed', options: '{}', leases: '0', event })
+
+it('the trace after the event of an old row is converted, and the event stays the same', () => {
   const property = fc.property(events, traces, (event, trace) => {
-    const stored = event + traceSuffix(trace)
-    expect(storedTraceOf(stored)).toEqual(trace)
-    expect(JSON.parse(stored)).toEqual(JSON.parse(event))
+    const row = convertedRow(event + traceSuffix(trace))
+    expect([JSON.parse(row.trace), row.event]).toEqual([trace, event])
   })
   fc.assert(property, RUNS)
 })
@@ -23,7 +25,7 @@ it('other white space after an event, or a part of a trace, is no trace', () => 
     .tuple(traces.map(traceSuffix), fc.nat())
     .map(([suffix, length]) => suffix.slice(0, length % suffix.length))
   const property = fc.property(events, fc.oneof(blanks, parts), (event, suffix) => {
-    expect(storedTraceOf(event + suffix)).toBeUndefined()
+    expect(convertedRow(event + suffix)).toMatchObject({ event, trace: null })
   })
   fc.assert(property, RUNS)
 })

@@ -25,7 +25,7 @@ function openShop(): Shop {
     async start(leaseMs = 100, commitTimeoutMs = 60_000, world = NODE_WORLD) {
       const databases = new Map([orders, stock].map((database) => [database.handle, database]))
       const times = { timeoutMs: 60_000, lockTimeoutMs: 1_000, commitTimeoutMs, leaseMs }
-      const options = { log: '', databases: {}, topics: [], ...times }
+      const options = { log: '', databases: {}, topics: new Map(), ...times }
       const transactions = new Transactions(decisions, databases, options, world)
       onTestFinished(() => transactions.close())
       return transactions.open()

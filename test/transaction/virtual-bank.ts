@@ -140,7 +140,13 @@ export class VirtualBank {
         if (chance(this.random, 0.1)) throw new Error('the answer was lost')
       },
     }
-    const options = resolveTransactionsOptions({ log, databases: { left, right }, topics: [sold], ...TIMES })
+    const options = resolveTransactionsOptions({
+      log,
+      databases: { left, right },
+      service: 'shop',
+      topics: [sold],
+      ...TIMES,
+    })
     const decisions = await SqliteDecisionLog.open(log, ['left', 'right'], TIMES.leaseMs)
     const transactions = await new Transactions(
       decisions,

@@ -117,6 +117,16 @@ export class OldRows {
     this.#table = (await this.#store.isReadable('fenbu_outbox', signal)) ? { name, source } : undefined
   }
 
+  /** Repeats `find` if work on `fenbu_outbox` fails, so that a drop of that table fails only one batch. */
+  async findAfterFailure<Result>(work: Promise<Result>, signal: AbortSignal): Promise<Result> {
+    try {
+      return await work
+    } catch (error) {
+      if (this.#table) await this.find(signal).catch(() => {})
+      throw error
+    }
+  }
+
   /**
    * Like `tables`, with the attempts that `fenbu_outbox_failure` has recorded, if that exists and may be read. They are only
    * shown to operators: a relay counts from its own first failure.

@@ -192,7 +192,7 @@ export class TableRelay {
     return {
       batchSize,
       batchBytes,
-      mayHaveDue: (signal) => this.#mayHaveDue(signal),
+      mayHaveDue: (signal) => this.#oldRows.findAfterFailure(this.#mayHaveDue(signal), signal),
       leaseDue: (signal, skippedTopics, isFlushing) => this.#lease(skippedTopics, isFlushing, signal),
       hasUntried: (dueMs, unfinished, signal) => this.#hasUntried(dueMs, unfinished, signal),
       publish: (batch, signal) => this.#batches.publish(batch, signal),
@@ -241,7 +241,10 @@ export class TableRelay {
     const nowMs = this.#world.clock.monotonicMs()
     if (isFlushing || nowMs >= this.#moveAtMs) {
       const names = [...new Set(selection.topics.values())]
-      const hasOld = await this.#oldRows.moveDue(names, selection.workLeaseMs, signal)
+      const hasOld = await this.#oldRows.findAfterFailure(
+        this.#oldRows.moveDue(names, selection.workLeaseMs, signal),
+        signal,
+      )
       this.#moveAtMs = hasOld ? 0 : nowMs + this.#options.pollMs
       if (hasOld) this.#relay.expectMore()
     }

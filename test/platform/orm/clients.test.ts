@@ -44,7 +44,7 @@ it('the outbox refuses bad options, an unknown topic, and an event that is not J
   db.exec('begin')
   await expect(outbox.publish(db, { ...topic, name: 'other' }, 1)).rejects.toMatchObject(invalid)
   await expect(outbox.publish(db, topic, 1n)).rejects.toMatchObject(invalid)
-  expect(db.prepare('select * from fenbu_outbox').all()).toEqual([])
+  expect(db.prepare('select * from fenbu_event').all()).toEqual([])
   db.exec('commit')
   await outbox.close()
 })

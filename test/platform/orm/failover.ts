@@ -1,6 +1,7 @@
 // A failover is simulated by making the open connections of a pool read-only. New connections can write.
 import { expect, vi } from 'vitest'
 import { connect, openInbox, openOutbox } from '../../../src/transaction/index.ts'
+import { insertEvent } from '../../transaction/event-rows.ts'
 import { closing, openDatabase, openShop, recordingTopic } from './databases.ts'
 
 const CONNECTIONS = 3
@@ -54,9 +55,7 @@ const USES = {
     const topic = recordingTopic()
     const outbox = await closing(openOutbox(shop.client, { service: 'shop', topics: [topic] }))
     await demote(shop, dialect)
-    await shop.query(
-      `insert into fenbu_outbox (message_id, topic, event) values ('x/1', '${topic.name}', '1')`,
-    )
+    await shop.query(insertEvent(topic.name))
     await vi.waitFor(async () => {
       await outbox.flush()
       expect(topic.events()).toEqual([1])

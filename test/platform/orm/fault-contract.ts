@@ -156,7 +156,7 @@ export function itHandlesMessagesAtomicallyUnderFaults(name: string, dialect: st
     const state = async () => [
       await ids(),
       await column('select gid as id from fenbu_barrier'),
-      await column('select event as id from fenbu_outbox'),
+      await column('select event as id from fenbu_event'),
     ]
     const [stored, ...others] = await state()
     expect(others).toEqual([stored, stored])

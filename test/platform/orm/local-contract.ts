@@ -60,7 +60,7 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     await outbox.flush()
     expect(topic.events()).toEqual(expect.arrayContaining(events))
     expect(new Set(topic.sent.map(({ messageId }) => messageId)).size).toBe(events.length)
-    expect([await ids(), await query('select * from fenbu_outbox'), outbox.problems]).toEqual([[2], [], []])
+    expect([await ids(), await query('select * from fenbu_event'), outbox.problems]).toEqual([[2], [], []])
   })
 
   it('refuses the client in place of its transaction', async () => {
@@ -123,7 +123,7 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
     await outbox.flush()
     expect(topic.sent).toEqual([])
-    await query('update fenbu_outbox set due_ms = 0')
+    await query('update fenbu_event set due_ms = 0')
     await outbox.flush()
     expect([topic.sent, await ids()]).toMatchObject([[{ event: 1, messageId }], [1]])
   })
@@ -273,7 +273,7 @@ export function itFailsAfterServerRollback(name: string, dialect: string): void 
     const rows = [
       await ids(),
       await query('select * from fenbu_barrier'),
-      await query('select * from fenbu_outbox'),
+      await query('select * from fenbu_event'),
     ]
     expect([topic.sent, ...rows]).toEqual([[], [], [], []])
   })

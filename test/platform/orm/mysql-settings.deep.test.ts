@@ -119,7 +119,7 @@ describe.each(['debian', 'conda'])('settings of the server: %s', (build) => {
       inTransaction(pool, (tx) => inbox.guard(tx, () => tx.query('insert into item values (3)'))),
     )
     await vi.waitFor(async () => {
-      expect(await rows(pool, 'select 1 from fenbu_outbox union all select 1 from fenbu_event')).toEqual([])
+      expect(await rows(pool, 'select 1 from fenbu_event')).toEqual([])
     }, 15_000)
     expect([plain.events().sort(), ordered.events()]).toEqual([
       [1, 2, 3],

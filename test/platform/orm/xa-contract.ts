@@ -40,7 +40,7 @@ export function itJoinsDistributedTransactions(name: string, dialect: string): v
   it('commits in both databases, or after a throw in neither', async () => {
     const { start, ids, insertInBoth, left } = await open()
     const topic = recordingTopic()
-    const transactions = await start({ topics: [topic], keys: { database: left.client } })
+    const transactions = await start({ service: 'shop', topics: [topic], keys: { database: left.client } })
     const failing = transactions.run(async (tx) => {
       await insertInBoth(tx, 0)
       await tx.publish(topic, 'never')

@@ -15,6 +15,7 @@ import { openWorkflows } from '../../../src/workflow/index.ts'
 import { startRealPgBouncer } from '../../interop/real-pgbouncer.ts'
 import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { openDeliveries } from '../../transaction/changed-schemas.ts'
+import { insertEvent, insertEvents } from '../../transaction/event-rows.ts'
 import { openPgPool } from '../../transaction/pools.ts'
 import { virtualWorld } from '../../transaction/virtual-outbox.ts'
 import { latch } from '../../workflow/setup.ts'
@@ -133,13 +134,13 @@ describe("fenbu's own statements", () => {
     const { client, proxy, query } = await openBehindProxy(name, dialect)
     const topic = recordingTopic()
     const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
-    const stalled = proxy.arm('stall-request', 0, 'set due_ms')
+    const stalled = proxy.arm('stall-request', 0, 'set leases')
     onTestFinished(() => void proxy.resume())
-    await query(`insert into fenbu_outbox (message_id, topic, event) values ('a/1', '${topic.name}', '1')`)
+    await query(insertEvent(topic.name))
     const flushed = outbox.flush()
 
     await stalled
-    expect(await query('select message_id from fenbu_outbox for update skip locked')).toHaveLength(1)
+    expect(await query('select message_id from fenbu_event for update skip locked')).toHaveLength(1)
     proxy.resume()
     await flushed
     expect(topic.events()).toEqual([1])
@@ -256,9 +257,15 @@ describe('beside an open transaction of another process', () => {
     const { client, query, url } = await openShop('kysely', 'postgres')
     const topic = recordingTopic()
     await (await openOutbox(client, { service: 'shop', topics: [topic] })).close()
-    await query(`insert into fenbu_outbox select n, '${topic.name}', n, n from generate_series(1, 5000) as n`)
+    await query(
+      insertEvents(
+        topic.name,
+        'select n, n, n from generate_series(1, 5000) as n',
+        'message_id, event, due_ms',
+      ),
+    )
     const tx = await begin(await openPgPool({ connectionString: url }))
-    await tx.query('select from fenbu_outbox where due_ms < 5000 for update')
+    await tx.query('select from fenbu_event where due_ms < 5000 for update')
 
     await (await closing(openOutbox(client, { service: 'shop', topics: [topic] }))).flush()
     expect(topic.events()).toEqual([5000])

@@ -67,9 +67,9 @@ describe.each(CLIENTS)('%s behind ProxySQL', (name) => {
 
     expect([outbox.problems, workflows.problems, warnings, proxy.pinning()]).toEqual([[], [], [], []])
     // Only reports, sweeps and the polls for results may be stale.
-    const decisive = /fenbu_outbox |fenbu_event |due0|locked_stamp|stamp, takeovers, record from/
+    const decisive = /fenbu_event |due0|locked_stamp|stamp, takeovers, record from/
     expect(
-      proxy.replicaReads.filter((sql) => decisive.test(sql) && !/count\(\*\) as events, max/.test(sql)),
+      proxy.replicaReads.filter((sql) => decisive.test(sql) && !/count\(\*\) as events, count/.test(sql)),
     ).toEqual([])
   })
 
@@ -114,7 +114,7 @@ describe.each(CLIENTS)('%s behind ProxySQL', (name) => {
       await raw(tx, 'rollback')
       await expectFailure(outbox.publish(tx, topic, 'late'), /TX_NOT_IN_TRANSACTION/)
     })
-    expect(await direct.query('select * from fenbu_outbox')).toEqual([])
+    expect(await direct.query('select * from fenbu_event')).toEqual([])
   })
 })
 
@@ -137,7 +137,7 @@ describe('sessionSettings: false', () => {
       })
       await expect(declined).rejects.toThrow('declined')
       await publishing
-      expect(await query('select * from fenbu_outbox')).toHaveLength(1)
+      expect(await query('select * from fenbu_event')).toHaveLength(1)
       expect(warnings).toEqual([
         { type: 'FenbuProxy', problem: expect.stringContaining('has committed by itself') },
       ])

@@ -145,19 +145,19 @@ describe('the check for a read-only server', () => {
     const url = await openDatabase(WRITER)
     const backup = await mysql.createConnection(Object.assign(new URL(url), { username: 'root' }).href)
     onTestFinished(() => backup.end())
-    await backup.query('lock tables fenbu_outbox read')
+    await backup.query('lock tables fenbu_event read')
 
     const pool = mysql.createPool(url)
     onTestFinished(() => pool.end())
     const check = new WritableCheck(await LocalDatabase.open('test', pool, {}), nodeClock, IN_PROBLEM_LIST)
-    await check.run('fenbu_outbox', AbortSignal.timeout(60_000))
+    await check.run('fenbu_event', AbortSignal.timeout(60_000))
     expect(check.problem).toBeUndefined()
 
     await query('set global read_only = 1')
     await backup.query('unlock tables')
-    await check.run('fenbu_outbox', AbortSignal.timeout(60_000))
-    await backup.query('lock tables fenbu_outbox read')
-    await check.run('fenbu_outbox', AbortSignal.timeout(60_000))
+    await check.run('fenbu_event', AbortSignal.timeout(60_000))
+    await backup.query('lock tables fenbu_event read')
+    await check.run('fenbu_event', AbortSignal.timeout(60_000))
     expect(check.problem?.message).toContain('read-only')
   })
 
@@ -167,12 +167,12 @@ describe('the check for a read-only server', () => {
     onTestFinished(() => pool.end())
     const check = new WritableCheck(await LocalDatabase.open('test', pool, {}), nodeClock, IN_PROBLEM_LIST)
     await query('set global read_only = 1')
-    await check.run('fenbu_outbox', AbortSignal.timeout(60_000))
+    await check.run('fenbu_event', AbortSignal.timeout(60_000))
     expect(check.problem?.message).toContain('read-only')
 
     // The refused check has destroyed its connection, and a new one has the new privileges.
     await query(`grant all on *.* to ${new URL(url).username}@'127.0.0.1'`)
-    await check.run('fenbu_outbox', AbortSignal.timeout(60_000))
+    await check.run('fenbu_event', AbortSignal.timeout(60_000))
     expect(check.problem).toBeUndefined()
   })
 

@@ -17,6 +17,7 @@ import { startRelay } from '../../platform/engines/relay.ts'
 import { closing } from '../../platform/orm/databases.ts'
 import { CURRENT } from '../../release/released-build.js'
 import { spawnServer } from '../../release/server-process.js'
+import { insertEvents } from '../../transaction/event-rows.ts'
 import { dataWhere, startConsole } from './client.ts'
 import { provideService, queueWithoutConsumer, transactionInDoubt } from './situations.ts'
 
@@ -126,7 +127,7 @@ it('leaves no connection on MariaDB when a poll of the outbox meets a table lock
   const setUp = mysql.createPool(url)
   await createOutbox(setUp).finally(() => setUp.end())
   const migration = ending(await mysql.createConnection(url))
-  await migration.query('lock tables fenbu_outbox write')
+  await migration.query('lock tables fenbu_event write')
   const text =
     'select state from information_schema.processlist where db = database() and id <> connection_id()'
   const others = async () => (await migration.query(text))[0].map(({ state }) => state)
@@ -146,12 +147,16 @@ it('loses nothing when it is killed in the middle of a retry', async () => {
   const { url } = await sharedPostgres()
   const pool = poolOf(url)
   await createOutbox(pool)
-  await pool.query(`insert into fenbu_outbox (message_id, topic, event, due_ms)
-    select n, 'a', n, ${Date.now() + 240_000} from generate_series(1, 20) n;
-    insert into fenbu_outbox_failure select message_id, 1, 'refused', ${Date.now()} from fenbu_outbox`)
+  await pool.query(
+    insertEvents(
+      'a',
+      `select n, n, ${Date.now() + 240_000}, 1, 'refused' from generate_series(1, 20) n`,
+      'message_id, event, due_ms, attempts, last_error',
+    ),
+  )
   const holder = await pool.connect()
   onTestFinished(() => holder.release(true))
-  await holder.query('begin; lock table fenbu_outbox in share mode')
+  await holder.query('begin; lock table fenbu_event in share mode')
   const flags = ['--outbox', `shop=${url}`, '--write']
   const first = await startConsole(flags)
   const retry = first.act('retry', { database: 'shop' }).catch(() => 'killed')
@@ -161,7 +166,7 @@ it('loses nothing when it is killed in the middle of a retry', async () => {
   expect(await retry).toBe('killed')
   await holder.query('rollback')
   await (await startConsole(flags)).act('retry', { database: 'shop' })
-  expect((await pool.query(`select from fenbu_outbox where due_ms <= ${Date.now()}`)).rowCount).toBe(20)
+  expect((await pool.query(`select from fenbu_event where due_ms <= ${Date.now()}`)).rowCount).toBe(20)
   const sent = []
   await closing(
     openOutbox(pool, { service: 'shop', topics: [{ name: 'a', publish: async (n) => void sent.push(n) }] }),

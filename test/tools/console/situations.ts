@@ -201,10 +201,10 @@ export async function stuckOutboxEvent({ orm, urls }: World, event: unknown = { 
   await orm.transaction((tx) => first.publish(tx, failing, event))
   const handle = await openHandle(urls.events)
   await expect
-    .poll(async () => (await handle.query('select attempts from fenbu_outbox_failure')).rows)
+    .poll(async () => (await handle.query('select attempts from fenbu_event where attempts > 0')).rows)
     .toHaveLength(1)
   await first.close()
-  await handle.query('update fenbu_outbox set due_ms = due_ms + 120000')
+  await handle.query('update fenbu_event set due_ms = due_ms + 120000')
   await closing(
     openOutbox(orm.client, {
       service: 'shop',

@@ -12,6 +12,7 @@ import { freePort } from '../../free-port.ts'
 import { sharedMariaDb, sharedPostgres, sharedRabbitMq } from '../../interop/shared-engines.ts'
 import { startRelay } from '../../platform/engines/relay.ts'
 import { closing } from '../../platform/orm/databases.ts'
+import { insertEvents } from '../../transaction/event-rows.ts'
 import { startConsole } from './client.ts'
 
 function poolOf(url) {
@@ -49,10 +50,11 @@ it.each([
   const { url } = await engine()
   const pool = await open(url)
   await createOutbox(pool)
-  const overdue = Array.from({ length: 700 }, (_, at) => `('${at}', 'a', '{}', ${at})`)
-  const later = `('failed', 'b', '{}', ${Date.now() + 3_600_000}), ('later', 'b', '{}', ${Date.now() + 3_600_000})`
-  await pool.query(`insert into fenbu_outbox (message_id, topic, event, due_ms) values ${overdue}, ${later}`)
-  await pool.query(`insert into fenbu_outbox_failure values ('failed', 1, 'refused', ${Date.now()})`)
+  const overdue = Array.from({ length: 700 }, (_, at) => `select '${at}', '{}', ${at}`)
+  const later = ['failed', 'later'].map((id) => `select '${id}', '{}', ${Date.now() + 3_600_000}`)
+  await pool.query(insertEvents('a', overdue.join(' union all '), 'message_id, event, due_ms'))
+  await pool.query(insertEvents('b', later.join(' union all '), 'message_id, event, due_ms'))
+  await pool.query(`update fenbu_event set attempts = 1, last_error = 'refused' where message_id = 'failed'`)
   const inspector = await inspectorOf({ databases: { shop: url } })
   const { events, topics, waiting } = await inspector.outbox()
   expect([waiting, events.length, events[0].messageId, events.at(-1).messageId]).toEqual([
@@ -72,7 +74,7 @@ it('lists the stuck events of one database while another is down', async () => {
   const { url } = await sharedPostgres()
   const pool = poolOf(url)
   await createOutbox(pool)
-  await pool.query(`insert into fenbu_outbox (message_id, topic, event, due_ms) values ('1', 'a', '{}', 1)`)
+  await pool.query(insertEvents('a', `select '1', '{}', 1`, 'message_id, event, due_ms'))
   const down = `postgres://127.0.0.1:${await freePort()}/stock`
   const inspector = await inspectorOf({ databases: { stock: down, shop: url } })
   expect(outboxProblems(await inspector.outbox())).toMatchObject([
@@ -90,7 +92,7 @@ it('leaves no statement waiting for a lock when it gives up a poll', async () =>
   await createOutbox(pool)
   const migration = await pool.connect()
   onTestFinished(() => migration.release(true))
-  await migration.query('begin; lock table fenbu_outbox')
+  await migration.query('begin; lock table fenbu_event')
   const waiters = () => lockWaiters(pool)
   const deadline = new AbortController()
   const poll = (await inspectorOf({ databases: { shop: url } })).outbox(deadline.signal).catch(() => 'failed')
@@ -106,7 +108,7 @@ it('gives up an action that waits for a lock, and leaves no statement behind', a
   await createOutbox(pool)
   const migration = await pool.connect()
   onTestFinished(() => migration.release(true))
-  await migration.query('begin; lock table fenbu_outbox')
+  await migration.query('begin; lock table fenbu_event')
   const inspector = await inspectorOf({ databases: { shop: url }, timeoutMs: 30 })
   await expect(inspector.retry({ database: 'shop' })).rejects.toMatchObject({ code: 'INSPECT_TIMEOUT' })
   await expect.poll(() => lockWaiters(pool)).toBe(0)

@@ -88,7 +88,7 @@ export async function expectFailoverUnderLoad(
   }
 
   const remainingWork = async () => ({
-    events: (await count('fenbu_outbox')) + (await count('fenbu_event')),
+    events: await count('fenbu_event'),
     runs: await count(`fenbu_workflow where state <> 'done'`),
     effects: Math.max(0, 2 * (await count('orders')) - (await count('effects'))),
     problems: (await Promise.all(processes.map((each) => each.problems()))).flat(),

@@ -46,7 +46,7 @@ describe.each(REPLICATED_ENGINES)('a failover of %s', (engine) => {
         })
       })
       await expect.poll(() => ids(`fenbu_workflow where state <> 'done'`)).toEqual([])
-      await expect.poll(async () => (await pool.query('select 1 from fenbu_outbox'))[0]).toEqual([])
+      await expect.poll(async () => (await pool.query('select 1 from fenbu_event'))[0]).toEqual([])
     }
 
     const mq = connect((await sharedRabbitMq()).url)

@@ -4,7 +4,7 @@ import { ALL_CLIENTS } from '../clients.js'
 import { eventually, firstStart, onEngines, TIMEOUT_MS, warningOf } from '../scenario.js'
 import { openCoordinator, WITH_LOG } from '../transactions.js'
 
-const LEASE = /update \S*fenbu_outbox\b/
+const LEASE = /update \S*fenbu_event\b/
 
 const topicOf = (ordered = false, publish = async () => {}) => ({ name: 'placed', ordered, publish })
 
@@ -38,10 +38,7 @@ const relay =
       unrelated: (key) => store(key).then(() => eventually(`event ${key}`, () => published.has(key))),
       async takeOver() {
         assert(published.has('lost'))
-        assert.deepEqual(
-          await scenario.query(`select 1 from ${isKeyed ? 'fenbu_event' : 'fenbu_outbox'}`),
-          [],
-        )
+        assert.deepEqual(await scenario.query('select 1 from fenbu_event'), [])
       },
     }
   }
@@ -62,11 +59,11 @@ export const rows = onEngines({
   },
 
   lease: { clients: ALL_CLIENTS, run: relay(LEASE) },
-  'lease of a keyed event': { run: relay(/update \S*fenbu_event\b/, { isKeyed: true }) },
+  'lease of a keyed event': { run: relay(LEASE, { isKeyed: true }) },
   'lease by a coordinator': { needs: WITH_LOG, run: relay(LEASE, { openRelay: openCoordinator }) },
-  removal: { run: relay(/delete .*fenbu_outbox\b/) },
+  removal: { run: relay(/delete .*fenbu_event\b/) },
   'removal of a keyed event': { run: relay(/delete .*fenbu_event\b/, { isKeyed: true }) },
-  'record of a failure': { run: relay(/into \S*fenbu_outbox_failure/, { isRefused: true }) },
+  'record of a failure': { run: relay(/set attempts = attempts/, { isRefused: true }) },
 
   'sweep of the counters of keys': {
     async run(scenario) {
