@@ -39,7 +39,7 @@ function newDatabase() {
 
 it('a second outbox, or a second topic for the first outbox, names the remedy', async () => {
   const database = newDatabase()
-  const open = () => closing(openOutbox(database, { topics: [newTopic()] }))
+  const open = () => closing(openOutbox(database, { service: 'shop', topics: [newTopic()] }))
   const first = await open()
 
   await expect(open()).rejects.toThrow('an earlier outbox on this client is still open')

@@ -109,9 +109,9 @@ async function warningsOf(...modules) {
   return JSON.stringify(logger.warn.mock.calls)
 }
 
-it('warns of the bare name of a topic that another module lists with only an exchange', async () => {
+it('refuses the bare name of a topic that another module lists with only an exchange', async () => {
   const modules = [moduleWith({ name: 'created', exchange: 'users' }), moduleWith('created')]
-  expect(await warningsOf(...modules)).toContain('without the exchange')
+  await expect(start({}, ...modules)).rejects.toMatchObject(NO_EXCHANGE)
 })
 
 it('warns of two methods on one queue, and refuses them if they expect their own bindings', async () => {

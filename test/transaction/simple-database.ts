@@ -60,7 +60,7 @@ class NoteSession {
 
   async query(statements: string): Promise<readonly object[]> {
     const database = this.#database
-    if (statements.endsWith(' as schema')) return [{ schema: null }]
+    if (/ as schema\b/.test(statements)) return [{ schema: null }]
     // Without the barrier table, a transaction with steps uses two-phase commit.
     if (statements.includes('fenbu_barrier')) throw Object.assign(new Error('denied'), { code: '42501' })
     if (statements === `select where ${IS_BEGUN}`) return [{}]

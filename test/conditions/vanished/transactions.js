@@ -13,6 +13,7 @@ export async function openCoordinator({ client, reachLog }, options) {
       log: await reachLog(),
       databases: { main: client },
       keys: { database: client },
+      service: 'shop',
       leaseMs: TIMEOUT_MS,
       timeoutMs: TIMEOUT_MS,
       ...options,
