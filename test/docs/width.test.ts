@@ -18,7 +18,7 @@ it('counts two columns for a Chinese character', () => {
 
 it(`no program in the documentation is wider than ${COLUMNS} columns`, () => {
   const tooWide = pages()
-    .flatMap(codeBlocks)
+    .flatMap((page) => codeBlocks(page))
     .filter(({ language }) => !NOT_PROGRAMS.includes(language))
     .flatMap(({ page, line, code }) =>
       code.split('\n').flatMap((text, at) => (columnsOf(text) > COLUMNS ? `${page}:${line + 1 + at}` : [])),

@@ -51,7 +51,7 @@ describe.each(['docs/concepts', 'docs/zh-CN/concepts'])('%s', (folder) => {
   test('names only scripts, benchmarks and subcommands that exist', () => {
     const { scripts } = JSON.parse(read('package.json'))
     const commands = all
-      .flatMap(codeBlocks)
+      .flatMap((page) => codeBlocks(page))
       .flatMap(({ language, code }) => (language === 'sh' ? code.split('\n') : []))
     const named = (pattern) => commands.flatMap((command) => pattern.exec(command)?.[1] ?? [])
     expect(Object.keys(scripts)).toEqual(expect.arrayContaining(named(/^npm run (\S+)/)))

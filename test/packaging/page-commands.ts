@@ -15,7 +15,7 @@ export class PageCommands {
   #env: NodeJS.ProcessEnv
 
   constructor(pages: string[], clone: string, variables: NodeJS.ProcessEnv) {
-    const blocks = pages.flatMap(codeBlocks).filter(({ language }) => language === 'sh')
+    const blocks = pages.flatMap((page) => codeBlocks(page)).filter(({ language }) => language === 'sh')
     this.#lines = [...new Set(blocks.flatMap(({ code }) => withoutComments(code).split('\n')))]
     this.#clone = clone
     this.#env = { ...env, ...variables }

@@ -179,7 +179,9 @@ describe('the site', () => {
     visit(
       '',
       async (page) => {
-        const diagrams = SOURCES.flatMap(codeBlocks).filter(({ language }) => language === 'mermaid')
+        const diagrams = SOURCES.flatMap((page) => codeBlocks(page)).filter(
+          ({ language }) => language === 'mermaid',
+        )
         expect(diagrams).not.toEqual([])
         for (const source of new Set(diagrams.map(({ page }) => page))) {
           await page.goto(site + htmlOf(source))
