@@ -1,10 +1,9 @@
 import Libsql from 'libsql'
 import { expect, it, onTestFinished } from 'vitest'
-import { open, recordWarnings } from '../workflow/setup.ts'
-import { unpack } from './fixture-directory.ts'
-import { releasesSince } from './released-build.js'
+import { HOUR_MS, open, recordWarnings } from '../workflow/setup.ts'
+import { releasesWith, unpack } from './fixture-directory.ts'
 
-it.each(releasesSince('1cdbe3aa'))(
+it.each(releasesWith('failed-runs'))(
   'the failed runs of %s keep their causes and their former parent, and can be restarted',
   async (release) => {
     recordWarnings()
@@ -28,3 +27,21 @@ it.each(releasesSince('1cdbe3aa'))(
     }
   },
 )
+
+// The errors of its 20 children have 15,000 characters each, which the release could not store in the parent's record.
+it('a parent that was too large for 0.4.0 continues with the shortened errors of its children', async () => {
+  recordWarnings()
+  const { directory } = await unpack('89c729c9', 'oversized-parent', onTestFinished)
+  const db = new Libsql(`${directory}/workflows.db`)
+  onTestFinished(() => void db.close())
+  const workflows = await open(db)
+  expect((await workflows.handle('digest').status(1)).problem.code).toBe('WORKFLOW_TOO_LARGE')
+
+  const mail = workflows.define('mail', () => 'sent')
+  const digest = workflows.define('digest', async (flow) => {
+    const outcomes = await flow.all('mails', mail, Array(20).fill('Ada'))
+    return outcomes.filter(({ error }) => error.message.startsWith('down')).length
+  })
+  await workflows.advance(HOUR_MS)
+  expect(await digest.result(1)).toBe(20)
+})

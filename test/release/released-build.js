@@ -74,6 +74,11 @@ export function importFrom(directory, specifier) {
   return import(pathToFileURL(entryPoints(directory).get(specifier).code).href)
 }
 
+/** Imports a module that no entry point exports, by its path below `dist`. */
+export function importModule(directory, path) {
+  return import(pathToFileURL(join(directory, 'dist', path)).href)
+}
+
 /** The path of the `fenbu` command of a built package. */
 export function commandOf(directory) {
   return join(directory, manifestOf(directory).bin.fenbu)

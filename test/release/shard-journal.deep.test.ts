@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { databases } from '../dal/databases.ts'
 import { buildRelease, importFrom, LATEST_RELEASE, releasesSince } from './released-build.js'
-import { migrate, migrateHalf, TABLES } from './shard-journal.ts'
+import { migrate, migrateHalf, TABLES } from './shard-journal.js'
 
 describe.each(['sqlite', 'postgres', 'mariadb', 'mysql'])('schema changes on %s', (engine) => {
   const made = databases(engine)

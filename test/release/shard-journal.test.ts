@@ -4,7 +4,7 @@ import Database from 'libsql'
 import { describe, expect, it } from 'vitest'
 import { databases, failure } from '../dal/databases.ts'
 import { FIXTURES } from './fixture-directory.ts'
-import { migrate, migrateHalf, TABLES } from './shard-journal.ts'
+import { migrate, migrateHalf, TABLES } from './shard-journal.js'
 
 describe('the journal of schema changes', () => {
   const made = databases('sqlite')

@@ -65,3 +65,133 @@ export function handleMessage(transactions, database) {
   const handler = transactions.idempotent('books', database, (_, tx) => add(tx, database, 'handled', 1))
   return handler({ sku: '键盘' }, { messageId: 'message-1' })
 }
+
+/** Data that expires is written with the clock at this time, or lasts until then. */
+export const FAR_FUTURE_MS = Date.UTC(2090, 0)
+
+/** Two instances at one address. */
+export const INSTANCES = [
+  { service: '订单', host: '127.0.0.1', port: 7001, weight: 5, metadata: { 机房: '东' } },
+  { service: '订单', host: '127.0.0.1', port: 7001, group: 'canary', version: '1.2.0' },
+]
+
+/** The versions 1 and 2 of the stored rules. */
+export const RULE_DOCUMENTS = [
+  { format: 1, rules: [{ service: '订单', timeoutMs: 500 }] },
+  {
+    format: 1,
+    rules: [
+      { service: '订单', timeoutMs: 800, retries: { max: 1, ratio: 0.1 }, balancer: 'least-active' },
+      { service: 'stock', method: 'count*', fallback: { type: 'last-good', maxAgeMs: 60_000 } },
+      { side: 'provider', service: 'stock', bulkhead: { maxConcurrent: 50, maxQueued: 100, maxWaitMs: 400 } },
+      {
+        service: 'sms',
+        limit: { type: 'token-bucket', perSecond: 10, shared: { name: 'sms', whenStoreDown: 'reject' } },
+      },
+    ],
+  },
+]
+
+/** Checks a token for the resource `sku/42`, on a client of a plain driver. */
+export function checkFence(fence, client, token) {
+  async function execute(text, values) {
+    if (client.prepare) return client.prepare(text).run([...values]).changes
+    const result = await client.query(text, [...values])
+    return result.rowCount ?? result[0].affectedRows
+  }
+  return fence.check(execute, 'sku/42', token)
+}
+
+/** The destinations of the stored outbox events. `app` is a connected application of any version. */
+export function eventDestinations(app) {
+  return {
+    placed: app.topic('placed'),
+    steps: app.topic('steps', { ordered: true }),
+    routed: app.topic('routed', { exchange: 'orders', exchangeType: 'fanout' }),
+    jobs: app.queue('jobs'),
+    orderedJobs: app.queue('steps', { ordered: true }),
+  }
+}
+
+/** The workflow of the stored runs without children. A step returns `version`, which shows who has executed it. */
+export function orderWorkflow(version) {
+  return async (flow, item) => {
+    const reserved = await flow.step('reserve', () => version)
+    if (flow.id === 'sleeping') await flow.sleep('pause', 3_600_000)
+    const paid = await flow.waitFor('paid')
+    return [item, reserved, paid, await flow.step('ship', () => version)]
+  }
+}
+
+/** The limits of the stored workflow `sync`. */
+export const SYNC_LIMITS = { perKey: { key: (account) => account, limit: 1 }, perSecond: 0.001 }
+
+/** Provides a service on the key log in `folder`, and returns its replies to four calls with idempotency keys. */
+export async function keyedReplies({ openRegistry, ...rpc }, folder, version) {
+  const SoldOut = rpc.defineError('SHOP_SOLD_OUT', { outcome: 'executed' })
+  const envelope = async ({ args }, next) => {
+    if (args[0] === 'plain') return await next()
+    const value = await next().then(
+      (result) => ({ data: result.value }),
+      (error) => ({ error: error.code }),
+    )
+    return { type: 'value', value }
+  }
+
+  const store = await rpc.openDedupeLog(folder)
+  const server = await rpc.createRpcServer({ interceptors: [envelope] })
+  const methods = { buy: () => version, fail: () => Promise.reject(SoldOut(version)) }
+  await server.provide('shop', methods, { deduplicate: { store } })
+  const registry = await openRegistry(`static:shop=127.0.0.1:${server.address.port}`)
+  const client = rpc.createRpcClient({ registry, timeoutMs: 60_000 })
+
+  const replies = []
+  for (const method of Object.keys(methods))
+    for (const form of ['plain', 'wrapped'])
+      replies.push(
+        await client
+          .invoke('shop', method, [form], { idempotencyKey: form })
+          .catch((error) => `${error.code}: ${error.message}`),
+      )
+
+  await client.close()
+  await server.close()
+  await registry.close()
+  await store.close()
+  return replies
+}
+
+/** One record of each type in the log of an atomic commit's coordinator. */
+export const COMMIT_RECORDS = [
+  { type: 'epoch', epoch: 2 ** 40 },
+  { type: 'precommit', transaction: 'c/1/7', participants: ['orders', '库存'] },
+  { type: 'commit', transaction: 'c/1/7', participants: ['orders', '库存'] },
+  { type: 'end', transaction: 'c/1/7' },
+]
+
+/** The disk alarms of `node-1` in a cluster of two. `groups` has the handlers of its peer group by name. */
+export function diskAlarmsOf(DiskAlarms) {
+  const member = { groups: {}, sent: [], others: [], isLowOnDisk: false }
+  const network = {
+    identity: { nodeId: 'node-1' },
+    group(name, handlers) {
+      member.groups[name] = handlers
+      return { send: (_, message) => member.sent.push([name, Buffer.from(message).toString('hex')]) }
+    },
+  }
+  const alarms = new DiskAlarms(
+    network,
+    { monotonicMs: () => 0 },
+    {
+      members: () => ({ voters: [{ id: 'node-2', address: 'second:1' }], outgoing: [], learners: [] }),
+      measure() {},
+      isLowOnDisk: () => member.isLowOnDisk,
+      changed: (addresses) => (member.others = addresses),
+    },
+  )
+  member.tick = (isLowOnDisk) => {
+    member.isLowOnDisk = isLowOnDisk
+    alarms.tick()
+  }
+  return member
+}

@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from 'vitest'
-import { connect, listInDoubt } from '../../src/transaction/index.ts'
+import { connect, listInDoubt, openSqlite } from '../../src/transaction/index.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { releasesSince } from './released-build.js'
 import { defineStep, handleMessage, rowsOf, runKeyed } from './stored-state.js'
@@ -61,6 +61,21 @@ export async function expectTablesOpenWhole(release, { log, urls }, orders, stoc
     ])
   // The options of these events show that the release had leased them, so the broker may have a copy.
   if (hasFailures) expect(duplicateFlags).toEqual([true, true])
+}
+
+/** The same for the SQLite files `orders.db` and `stock.db` in a directory. */
+export async function expectFilesOpenWhole(release, directory, log) {
+  const names = ['orders', 'stock']
+  const files = await Promise.all(names.map((name) => openFile(directory, name)))
+  for (const file of files) await renewRows(file)
+  const urls = names.map((name) => `sqlite:${directory}/${name}.db`)
+  await expectTablesOpenWhole(release, { log, urls }, ...files)
+}
+
+export async function openFile(directory, name) {
+  const file = await openSqlite(`sqlite:${directory}/${name}.db`)
+  onTestFinished(() => file.close())
+  return file
 }
 
 /** The events that the release could not publish are listed with its attempts and its error. */

@@ -1,16 +1,15 @@
 // Records the values that a release sends to other processes. Part of write-fixtures.js.
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { Kysely } from 'kysely'
 import pg from 'pg'
+import { newDatabase, runSql } from './engine-dump.js'
 import { accept, LARGE_PAYLOAD, member, recordingConnection } from './peer-exchange.js'
-import { importFrom } from './released-build.js'
-import { POSTGRES_IDENTITY, rowsOf } from './stored-state.js'
+import { importFrom, importModule } from './released-build.js'
+import { diskAlarmsOf, POSTGRES_IDENTITY, rowsOf } from './stored-state.js'
 
 /** The frames of both sides of a bulk connection, in hex: the handshake, a message in fragments, and a request. */
 export async function writePeerFrames(release) {
-  const load = (path) => import(pathToFileURL(join(release, 'dist', path)).href)
+  const load = (path) => importModule(release, path)
   const { ByteWriter } = await load('platform/bytes/index.js')
   const { InboundConnection } = await load('server/cluster/peers/connection/inbound-connection.js')
   const { OutboundConnection } = await load('server/cluster/peers/connection/outbound-connection.js')
@@ -59,4 +58,44 @@ export async function writePosition(release, url) {
   const [{ after }] = await rowsOf(postgres, 'select pg_current_wal_lsn() as after')
   await postgres.end()
   return { token, identity: id.replace('/', '.'), timeline, before, after }
+}
+
+/** A token of `position()` on MariaDB, with what the server reports itself: the database's checksum, and its GTIDs before and after a write. */
+export async function writeMysqlPosition(release, mysqlUrl) {
+  const url = await newDatabase(mysqlUrl)
+  const state = 'select crc32(database()) as checksum, @@gtid_binlog_pos as gtids'
+  const [{ checksum, gtids: before }] = await runSql(url, state)
+  await runSql(url, 'create table item (id int)')
+
+  const dialect = (await importFrom(release, 'fenbu/dal')).dialect({ primary: url, replicas: [url] })
+  const db = new Kysely({ dialect })
+  await db.transaction().execute(async () => {})
+  const token = await dialect.position()
+  await db.destroy()
+
+  const [{ gtids: after }] = await runSql(url, state)
+  return { token, checksum, before, after }
+}
+
+/** The peer group and the message, in hex, with which a member raises its disk alarm and then clears it. */
+export async function writeDiskAlarm(release) {
+  const { DiskAlarms } = await importModule(release, 'server/broker/cluster/disk-alarms.js')
+  const member = diskAlarmsOf(DiskAlarms)
+  for (const isLowOnDisk of [true, false]) member.tick(isLowOnDisk)
+  return member.sent
+}
+
+/** The status request of the backup protocol and a server's reply, in hex. */
+export async function writeStatus(release, data) {
+  const { REQUEST } = await importModule(release, 'server/backup/requests.js')
+  const { backupProtocol } = await importModule(release, 'server/backup/service.js')
+  const { openAdminSession } = await importModule(release, 'server/cluster/peers/index.js')
+  const server = await (await importFrom(release, 'fenbu/server')).startServer({ port: 0, data })
+  const session = await openAdminSession(`127.0.0.1:${server.port}`, backupProtocol, { timeoutMs: 60_000 })
+
+  const request = Buffer.of(REQUEST.STATUS)
+  const reply = Buffer.from(await session.request(request))
+  session.close()
+  await server.close()
+  return { request: request.toString('hex'), reply: reply.toString('hex') }
 }

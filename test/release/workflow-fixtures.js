@@ -1,6 +1,9 @@
-// Lets a release write failed runs of workflows. Part of write-fixtures.js.
+// Lets a release write runs of workflows. Part of write-fixtures.js.
 import Sqlite from 'libsql'
+import { defineAlbum } from '../workflow/fixtures/album.mjs'
+import { openSql } from './engine-dump.js'
 import { importFrom } from './released-build.js'
+import { FAR_FUTURE_MS, orderWorkflow, SYNC_LIMITS } from './stored-state.js'
 
 /** A run of a fixture must not expire. */
 const RETENTION_MS = 99 * 365 * 86_400_000
@@ -29,4 +32,34 @@ export async function writeFailedRuns(release, directory) {
   db.exec('pragma wal_checkpoint(truncate)')
   db.close()
   return { childId, tickId }
+}
+
+/**
+ * Leaves runs in each state, with the clock at `FAR_FUTURE_MS`: orders that are completed, waiting, sleeping, cancelled and
+ * not yet begun, the parent and children of `defineAlbum`, and runs that hold or wait for a place or a permit.
+ */
+export async function writeRuns(release, url) {
+  const { testWorkflows } = await importFrom(release, 'fenbu/testing')
+  const { client, close } = openSql(url)
+  const workflows = await testWorkflows(client, { retentionMs: RETENTION_MS })
+  await workflows.advance(FAR_FUTURE_MS - Date.now())
+
+  const order = workflows.define('order', orderWorkflow('released'))
+  for (const id of ['completed', 'waiting', 'sleeping', 'cancelled'])
+    await order.start(id, new Map([['键盘', 2n]]))
+  for (const id of ['completed', 'sleeping']) await order.signal(id, 'paid', 199n)
+  await workflows.advance(0)
+  await order.cancel('cancelled')
+
+  const { album } = defineAlbum(workflows)
+  await album.start(1)
+  for (const key of ['a', 'b']) await album.signal(1, 'file', key, { key })
+
+  const sync = workflows.define('sync', (flow) => flow.waitFor('end'), SYNC_LIMITS)
+  await sync.startAll(['a1', 'a2', 'b1'].map((id) => [id, id[0]]))
+  await workflows.advance(1)
+
+  await workflows.close()
+  await order.start('new', new Map([['键盘', 2n]]))
+  await close()
 }

@@ -1,25 +1,40 @@
-// node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL REDIS_URL ETCD_URL: lets the latest release write
-// fixtures/COMMIT. The URLs name empty databases on the loopback, and PostgreSQL must allow prepared transactions. Needs tar,
-// pg_dump, mariadb-dump and `npm ci --prefix test/interop`.
+// node test/release/write-fixtures.js URL…: lets the latest release write each fixture that fixtures/COMMIT lacks.
+// "Checks" in docs/reference/formats.md lists the engines and programs that it needs.
 import assert from 'node:assert/strict'
-import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import os, { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { mock } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import Sqlite from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
-import { writeEtcd, writeRedis } from './engine-fixtures.js'
+import { capture, dumpSql, newDatabase, runSql, SQL_DIALECTS } from './engine-dump.js'
+import {
+  writeEtcd,
+  writeFence,
+  writeIds,
+  writeLiveRows,
+  writeLocks,
+  writeNacos,
+  writeRedis,
+  writeRules,
+  writeSessions,
+} from './engine-fixtures.js'
 import { writeBackup, writeFeatures } from './feature-fixtures.js'
 import { FEATURE_SERVERS } from './feature-state.js'
 import { openShards, SHARD_KEYS } from './plain-layout.js'
-import { buildRelease, commandOf, importFrom, LATEST_RELEASE } from './released-build.js'
+import { buildRelease, commandOf, importFrom, importModule, LATEST_RELEASE } from './released-build.js'
 import { frequentSnapshots, spawnServer } from './server-process.js'
+import { writeShardChanges, writeShardGuards } from './shard-fixtures.js'
 import {
   CLUSTER_MEMBERS,
   CLUSTER_PORTS,
+  COMMIT_RECORDS,
+  keyedReplies,
   POSTGRES_IDENTITY,
   REGISTRY_PORT,
   readTree,
@@ -27,11 +42,20 @@ import {
   USERS,
 } from './stored-state.js'
 import { subscriptionTopology } from './subscription-topology.js'
-import { writePeerFrames, writePosition } from './wire-fixtures.js'
-import { writeFailedRuns } from './workflow-fixtures.js'
+import { writeEvents, writeRemoteBranches } from './transaction-fixtures.js'
+import {
+  writeDiskAlarm,
+  writeMysqlPosition,
+  writePeerFrames,
+  writePosition,
+  writeStatus,
+} from './wire-fixtures.js'
+import { writeFailedRuns, writeRuns } from './workflow-fixtures.js'
 
-const [postgresUrl, mariadbUrl, redisUrl, etcdUrl] = process.argv.slice(2)
-assert(etcdUrl, 'usage: node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL REDIS_URL ETCD_URL')
+const ENGINES = ['postgres', 'mysql', 'redis', 'etcd', 'consul', 'nacos']
+const urls = Object.fromEntries(process.argv.slice(2).map((url) => [url.split(':')[0], url]))
+for (const engine of ENGINES)
+  assert(urls[engine], `usage: write-fixtures.js URL…; no URL begins with ${engine}:`)
 
 // The znode of a lock holds the host name, and a server's log keeps it behind a checksum.
 os.hostname = () => 'localhost'
@@ -44,9 +68,10 @@ const target = join(import.meta.dirname, 'fixtures', LATEST_RELEASE)
 const scratch = mkdtempSync(join(tmpdir(), 'fenbu-fixtures-'))
 const bytes = (text) => new TextEncoder().encode(text)
 
+urls.sqlite = `sqlite:${scratch}`
 mkdirSync(target, { recursive: true })
 await archive('peer-frames', () => writePeerFrames(release))
-await archive('position', () => writePosition(release, postgresUrl))
+await archive('position', () => writePosition(release, urls.postgres))
 await archive('subscriptions', async () =>
   subscriptionTopology(await importFrom(release, 'fenbu/mq'), await importFrom(release, 'fenbu/server')),
 )
@@ -62,13 +87,40 @@ await archive('plain-layout', writePlainLayout)
 await archive('tombstones', writeTombstones)
 await archive('failed-runs', (directory) => writeFailedRuns(release, directory))
 await archive('sqlite', writeSqlite)
-await writeDumps()
-writeFileSync(join(target, 'redis.json'), JSON.stringify(await writeRedis(release, redisUrl)))
-writeFileSync(join(target, 'etcd.json'), JSON.stringify(await writeEtcd(release, etcdUrl)))
+if (!existsSync(join(target, 'mariadb.sql'))) await writeDumps()
+await json('redis', () => writeRedis(release, urls.redis))
+await json('etcd', () => writeEtcd(release, urls.etcd))
+await archive('znode-log', writeZnodeLog)
+await archive('mysql-log', writeMysqlLog)
+await archive('saga', writeSaga)
+await archive('server-records', writeServerRecords)
+await archive('key-log', writeKeyLog)
+await archive('fixed-worker', writeFixedWorker)
+await archive('commit-records', writeCommitRecords)
+await archive('mysql-position', () => writeMysqlPosition(release, urls.mysql))
+await archive('disk-alarm', () => writeDiskAlarm(release))
+await archive('status', () => writeStatus(release, join(scratch, 'status-server')))
+await archive('mysql-live-rows', () => writeLiveRows(release, urls.mysql))
+await archive('nacos', () => writeNacos(release, urls.nacos))
+await archiveOn('events', SQL_DIALECTS, writeEvents)
+await archiveOn('runs', SQL_DIALECTS, writeRuns)
+await archiveOn('remote-branches', SQL_DIALECTS, writeRemoteBranches)
+await archiveOn('fences', SQL_DIALECTS, writeFence)
+await archiveOn('sessions', [...SQL_DIALECTS, 'redis'], writeSessions)
+await archiveOn('ids', [...SQL_DIALECTS, 'redis', 'etcd'], writeIds)
+await archiveOn('locks', ['postgres', 'mysql', 'etcd'], writeLocks)
+await archiveOn('rules', ['redis', 'etcd', 'consul'], writeRules)
+await archive('shard-changes', () =>
+  byEngine(SQL_DIALECTS, (url) => writeShardChanges(release, url, scratch)),
+)
+await archive('shard-guards', () =>
+  byEngine(['postgres', 'mysql'], (url) => writeShardGuards(release, url, scratch)),
+)
 rmSync(scratch, { recursive: true })
 
 /** Packs what `write` leaves in a directory, with its result as `expected.json`. */
 async function archive(name, write) {
+  if (existsSync(join(target, `${name}.tar.gz`))) return
   const directory = join(scratch, name)
   mkdirSync(directory)
   const expected = await write(directory)
@@ -77,6 +129,24 @@ async function archive(name, write) {
     if (/(^|\/)lock\.\d+$/.test(path)) anonymizeLock(join(directory, path))
   const flags = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--warning=no-file-ignored']
   execFileSync('tar', [...flags, '-czf', join(target, `${name}.tar.gz`), '-C', directory, '.'])
+}
+
+/** Packs what `write` stores in each of the engines. */
+function archiveOn(name, engines, write) {
+  return archive(name, () =>
+    byEngine(engines, (engineUrl, engine) => capture(engineUrl, (url) => write(release, url, engine))),
+  )
+}
+
+async function byEngine(engines, write) {
+  const results = {}
+  for (const engine of engines) results[engine] = await write(urls[engine], engine)
+  return results
+}
+
+async function json(name, write) {
+  const path = join(target, `${name}.json`)
+  if (!existsSync(path)) writeFileSync(path, JSON.stringify(await write()))
 }
 
 /** The lock file of a killed server names its machine. With other names, it counts as foreign wherever the tests run. */
@@ -225,17 +295,106 @@ async function writeTombstones(directory) {
   clock.mock.restore()
 }
 
-function writeSqlite(directory) {
-  crash(['log', 'orders', 'stock'].map((name) => `sqlite:${directory}/${name}.db`))
-  // The log stores its own path, which the test replaces.
+async function writeSqlite(directory) {
+  await crash(['log', 'orders', 'stock'].map((name) => `sqlite:${directory}/${name}.db`))
+  forgetLogPath(directory)
+}
+
+/** The log stores its own path, which the test replaces. */
+function forgetLogPath(directory) {
   const log = new Sqlite(join(directory, 'log.db'))
   log.exec(`update fenbu_log set path = ''; vacuum; pragma wal_checkpoint(truncate)`)
   log.close()
 }
 
-function crash(urls) {
-  const program = join(import.meta.dirname, 'dying-coordinator.js')
-  const { signal } = spawnSync(process.execPath, [program, release, ...urls], { stdio: 'inherit' })
+/** The same with the decision log in a server, which has ended the session of the killed coordinator. */
+async function writeZnodeLog(directory) {
+  const server = spawnServer(release, ['--port', '0', '--data', join(directory, 'data')])
+  try {
+    const url = await server.ready
+    await crash([url, ...['orders', 'stock'].map((name) => `sqlite:${directory}/${name}.db`)])
+    const client = await (await importFrom(release, 'fenbu/coordination')).connect(url)
+    const hasSession = async () =>
+      Object.values(await readTree(client)).some(({ stat }) => stat.ephemeralOwner !== '0')
+    while (await hasSession()) await sleep(500)
+    await client.close()
+  } finally {
+    await server.stop()
+  }
+}
+
+/** The same with the decision log in MariaDB. */
+async function writeMysqlLog(directory) {
+  const url = await newDatabase(urls.mysql)
+  await crash([url, ...['orders', 'stock'].map((name) => `sqlite:${directory}/${name}.db`)])
+  return { database: new URL(url).pathname.slice(1), dump: dumpSql(url) }
+}
+
+/** A saga whose process was killed after its commit, before it had confirmed its step. */
+async function writeSaga(directory) {
+  const [log, orders] = ['log', 'orders'].map((name) => `sqlite:${directory}/${name}.db`)
+  await runSql(orders, 'create table purchase (what text)')
+  await crash([log, orders, 'after'], '../transaction/dying-buyer.mjs')
+  forgetLogPath(directory)
+}
+
+/** The rules, a held lock, and messages with the client's headers: a retry, a dead letter, and one without a body. */
+async function writeServerRecords(directory) {
+  const server = spawnServer(release, ['--port', '0', '--data', join(directory, 'data')])
+  const url = await server.ready
+  await writeRules(release, url)
+  const app = await connect(url, { registry: { cacheFolder: false } })
+  let failures = 0
+  function fail() {
+    failures++
+    throw new Error('缺货')
+  }
+
+  const routed = app.topic('sold', { exchange: 'shop' })
+  const retried = await routed.subscribe('books', fail, { retryDelaysMs: [3_000] })
+  await routed.publish('retried', { headers: { tenant: '租户' } })
+  const dead = await app.queue('refunds').consume(fail, { retryDelaysMs: [] })
+  await app.queue('refunds').send('dead')
+  await app.queue('steps', { ordered: true }).send(undefined, { key: '订单-1' })
+  while (failures < 2) await sleep(10)
+  await Promise.all([retried.close(), dead.close()])
+
+  // The lock outlasts the server, which stops first.
+  const locks = (await importFrom(release, 'fenbu/lock')).connect(url, { ttlMs: 40_000 })
+  await locks.lock('held')
+  await app.close()
+  await server.stop()
+  await locks.close()
+  return { process: `localhost:${process.pid}` }
+}
+
+async function writeKeyLog(directory) {
+  const rpc = {
+    ...(await importFrom(release, 'fenbu/rpc')),
+    ...(await importFrom(release, 'fenbu/registry')),
+  }
+  await keyedReplies(rpc, join(directory, 'keys'), 'released')
+  return { nowMs: Date.now() }
+}
+
+/** The file of a worker while it runs, which is how a crash leaves it. */
+async function writeFixedWorker(directory) {
+  const file = join(scratch, 'worker')
+  const ids = await (await importFrom(release, 'fenbu/id')).fixedSnowflakes('order', { number: 5, file })
+  const id = await ids.take()
+  writeFileSync(join(directory, 'worker'), readFileSync(file))
+  await ids.close()
+  return { id: `${id}` }
+}
+
+async function writeCommitRecords(directory) {
+  const { coordinatorRecords } = await importModule(release, 'protocols/atomic-commit/index.js')
+  writeFileSync(join(directory, 'records'), coordinatorRecords.encode(COMMIT_RECORDS))
+}
+
+/** Runs a program that kills itself. */
+async function crash(args, program = 'dying-coordinator.js') {
+  const [, signal] = await once(fork(join(import.meta.dirname, program), [release, ...args]), 'exit')
   assert.equal(signal, 'SIGKILL')
 }
 
@@ -244,8 +403,8 @@ function crash(urls) {
  * `@IDENTITY@` stands for the identity of the PostgreSQL database, which a restored dump does not keep.
  */
 async function writeDumps() {
-  crash([postgresUrl, postgresUrl, mariadbUrl])
-  const postgres = new pg.Pool({ connectionString: postgresUrl })
+  await crash([urls.postgres, urls.postgres, urls.mysql])
+  const postgres = new pg.Pool({ connectionString: urls.postgres })
   const [{ gid }] = await rowsOf(
     postgres,
     'select gid from pg_prepared_xacts where database = current_database()',
@@ -253,7 +412,7 @@ async function writeDumps() {
   const [{ id }] = await rowsOf(postgres, POSTGRES_IDENTITY)
   await writeDump('postgres.sql', {
     dump: () =>
-      execFileSync('pg_dump', ['--inserts', '--no-owner', postgresUrl], { encoding: 'utf8' }).replaceAll(
+      execFileSync('pg_dump', ['--inserts', '--no-owner', urls.postgres], { encoding: 'utf8' }).replaceAll(
         id,
         '@IDENTITY@',
       ),
@@ -263,8 +422,8 @@ async function writeDumps() {
   })
   await postgres.end()
 
-  const mariadb = await mysql.createConnection(mariadbUrl)
-  const { hostname, port, username, pathname } = new URL(mariadbUrl)
+  const mariadb = await mysql.createConnection(urls.mysql)
+  const { hostname, port, username, pathname } = new URL(urls.mysql)
   const flags = [
     '--no-defaults',
     '-h',

@@ -35,3 +35,28 @@ export async function migrateHalf(db, second, engine) {
   await sql`drop table notes_0`.execute(second)
   return error
 }
+
+export const UUID = 'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11'
+export const IDS = Array.from({ length: 30 }, (_, id) => id)
+
+export function insertUuids(db, table) {
+  return db
+    .insertInto(table)
+    .values(IDS.map((id) => ({ id, token: UUID })))
+    .execute()
+}
+
+/** The options of the stored rebalances. */
+export function accountsIn(sources) {
+  return {
+    sources,
+    tables: { accounts: { key: 'id' }, kinds: 'broadcast' },
+    crossSourceWrites: 'best-effort',
+  }
+}
+
+/** The options of the stored extension, with periods up to the start of a year. */
+export function eventsUntil(sources, year) {
+  const interval = { unit: 'year', from: '2020-01-01', to: `${year}-01-01` }
+  return { sources, tables: { events: { key: 'at', interval } } }
+}
