@@ -8,6 +8,7 @@ import { compareRuns } from '../../bench/harness/against.js'
 import { ratioCell, writeSection } from '../../bench/harness/page.js'
 import { compareRates } from '../../bench/harness/statistics.js'
 import { effort } from '../effort.ts'
+import { LATEST_RELEASE } from '../release/released-build.js'
 
 function bench(...args: string[]): { status: number | null; stdout: string; stderr: string } {
   return spawnSync(process.execPath, ['bench/main.js', ...args], { encoding: 'utf8' })
@@ -53,8 +54,7 @@ it('shows the ratio of the medians with the range of the ratios within a round',
 })
 
 it('runs a bench on a commit and on the working tree', () => {
-  // The console's tests build this release too, so the gate builds only one.
-  const commit = 'ee3025e4'
+  const commit = LATEST_RELEASE
   const { status, stdout, stderr } = bench('storage', '--quick', '--against', commit)
   expect(status, stderr).toBe(0)
   expect(stderr).toMatch(new RegExp(`1 of 1: ${commit}.*1 of 1: the working tree`, 's'))

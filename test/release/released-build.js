@@ -12,9 +12,6 @@ export const RELEASES = ['0733f47', 'cb9c403', 'ee3025e4', 'd5e4cd65', '89c729c9
 /** The only release that must run beside the current code. */
 export const LATEST_RELEASE = RELEASES.at(-1)
 
-/** The current code serves the clients of these releases and opens their data, but need not run beside their processes. */
-export const OLDER_RELEASES = RELEASES.slice(0, -1)
-
 /** The given release and all later ones. */
 export function releasesSince(commit) {
   assert(RELEASES.includes(commit), `${commit} is not a release`)
@@ -48,13 +45,6 @@ export async function buildRelease(commit) {
     if (!existsSync(directory)) throw error
   }
   return directory
-}
-
-/** Builds the given releases, and returns the directory of each package by its commit, and of this one as `current`. */
-export async function buildVersions(releases = RELEASES) {
-  const builds = { current: CURRENT }
-  for (const release of releases) builds[release] = await buildRelease(release)
-  return builds
 }
 
 /** The entry points of a built package, by import specifier: the paths of their code and declarations. */

@@ -1,6 +1,5 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { commandOf } from './released-build.js'
@@ -31,10 +30,7 @@ export function spawnServer(directory, flags, nodeFlags = []) {
 
 /** Node flags that lower the snapshot threshold, which no option sets, so that a small directory has snapshots. */
 export function frequentSnapshots(directory) {
-  const places = ['dist/server/cluster', 'dist/cluster'].map((place) =>
-    join(directory, place, 'replica-options.js'),
-  )
-  const options = pathToFileURL(places.find((path) => existsSync(path)))
+  const options = pathToFileURL(join(directory, 'dist/server/cluster/replica-options.js'))
   return [
     '--import',
     `data:text/javascript,(await import('${options}')).REPLICA_DEFAULTS.snapshotAfterEntries = ${SNAPSHOT_AFTER_ENTRIES}`,

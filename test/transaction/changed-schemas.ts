@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { connect } from '../../src/index.ts'
+import * as current from '../../src/index.ts'
 import { closing } from '../platform/orm/databases.ts'
 
 export const withDefault = (order) => ({ ...order, currency: 'EUR' })
@@ -9,7 +9,7 @@ export const inCents = (order) => ({ ...order, total: order.total * 100 })
  * Starts a broker. The result sends a message to a new consumer whose schema applies `transform`, and resolves with `done` or
  * the code of the handler's error.
  */
-export async function openDeliveries() {
+export async function openDeliveries({ connect } = current) {
   const app = await closing(connect('embedded:'))
   return async (handle, transform, messageId, body, { codec, ...options } = {}) => {
     const name = randomUUID()

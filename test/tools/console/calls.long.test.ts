@@ -1,5 +1,5 @@
 // The console on providers that it reads, and on those that it cannot read.
-import { execFile, spawn } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -7,11 +7,9 @@ import { createServer as createHttpServer } from 'node:http'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { bearerTokens, sharedSecrets } from '../../../src/rpc/index.ts'
-import { buildRelease } from '../../release/released-build.js'
 import { callFrom, MemoryRegistry, serve } from '../../rpc/fixture.ts'
 import { dataWhere, startConsole } from './client.ts'
 
@@ -44,7 +42,7 @@ it('says why the calls of an instance are unknown, and does not wait for it on o
   const refusing = await failingProvider(0, { authorize: () => false })
   const silent = await listen(createServer())
   const http = await listen(createHttpServer())
-  const ports = [await releasedProvider(), refusing, silent, http]
+  const ports = [await failingProvider(0, { reflection: false }), refusing, silent, http]
   const page = await startConsole(registryOf(...ports))
 
   // The list of services is there while the poll of the calls still waits for the silent instance.
@@ -109,20 +107,6 @@ async function failingProvider(failures, options = {}, clientOptions = {}) {
   for (let made = 0; made < failures; made++)
     await expect(client.invoke('booking', 'book')).rejects.toMatchObject({ code: 'RPC_INTERNAL' })
   return server.address.port
-}
-
-/** Starts a provider of 0.2.0, the last release that does not report its calls. */
-async function releasedProvider() {
-  const program = `const server = await (await import('fenbu/rpc')).createRpcServer()
-    await server.provide('booking', { book() {} })
-    process.stdout.write(server.address.port + '\\n')`
-  const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
-    cwd: await buildRelease('ee3025e4'),
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
-  onTestFinished(() => void child.kill('SIGKILL'))
-  const [port] = await once(createInterface(child.stdout), 'line')
-  return Number(port)
 }
 
 async function listen(server) {

@@ -7,7 +7,7 @@ import { ClusterNode } from '../../../src/server/cluster/peers/index.ts'
 import { startServer } from '../../../src/server/index.ts'
 import { ClusterMonitor } from '../../../src/tools/inspect/cluster/index.ts'
 import { buildRelease, LATEST_RELEASE } from '../../release/released-build.js'
-import { startReleasedCluster } from '../../release/released-cluster.ts'
+import { startReleasedCluster } from '../../release/rolling/versions.ts'
 import { spawnServer } from '../../release/server-process.js'
 import { startBrokerCluster } from '../../server/broker/cluster-broker.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
@@ -89,7 +89,7 @@ it(`shows a standalone server of ${LATEST_RELEASE}, and its end`, async () => {
 })
 
 it(`shows a cluster of ${LATEST_RELEASE} with the disk of each member, also during its upgrade`, async () => {
-  const { addresses, upgrade } = await startReleasedCluster(LATEST_RELEASE)
+  const { addresses, upgrade } = await startReleasedCluster()
   const page = await startConsole(['--url', `fenbu://${addresses.join()}`])
   const members = async () =>
     (await page.view('cluster')).members
@@ -100,6 +100,6 @@ it(`shows a cluster of ${LATEST_RELEASE} with the disk of each member, also duri
     await expect.poll(page.problems).toEqual([])
   }
   await expectHealthy()
-  await upgrade([1])
+  await upgrade(1)
   await expectHealthy()
 })

@@ -1,16 +1,14 @@
 // Workloads on small pools, on PostgreSQL and virtual time. No default admission serves all of them, so a change
-// that repairs one row tends to break another. The releases run too: they confirm `failsIn`, and show that a row
-// can fail.
+// that repairs one row tends to break another. `failsIn` has the measured outcomes of two releases, which decide the
+// rows that must pass.
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type RealPostgres, startRealPostgres } from '../../interop/real-postgres.ts'
 import { POSTGRES_DATABASES } from '../../interop/test-databases.ts'
-import { buildRelease, CURRENT } from '../../release/released-build.js'
+import { CURRENT } from '../../release/released-build.js'
 import { WORKLOADS } from './workloads.js'
 
-const COMMITS = { '0.3.0': 'd5e4cd65', '0.4.0': '89c729c9' }
-const BUILD_MS = 1_200_000
 const ROWS = Object.entries(WORKLOADS).flatMap(([name, { sizes }]) => sizes.map((size) => [name, size]))
 
 let postgres: RealPostgres
@@ -29,7 +27,7 @@ describe.each([
   ['undeclared', ['0.4.0']],
   ['declared', ['0.3.0', '0.4.0']],
 ])('the current code, with the reserve %s, passes the rows of %j', (reserve, releases) => {
-  const run = rowRunner(() => CURRENT)
+  const run = rowRunner()
   const rows = ROWS.filter(([name, size]) => releases.some((release) => passesIn(release, name, size)))
 
   it.each(rows)('%s, pool of %i', async (name, size) => {
@@ -38,33 +36,20 @@ describe.each([
   })
 })
 
-describe.each(Object.keys(COMMITS))('release %s has the recorded outcome', (release) => {
-  const run = rowRunner(() => buildRelease(COMMITS[release]))
-
-  it.each(ROWS)('%s, pool of %i', async (name, size) => {
-    const outcome = await run({ name, size })
-    expect(outcome.passed, JSON.stringify(outcome)).toBe(passesIn(release, name, size))
-  })
-})
-
 function passesIn(release, name, size) {
   return !WORKLOADS[name].failsIn?.[release]?.includes(size)
 }
 
-/** Returns a function that runs a row on the package that `build` returns. Rows share a process until one fails. */
-function rowRunner(build) {
-  let directory: string
+/** Returns a function that runs a row. Rows share a process until one fails. */
+function rowRunner() {
   let child: ChildProcess
   let isReusable = false
-  beforeAll(async () => {
-    directory = await build()
-  }, BUILD_MS)
   afterAll(() => void child?.kill('SIGKILL'))
 
   return async (row) => {
     if (!isReusable) {
       child?.removeAllListeners('exit').kill('SIGKILL')
-      child = fork(join(import.meta.dirname, 'row-process.js'), [directory, ...urls], {
+      child = fork(join(import.meta.dirname, 'row-process.js'), [CURRENT, ...urls], {
         execArgv: ['--no-warnings'],
       })
     }

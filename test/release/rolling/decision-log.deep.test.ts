@@ -1,24 +1,19 @@
 import { execFile } from 'node:child_process'
-import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import Database from 'libsql'
-import { beforeAll, expect, it, onTestFinished } from 'vitest'
-import { startServer } from '../../src/testing/index.ts'
-import { firstValue } from '../interop/postgres-failover.ts'
-import { startRealPostgres } from '../interop/real-postgres.ts'
-import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
-import { buildVersions, commandOf, importFrom, LATEST_RELEASE } from '../release/released-build.js'
-import { poolOf } from './bank.ts'
-import { openFileBank } from './file-bank.ts'
-import { openMysqlPool } from './pools.ts'
-
-let builds: Record<string, string>
-beforeAll(async () => {
-  builds = await buildVersions(['ee3025e4', LATEST_RELEASE])
-}, 600_000)
+import { expect, it, onTestFinished } from 'vitest'
+import { startServer } from '../../../src/testing/index.ts'
+import { firstValue } from '../../interop/postgres-failover.ts'
+import { startRealPostgres } from '../../interop/real-postgres.ts'
+import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
+import { poolOf } from '../../transaction/bank.ts'
+import { openFileBank } from '../../transaction/file-bank.ts'
+import { openMysqlPool } from '../../transaction/pools.ts'
+import { commandOf, importModule } from '../released-build.js'
+import { load, PACKAGES } from './versions.ts'
 
 async function start(version: string, options) {
-  const { connect } = await importFrom(builds[version], 'fenbu/transaction')
+  const { connect } = await load(version, 'fenbu/transaction')
   const transactions = await connect({ leaseMs: 600_000, ...options })
   onTestFinished(() => transactions.close())
   return transactions
@@ -38,11 +33,15 @@ const LOGS = {
     const { url } = await sharedPostgres()
     return async () => url
   },
+  async MariaDB() {
+    const { url } = await sharedMariaDb()
+    return async () => url
+  },
   async SQLite() {
     const { log } = await openFileBank()
     // One driver for both versions: two copies of SQLite in one process do not see each other's locks.
     return async (version: string) => {
-      const { openSqlite } = await importFrom(builds[version], 'fenbu/transaction')
+      const { openSqlite } = await load(version, 'fenbu/transaction')
       const file = await openSqlite(log, { driver: Database })
       onTestFinished(() => file.close())
       return file
@@ -55,11 +54,10 @@ const LOGS = {
   },
 }
 
-/** The version and the number of its processes. Release 0.2.0 leaves two long ids, and the later versions share four short ones. */
+/** The version and the number of its processes. They share four ids. */
 const ROUNDS = [
-  ['ee3025e4', 2],
   ['current', 2],
-  [LATEST_RELEASE, 4],
+  ['released', 4],
   ['current', 2],
 ] as const
 
@@ -79,11 +77,9 @@ it.each(Object.keys(LOGS))('shares coordinator ids with the latest release, in a
     for (const each of processes) await each.close()
   }
 
-  expect(new Set(gids).size).toBe(10)
-  expect(new Set(gids.map((gid) => gid.split('/')[0])).size).toBe(6)
-  const released = await import(
-    pathToFileURL(`${builds[LATEST_RELEASE]}/dist/transaction/remote/protocol.js`).href
-  )
+  expect(new Set(gids).size).toBe(8)
+  expect(new Set(gids.map((gid) => gid.split('/')[0])).size).toBe(4)
+  const released = await importModule(PACKAGES.released, 'transaction/remote/protocol.js')
   const longest = gids.at(-1).replace(/\d+$/, '9'.repeat(15))
   expect(released.callerOf(released.remoteBranchName(longest, 'secret'))).toBe(longest)
 })
@@ -96,7 +92,7 @@ it('starts beside running processes after pg_upgrade and one command, and still 
   const databases = { orders: poolOf(urls.orders), stock: poolOf(urls.stock) }
   for (const pool of Object.values(databases)) await pool.query('create table item (gid text)')
   const options = { log: urls.orders, databases }
-  const running = [await start(LATEST_RELEASE, options), await start('current', options)]
+  const running = [await start('released', options), await start('current', options)]
   const pivots = []
   const step = running[1].step('charge', {
     action: async () =>
@@ -110,7 +106,7 @@ it('starts beside running processes after pg_upgrade and one command, and still 
   await expect(start('current', options)).rejects.toMatchObject({ code: 'TX_LOG_COPIED' })
   const targets = Object.entries(urls).flatMap(([name, url]) => ['--database', `${name}=${url}`])
   const command = [
-    commandOf(builds.current),
+    commandOf(PACKAGES.current),
     'tx',
     'resolve',
     '--url',
@@ -120,7 +116,7 @@ it('starts beside running processes after pg_upgrade and one command, and still 
     ':log',
   ]
   await promisify(execFile)(process.execPath, command)
-  for (const each of [...running, await start('current', options), await start(LATEST_RELEASE, options)])
+  for (const each of [...running, await start('current', options), await start('released', options)])
     await buy(each)
 
   // The sagas of a running process name the new server, so that others can resolve their pivots.

@@ -1,14 +1,14 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { expect, it, onTestFinished } from 'vitest'
-import { startRealMariaDb } from '../interop/real-mariadb.ts'
-import { startRealRedis } from '../interop/real-redis.ts'
-import { command } from '../interop/real-redis-topologies.ts'
-import { sharedPostgres } from '../interop/shared-engines.ts'
-import { buildRelease, importFrom, LATEST_RELEASE } from '../release/released-build.js'
-import { LONG_WAIT, sourcesOn } from './engine-contract.ts'
+import { LONG_WAIT, sourcesOn } from '../../id/engine-contract.ts'
+import { startRealMariaDb } from '../../interop/real-mariadb.ts'
+import { startRealRedis } from '../../interop/real-redis.ts'
+import { command } from '../../interop/real-redis-topologies.ts'
+import { sharedPostgres } from '../../interop/shared-engines.ts'
+import { load, server } from './versions.ts'
 
-const released = await importFrom(await buildRelease(LATEST_RELEASE), 'fenbu/id')
+const released = await load('released', 'fenbu/id')
 
 async function startRedis() {
   const redis = await startRealRedis(['--appendonly', 'yes', '--appendfsync', 'always'])
@@ -21,12 +21,17 @@ async function startSqlite() {
   return { url: `sqlite:${folder}/ids.db`, stop: () => rm(folder, { recursive: true }) }
 }
 
+async function startServer() {
+  return { url: await server('current').ready, async stop() {} }
+}
+
 it.each([
+  ['a server', startServer],
   ['PostgreSQL', sharedPostgres],
   ['MariaDB', startRealMariaDb],
   ['Redis', startRedis],
   ['SQLite', startSqlite],
-])(`${LATEST_RELEASE} and current processes never share an id on %s`, async (_, start) => {
+])('released and current processes never share an id on %s', async (_, start) => {
   const { url, stop } = await start()
   onTestFinished(stop)
   const old = released.connect(url)
@@ -42,4 +47,10 @@ it.each([
       await Promise.all(generators.map(async (ids) => taken.add(await ids.take(LONG_WAIT))))
     expect(taken.size).toBe(300)
   }
+
+  const snowflakes = await Promise.all(all.map((sources) => sources.snowflakes('order')))
+  const workers = await Promise.all(
+    snowflakes.map(async (ids) => ids.inspect(await ids.take(LONG_WAIT)).worker),
+  )
+  expect(new Set(workers).size).toBe(3)
 })
