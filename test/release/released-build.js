@@ -12,9 +12,6 @@ export const RELEASES = ['0733f47', 'cb9c403', 'ee3025e4', 'd5e4cd65', '89c729c9
 /** The only release that must run beside the current code. */
 export const LATEST_RELEASE = RELEASES.at(-1)
 
-/** The current code serves the clients of these releases and opens their data, but need not run beside their processes. */
-export const OLDER_RELEASES = RELEASES.slice(0, -1)
-
 /** The given release and all later ones. */
 export function releasesSince(commit) {
   assert(RELEASES.includes(commit), `${commit} is not a release`)
@@ -50,13 +47,6 @@ export async function buildRelease(commit) {
   return directory
 }
 
-/** Builds the given releases, and returns the directory of each package by its commit, and of this one as `current`. */
-export async function buildVersions(releases = RELEASES) {
-  const builds = { current: CURRENT }
-  for (const release of releases) builds[release] = await buildRelease(release)
-  return builds
-}
-
 /** The entry points of a built package, by import specifier: the paths of their code and declarations. */
 export function entryPoints(directory) {
   return new Map(
@@ -72,6 +62,11 @@ export function entryPoints(directory) {
 /** Imports an entry point, such as `fenbu/lock`, of a built package. */
 export function importFrom(directory, specifier) {
   return import(pathToFileURL(entryPoints(directory).get(specifier).code).href)
+}
+
+/** Imports a module that no entry point exports, by its path below `dist`. */
+export function importModule(directory, path) {
+  return import(pathToFileURL(join(directory, 'dist', path)).href)
 }
 
 /** The path of the `fenbu` command of a built package. */
