@@ -106,6 +106,7 @@ describe('a request that switches to the role of its tenant', () => {
     const topic = { name: 'added', ordered: true, publish: async (event) => void published.push(event) }
     const { transactions, left, tenant, asTenant, balances } = await openService(({ left }) => ({
       keys: { database: left },
+      service: 'shop',
       topics: [topic],
     }))
     const request = () =>
@@ -121,7 +122,7 @@ describe('a request that switches to the role of its tenant', () => {
 
   it('sends nothing more of a publish that is in flight when the function fails', async () => {
     const topic = { name: 'added', publish: async () => {} }
-    const { transactions, left, asTenant } = await openService(() => ({ topics: [topic] }))
+    const { transactions, left, asTenant } = await openService(() => ({ service: 'shop', topics: [topic] }))
     let publishing: Promise<unknown>
     const failed = transactions.run(async (tx) => {
       await asTenant(tx, left)
@@ -157,7 +158,7 @@ describe('a request that switches to the role of its tenant', () => {
     expect([await balances(), await prepared()]).toEqual([[100, 90], 0])
   })
 
-  it('publishes within a trace with privileges on fenbu_outbox alone, which it gets after the start', async () => {
+  it('publishes within a trace with privileges on fenbu_event alone, which it gets after the start', async () => {
     const { left, tenant } = await openBank()
     const published = []
     const topic = {
@@ -166,7 +167,7 @@ describe('a request that switches to the role of its tenant', () => {
     }
     startSdk()
     const outbox = await closing(openOutbox(left, { service: 'shop', topics: [topic] }))
-    await left.query(`grant insert on fenbu_outbox to ${tenant}`)
+    await left.query(`grant insert on fenbu_event to ${tenant}`)
 
     const client = await left.connect()
     onTestFinished(() => client.release(true))

@@ -46,6 +46,7 @@ it('keeps every table in the schema, for a saga, a key, an event and a handled m
   const transactions = await start('My-Shop', {
     databases: { shop, stock },
     keys: { database: shop },
+    service: 'shop',
     topics: [topic],
   })
   const confirm = vi.fn(async () => {})

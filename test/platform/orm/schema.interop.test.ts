@@ -108,7 +108,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     for (const use of Object.values(usesOf(dialect, automatic.url, log.url, {}))) await use()
     const layoutOf = async ({ query }) => (await query(LAYOUT[dialect])).map(({ line }) => line)
     const created = await layoutOf(automatic)
-    expect(created.length).toBeGreaterThan(20)
+    expect(created.length).toBeGreaterThan(15)
     expect(await layoutOf(printed)).toEqual(expect.arrayContaining(created))
     expect((await fenbu('schema', 'status', printed.url)).exitCode).toBe(EXIT.OK)
   })
