@@ -199,6 +199,23 @@ it.each(['driver', 'typeorm'])('%s on SQLite stores an event beside a later save
   expect(topic.events()).toEqual(['stored'])
 })
 
+it.each(['rollback; begin', 'rollback to savepoint before_event'])(
+  'a synchronous driver stores no event if its call is directly followed by %s',
+  async (rollback) => {
+    const { client, transaction, query } = await openShop('driver', 'sqlite')
+    const topic = { ...recordingTopic(true), checkOutboxEvent: () => setImmediate() }
+    const { outbox } = await openVirtualOutbox(client, [topic], { relay: false })
+
+    await transaction(async (tx) => {
+      tx.exec('savepoint before_event')
+      const publishing = [1, 2].map((event) => outbox.publish(tx, topic, event, { key: 'k' }))
+      tx.exec(rollback)
+      await Promise.all(publishing)
+    })
+    expect(await query('select 1 from fenbu_event')).toEqual([])
+  },
+)
+
 describe.each(['driver', 'typeorm', ...repeatsInDeepRun('drizzle', 'drizzlePostgresJs')])(
   '%s on PostgreSQL',
   (name) => {

@@ -178,7 +178,7 @@ it('refuses an event above the packet limit of MySQL, and keeps the transaction 
       message: expect.stringContaining(`takes ${half - 512},`),
     })
     // This event fits only without its trace.
-    await inRequest(() => publish(topics[1], 'x'.repeat(half - 600), { key: 'k' }))
+    await inRequest(() => publish(topics[1], 'x'.repeat(half - 680), { key: 'k' }))
   }
   startSdk()
   const { client, transaction } = await driver(url)
@@ -191,7 +191,7 @@ it('refuses an event above the packet limit of MySQL, and keeps the transaction 
   const { log } = await openFileBank()
   const transactions = await closing(connect({ log, databases: { shop }, ...options }))
   await transactions.run((tx) => publishBoth((...given) => tx.publish(...given)))
-  await expect.poll(() => sent.map(({ length }) => length), WAIT).toEqual([half - 600, half - 600])
+  await expect.poll(() => sent.map(({ length }) => length), WAIT).toEqual([half - 680, half - 680])
 })
 
 it.each(['fenbu_event', 'fenbu_outbox'])(

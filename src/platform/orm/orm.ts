@@ -13,9 +13,9 @@ export interface Orm {
   readonly dialect: SqlDialect
   /**
    * The query function of an open transaction of the application, or undefined if the argument is none. Rows
-   * go through `plainRows`, which restores their column names.
+   * go through `plainRows`, which restores their column names. A synchronous driver returns no promise.
    */
-  queryIn(transaction: object): Promise<Query | undefined>
+  queryIn(transaction: object): Promise<Query | undefined> | Query | undefined
   /**
    * PostgreSQL: like `queryIn`, for an insert that fails with SQLSTATE 25P01 if it arrives after the end of the transaction.
    * Absent if the ORM itself refuses every statement once it has sent COMMIT or ROLLBACK.

@@ -64,8 +64,7 @@ export function sqliteOrm(database: SqliteHandle): Orm {
     dialect: 'sqlite',
     noticesRollback: true,
     sharesConnection: true,
-    queryIn: async (transaction) =>
-      isSameObject(database, transaction) && isBusy() ? queryIfOpen : undefined,
+    queryIn: (transaction) => (isSameObject(database, transaction) && isBusy() ? queryIfOpen : undefined),
     queryAlone: (text, values, signal) =>
       whenIdle(isBusy, () => (SQLITE_WRITE.test(text) ? write : query)(text, values), signal),
     transaction: (work) =>

@@ -38,7 +38,9 @@ export class EventWriter {
       text,
       stored,
     }))
-    const session = await this.#database.within(where, tx)
+    // With a synchronous driver, an `await` would let the caller roll back and begin again before the insert.
+    const opened = this.#database.within(where, tx)
+    const session = opened instanceof Promise ? await opened : opened
     await this.#storeInOrder(session, tx, topic, events)
 
     try {

@@ -283,6 +283,7 @@ describe('unusable files are refused as', () => {
       tx: ['--database', `shop=${databaseUrl}`],
       'id next': ['--scheme', 'snowflake'],
       'outbox drop': ['--topic', 'orders'],
+      'outbox redirect': ['--topic', 'orders', '--to', '{"queue":"orders"}'],
       'workflow retry': ['order-1'],
       'workflow restart': ['order-1'],
     }

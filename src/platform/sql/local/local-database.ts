@@ -198,16 +198,28 @@ export class LocalDatabase implements TableDatabase {
   /**
    * Sends statements in a transaction of the application. Fails with `TX_NOT_IN_TRANSACTION` if it is none, and so does an
    * insert that would arrive after its end. `isOwn`: it is one of `transaction`, and the inserts precede the handler.
-   * `waiter` names the work in the warning of a blocked insert.
+   * `waiter` names the work in the warning of a blocked insert. With a synchronous driver, the result is no promise.
    */
-  async within(
+  within(
     where: string,
     transaction: unknown,
     isOwn = false,
     waiter: string = where,
-  ): Promise<LocalSession> {
+  ): Promise<LocalSession> | LocalSession {
+    const query = Object(transaction) === transaction ? this.orm.queryIn(transaction as object) : undefined
+    const open = (found: Query | undefined): LocalSession =>
+      this.#sessionIn(where, transaction, found, isOwn, waiter)
+    return query instanceof Promise ? query.then(open) : open(query)
+  }
+
+  #sessionIn(
+    where: string,
+    transaction: unknown,
+    query: Query | undefined,
+    isOwn: boolean,
+    waiter: string,
+  ): LocalSession {
     const { orm } = this
-    const query = Object(transaction) === transaction ? await orm.queryIn(transaction as object) : undefined
     const options = {
       usesSavepoint: this.#usesSavepoint,
       onUnprotected: () => this.#warnOfBinaryProtocol(),
