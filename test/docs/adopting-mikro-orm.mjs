@@ -108,7 +108,7 @@ const cases = {
     })(seat, { messageId: seat }),
 }
 
-const EVENTS = `select event from fenbu.fenbu_outbox union all select event from fenbu.fenbu_event`
+const EVENTS = 'select event from fenbu.fenbu_event'
 const results = {}
 for (const [name, run] of Object.entries(cases)) {
   const error = await run(name).then(
