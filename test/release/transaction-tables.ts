@@ -36,6 +36,7 @@ export async function expectTablesOpenWhole(release, { log, urls }, orders, stoc
     const transactions = await connect({
       log,
       databases,
+      service: 'shop',
       topics: [topic, orderedTopic],
       keys: { database },
       timeoutMs: 60_000,

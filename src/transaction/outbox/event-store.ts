@@ -64,10 +64,10 @@ export class EventStore {
     return tableIn(this.#database, table)
   }
 
-  /** True if the table exists, and this role may read it. */
-  async isReadable(table: string, signal?: AbortSignal): Promise<boolean> {
+  /** The columns of a table. Empty if it is missing, or this role may not read it. */
+  async columnsOf(table: string, signal?: AbortSignal): Promise<readonly string[]> {
     const { columns, denied } = await findTable(this.#database, table, signal)
-    return columns.length > 0 && !denied.includes('select')
+    return denied.includes('select') ? [] : columns
   }
 
   query<Row>(text: string, values: readonly string[], signal?: AbortSignal): Promise<readonly Row[]> {

@@ -90,6 +90,51 @@ export interface EventTable {
   readonly source: string
 }
 
+/** The value of each column in a table that lacks it. */
+const DEFAULTS: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    ['destination', 'event_key', 'key_hash', 'deliver_at_ms', 'headers', 'trace', 'last_error'].map(
+      (name) => [name, 'null'],
+    ),
+  ),
+  options: `'{}'`,
+  seq: '0',
+  leases: '0',
+  attempts: '0',
+  stored_ms: 'due_ms',
+}
+
+/**
+ * The tables in which events wait, for an operator, also before their migration. They have the attempts that
+ * `fenbu_outbox_failure` has recorded, which a relay does not read: it counts from its own first failure.
+ */
+export async function tablesOfAnyRelease(store: EventStore): Promise<readonly EventTable[]> {
+  const found = [await tableOf(store, 'fenbu_event'), await tableOf(store, 'fenbu_outbox')].flatMap(
+    (table) => table ?? [],
+  )
+  if ((await store.columnsOf('fenbu_outbox_failure')).length === 0) return found
+
+  const columns = `own.message_id, destination, event, event_key, key_hash, seq, deliver_at_ms, headers, trace, due_ms, leases, ${OLD_COLUMNS},
+  own.attempts + coalesce(f.attempts, 0) as attempts, coalesce(last_error, f.error) as last_error, coalesce(f.since_ms, stored_ms) as stored_ms`
+  const join = `left join ${store.nameOf('fenbu_outbox_failure')} f on f.message_id = own.message_id`
+  return found.map(({ name, source }) => ({ name, source: `(select ${columns} from ${source} own ${join})` }))
+}
+
+async function tableOf(
+  store: EventStore,
+  table: string,
+  signal?: AbortSignal,
+): Promise<EventTable | undefined> {
+  const found = await store.columnsOf(table, signal)
+  if (found.length === 0) return undefined
+
+  const name = store.nameOf(table)
+  const columns = Object.entries(DEFAULTS).map(([column, value]) =>
+    found.includes(column) ? column : `${value} as ${column}`,
+  )
+  return { name, source: `(select message_id, topic, event, due_ms, ${columns} from ${name})` }
+}
+
 /** The conversions that write. They need no right to DDL, and each step can be repeated after a crash. */
 export class OldRows {
   readonly #store: EventStore
@@ -110,11 +155,7 @@ export class OldRows {
 
   /** Looks for `fenbu_outbox`. A process of 0.6.0 may create it at any time, and an operator may drop it. */
   async find(signal?: AbortSignal): Promise<void> {
-    const name = this.#store.nameOf('fenbu_outbox')
-    const texts = ['destination', 'event_key', 'key_hash', 'deliver_at_ms', 'headers', 'trace', 'last_error']
-    const columns = `message_id, topic, event, due_ms, due_ms as stored_ms, '{}' as options, 0 as seq, 0 as leases, 0 as attempts`
-    const source = `(select ${columns}, ${texts.map((column) => `null as ${column}`)} from ${name})`
-    this.#table = (await this.#store.isReadable('fenbu_outbox', signal)) ? { name, source } : undefined
+    this.#table = await tableOf(this.#store, 'fenbu_outbox', signal)
   }
 
   /** Repeats `find` if work on `fenbu_outbox` fails, so that a drop of that table fails only one batch. */
@@ -125,22 +166,6 @@ export class OldRows {
       if (this.#table) await this.find(signal).catch(() => {})
       throw error
     }
-  }
-
-  /**
-   * Like `tables`, with the attempts that `fenbu_outbox_failure` has recorded, if that exists and may be read. They are only
-   * shown to operators: a relay counts from its own first failure.
-   */
-  async tablesWithAttempts(): Promise<readonly EventTable[]> {
-    if (!(await this.#store.isReadable('fenbu_outbox_failure'))) return this.tables
-
-    const failures = this.#store.nameOf('fenbu_outbox_failure')
-    const columns = `own.message_id, destination, event, event_key, key_hash, seq, deliver_at_ms, headers, trace, due_ms, leases, ${OLD_COLUMNS},
-  own.attempts + coalesce(f.attempts, 0) as attempts, coalesce(last_error, f.error) as last_error, coalesce(f.since_ms, stored_ms) as stored_ms`
-    return this.tables.map(({ name, source }) => ({
-      name,
-      source: `(select ${columns} from ${source} own left join ${failures} f on f.message_id = own.message_id)`,
-    }))
   }
 
   /**

@@ -1,13 +1,20 @@
 import { engineError } from '../../platform/engines/index.ts'
+import { missingTable } from '../../platform/sql/index.ts'
 import type { TableDatabase } from '../../platform/sql/internal.ts'
-import { ensureTables, findTable, locateTables } from '../../platform/sql/internal.ts'
+import { locateTables } from '../../platform/sql/internal.ts'
 import { byTopic, type TopicBacklog } from './backlog-monitor.ts'
 import { EventStore } from './event-store.ts'
-import { converted, type EventTable, type OldColumns, OldRows, topicNameOf } from './old-rows.ts'
+import {
+  converted,
+  type EventTable,
+  type OldColumns,
+  OldRows,
+  tablesOfAnyRelease,
+  topicNameOf,
+} from './old-rows.ts'
 import { chunksOf, IDS_MAX } from './sql/event-sql.ts'
 import { eventColumns } from './sql/key-queries.ts'
 import { type EventRow, optionsOf, type StoredOptions } from './stored-event.ts'
-import { outboxTables } from './tables.ts'
 
 /** An event in the outbox, without its body. */
 export interface WaitingEvent extends StoredOptions {
@@ -55,30 +62,25 @@ const BODIES_MAX = 20
 /** An operator's access to the outbox of one database. It creates no table, and may run beside relays. */
 export class WaitingEvents {
   readonly #store: EventStore
-  readonly #oldRows: OldRows
   readonly #tables: readonly EventTable[]
 
-  private constructor(store: EventStore, oldRows: OldRows, tables: readonly EventTable[]) {
+  private constructor(store: EventStore, tables: readonly EventTable[]) {
     this.#store = store
-    this.#oldRows = oldRows
     this.#tables = tables
   }
 
-  /** Fails with `ENGINE_TABLE_MISSING` if the database has no outbox, or one that needs a migration. */
-  static async open(given: TableDatabase, schema?: string): Promise<WaitingEvents> {
-    const database = Object.assign(Object.create(given) as TableDatabase, { createsTables: false, schema })
-    await locateTables(database)
+  /** Fails with `ENGINE_TABLE_MISSING` if the database has no outbox that this role may read. */
+  static async open(database: TableDatabase, schema?: string): Promise<WaitingEvents> {
+    await locateTables(database, schema && `"${schema}"`)
     const store = new EventStore(database)
-    const oldRows = new OldRows(store)
-    await oldRows.find()
-    if (oldRows.tables.length === 1 && (await findTable(database, 'fenbu_event')).columns.length === 0)
-      // Creating the table would hide the likely cause, and leave empty copies beside the application's tables.
-      throw engineError(
-        'ENGINE_TABLE_MISSING',
-        `the database has no table ${store.name}: if the application sets the option schema, pass the same name as --schema; otherwise check the URL, and that the application has opened its outbox`,
-      )
-    await ensureTables(database, 'outbox', outboxTables(store.sql.dialect).slice(0, 1))
-    return new WaitingEvents(store, oldRows, await oldRows.tablesWithAttempts())
+    const tables = await tablesOfAnyRelease(store)
+    if (tables.length > 0) return new WaitingEvents(store, tables)
+
+    // Creating the table would hide the likely cause, and leave empty copies beside the application's tables.
+    throw engineError(
+      'ENGINE_TABLE_MISSING',
+      `the database has no table ${store.name} that this role may read: if the application sets the option schema, pass the same name as --schema; otherwise check the URL, and that the application has opened its outbox`,
+    )
   }
 
   /** The committed events that match, oldest first, and those of a key in their order. */
@@ -140,8 +142,13 @@ export class WaitingEvents {
 
   /** Gives the events another destination, from `parseDestination`. Those of a key keep their order. */
   async redirect(events: readonly WaitingEvent[], destination: string): Promise<void> {
+    if (!(await this.#store.columnsOf('fenbu_event')).includes('destination'))
+      throw missingTable(this.#store.name, 'outbox')
+
+    const oldRows = new OldRows(this.#store)
+    await oldRows.find()
     for (const ids of idChunksOf(events, IDS_MAX)) {
-      await this.#oldRows.move(ids)
+      await oldRows.move(ids)
       await this.#store.redirect(ids, destination)
     }
   }
@@ -192,7 +199,7 @@ export class WaitingEvents {
     values: readonly string[],
   ): Promise<readonly Numbered[]> {
     const store = this.#store
-    const earlier = `select 1 from ${store.name} earlier where earlier.key_hash = e.key_hash and earlier.seq < e.seq`
+    const earlier = `select 1 from ${source} earlier where earlier.key_hash = e.key_hash and earlier.seq < e.seq`
     const columns = [
       ...eventColumns(store.events),
       `'' as event, e.destination as stored, last_error, seq, ${store.ageSql} as age, due_ms - ${store.sql.nowMs} as due`,

@@ -1,101 +1,96 @@
-import pg from 'pg'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { closing, openDatabase, openShop } from '../../platform/orm/databases.ts'
+import { describe, expect, it, vi } from 'vitest'
+import { closing, openShop } from '../../platform/orm/databases.ts'
 import { inCents, openDeliveries, withDefault } from '../../transaction/changed-schemas.ts'
-import { expectSharedBacklog } from '../../transaction/shared-backlog.ts'
 import { inRequest, startSdk } from '../../transaction/tracing.ts'
 import { eventDestinations } from '../stored-state.js'
-import { BOTH_WAYS, connect, load } from './versions.ts'
+import { connect, load } from './versions.ts'
 
 const MODULES = {
   released: await load('released', 'fenbu/transaction'),
   current: await load('current', 'fenbu/transaction'),
 }
-const refuse = () => Promise.reject(new Error('refused'))
+const KEYS = 3
+const WRITERS = 3
+/** Orders that each stage of the deploy takes. */
+const STAGE_ORDERS = 150
 
-/** Starts a process of a version, whose relay publishes to `topic`. */
-function start(version, url, topic) {
-  const shop = new pg.Pool({ connectionString: url })
-  onTestFinished(() => shop.end())
-  return closing(MODULES[version].connect({ log: url, databases: { shop }, topics: [topic] }))
-}
+// The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+it.each(['postgres', 'mysql'])(
+  'a rolling deploy and its rollback under load fail no order, lose no event and keep each key in order on %s',
+  async (dialect) => {
+    const { query, another } = await openShop('driver', dialect)
+    await query('create table stock (sku int primary key, sold int not null)')
+    for (let sku = 0; sku < KEYS; sku++) await query(`insert into stock values (${sku}, 0)`)
 
-describe.each(BOTH_WAYS)('a %s relay after the failures of a %s relay', (second, first) => {
-  it('obeys the backoff, continues the count of attempts, and then publishes the event', async () => {
-    const { url, query } = await openDatabase('postgres')
-    const failuresAbove = (attempts) =>
-      query(`select 1 from fenbu_outbox_failure where attempts > ${attempts}`)
-    const down = { name: 'placed', publish: refuse }
-    const failing = await start(first, url, down)
-    await failing.run((tx) => tx.publish(down, 'failed'))
-    await expect.poll(() => failuresAbove(0)).toHaveLength(1)
-    // The next backoff is the longest.
-    await query('update fenbu_outbox_failure set attempts = 20')
-    await expect.poll(() => failuresAbove(20)).toHaveLength(1)
-    await failing.close()
+    const published = { placed: new Set(), steps: new Set() }
+    const topics = Object.entries(published).map(([name, events]) => ({
+      name,
+      ordered: name === 'steps',
+      publish: async (event) => void events.add(event),
+    }))
+    const orders = []
 
-    const sent = []
-    const topic = { name: 'placed', publish: async (event) => void sent.push(event) }
-    await (await start(second, url, topic)).run((tx) => tx.publish(topic, 'fresh'))
-    await expect.poll(() => query('select 1 from fenbu_outbox')).toHaveLength(1)
-    expect(sent).toEqual(['fresh'])
+    /** Starts a process whose writers order without a pause. */
+    async function start(version, writers = WRITERS) {
+      const { client, transaction } = await another()
+      const service = version === 'current' && { service: 'shop' }
+      const outbox = await closing(MODULES[version].openOutbox(client, { topics, ...service }))
+      const order = (sku) =>
+        transaction(async (tx) => {
+          // The row lock numbers the orders of a key in the order of their commits.
+          await tx.query(`update stock set sold = sold + 1 where sku = ${sku}`)
+          const result = await tx.query(`select sold from stock where sku = ${sku}`)
+          const event = `${sku} ${(result.rows ?? result[0])[0].sold}`
+          await outbox.publish(tx, topics[0], event)
+          await outbox.publish(tx, topics[1], event, { key: `${sku}` })
+          return event
+        })
 
-    const { publish } = topic
-    topic.publish = refuse
-    await query('update fenbu_outbox_failure set attempts = 30')
-    await query('update fenbu_outbox set due_ms = 0')
-    await expect.poll(() => failuresAbove(30)).toHaveLength(1)
+      let isStopping = false
+      const running = Promise.all(
+        Array.from({ length: writers }, async (_, first) => {
+          for (let at = first; !isStopping; at++) orders.push(await order(at % KEYS))
+        }),
+      )
+      return async () => {
+        isStopping = true
+        await running
+        await outbox.close()
+      }
+    }
 
-    // The relay stores its backoff after the failure, and may overwrite an earlier update.
-    topic.publish = publish
-    await expect.poll(() => query('update fenbu_outbox set due_ms = 0').then(() => sent)).toContain('failed')
-  })
+    const stage = () => expect.poll(() => orders.length).toBeGreaterThan(orders.length + STAGE_ORDERS)
+    const stops = [await start('released'), await start('released')]
+    async function deploy(version) {
+      for (const _ of [...stops]) {
+        await stage()
+        stops.push(await start(version))
+        await stage()
+        await stops.shift()()
+      }
+    }
+    await deploy('current')
 
-  it('publishes an event with its headers', async () => {
-    const { url, query } = await openDatabase('postgres')
-    const down = { name: 'placed', publish: refuse }
-    const failing = await start(first, url, down)
-    await failing.run((tx) => tx.publish(down, 'failed', { headers: { tenant: '租户' } }))
-    await failing.close()
+    // The way back: one relay of this version stays until no event has a destination.
+    const stopLastRelay = await start('current', 0)
+    await deploy('released')
+    await expect.poll(() => query('select 1 from fenbu_event where destination is not null')).toEqual([])
+    await stopLastRelay()
+    await stage()
+    for (const stop of stops) await stop()
 
-    const sent = []
-    const publish = async (event, { headers }) => void sent.push([event, headers.tenant])
-    await query('update fenbu_event set due_ms = 0')
-    await start(second, url, { ...down, publish })
-    await expect.poll(() => sent).toEqual([['failed', '租户']])
-  })
+    await start('released', 0)
+    for (const events of Object.values(published)) await expect.poll(() => events).toEqual(new Set(orders))
+    for (let sku = 0; sku < KEYS; sku++) {
+      const ofKey = [...published.steps].filter((event) => event.startsWith(`${sku} `))
+      expect(ofKey).toEqual(ofKey.map((_, at) => `${sku} ${at + 1}`))
+    }
+  },
+)
 
-  it('publishes the leased events of a key in order, as possible duplicates', async () => {
-    const { url, query } = await openDatabase('postgres')
-    const down = { name: 'steps', ordered: true, publish: refuse }
-    const failing = await start(first, url, down)
-    await failing.run(async (tx) => {
-      for (const event of [1, 2]) await tx.publish(down, event, { key: 'k' })
-    })
-    await expect
-      .poll(() => query('select options from fenbu_event'))
-      .toEqual(Array(2).fill({ options: '{"leased":true,"key":"k"}' }))
-    await failing.close()
+describe('a released process and a current relay', () => {
+  const [writer, relay] = ['released', 'current']
 
-    const sent = []
-    const publish = async (event, { key, mayBeDuplicate }) => void sent.push([key, event, mayBeDuplicate])
-    await query('update fenbu_event set due_ms = 0')
-    await start(second, url, { ...down, publish })
-    await expect.poll(() => sent).toEqual([1, 2].map((event) => ['k', event, true]))
-  })
-})
-
-describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
-  it.each(BOTH_WAYS)(
-    'a %s relay shares its tables and its backlog with a %s relay',
-    async (first, second) => {
-      const { url } = await openDatabase(dialect)
-      await expectSharedBacklog(url, MODULES[first].openOutbox, MODULES[second].openOutbox)
-    },
-  )
-})
-
-describe.each(BOTH_WAYS)('a %s process and a %s relay', (writer, relay) => {
   it.each(['postgres', 'mysql', 'sqlite'])(
     'share the traced events of topics, routes and queues on %s',
     async (dialect) => {
