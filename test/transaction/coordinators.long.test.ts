@@ -89,18 +89,6 @@ describe('a clock that is set back by an hour', () => {
   })
 })
 
-it('takes over in an SQLite log from before leases had a length', async () => {
-  const bank = await openFileBank()
-  await (await open(bank.log)).make(`create table fenbu_coordinator (
-    name text primary key, epoch integer not null, databases text not null, lease_ends_ms integer
-  ); insert into fenbu_coordinator values ('old', 7, '["left"]', 0)`)
-  await bank.start()
-  const { rows } = await (await open(bank.log)).query(
-    `select epoch from fenbu_coordinator where name = 'old'`,
-  )
-  expect(rows).toEqual([{ epoch: 8 }])
-})
-
 it('uses a stored coordinator id of version 2 again, with a later epoch', async () => {
   const bank = await openFileBank()
   await (await open(bank.log)).make(

@@ -134,7 +134,8 @@ export function itNumbersKeyedEvents(open: () => Promise<DatabaseHandle>): void 
     expect(eventsOf(sent, 'k')).toEqual([1])
 
     await redirect('steps')
-    await expect.poll(() => sent, WAIT).toEqual([1, 2, 3].map((event) => ({ event, key: 'k' })))
+    await expect.poll(() => sent.length, WAIT).toBe(3)
+    expect(sent).toEqual([1, 2, 3].map((event) => ({ event, key: 'k' })))
   })
 
   it('a delayed event is stored with its time of delivery', async () => {

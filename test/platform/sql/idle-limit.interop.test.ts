@@ -310,8 +310,8 @@ describe('beside an open transaction of another process', () => {
       'fenbu_schema',
       ({ pool }) => closing(openInbox(pool, { schema: 'shop' })),
     ],
-    ['creation of public.fenbu_barrier', 'fenbu_barrier', ({ pool }) => closing(openInbox(pool))],
-    ['migration of item', 'fenbu_schema', migrate],
+    ['creation of fenbu_barrier', 'fenbu_barrier', ({ pool }) => closing(openInbox(pool))],
+    ['creation of item', 'item', migrate],
   ])('the %s says that it waits', async (what, lock, work) => {
     const database = await openPool()
     const tx = await begin(database.pool)
@@ -321,6 +321,6 @@ describe('beside an open transaction of another process', () => {
 
   async function migrate({ url }) {
     const database = await closing(SchemaDatabase.open('postgres', url, undefined))
-    await database.migrate({ name: 'item', create: ['create table item ()'] })
+    await database.migrate([{ name: 'item', create: ['create table item ()'] }], undefined)
   }
 })

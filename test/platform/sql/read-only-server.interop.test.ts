@@ -177,9 +177,12 @@ describe('the check for a read-only server', () => {
   })
 
   it('is no problem for an account that is denied it', async () => {
-    const url = await openDatabase('select, insert')
-    const { problems } = await openWorker('driver', url)
-    expect((await statementsBesideThreeChecks(url)).filter((sql) => /read_only/.test(sql))).not.toEqual([])
-    await expect.poll(problems).toEqual([[], []])
+    // MySQL denies this account a locking read. MariaDB does not.
+    const pool = mysql.createPool(await openDatabase('select, insert'))
+    onTestFinished(() => pool.end())
+
+    const check = new WritableCheck(await LocalDatabase.open('test', pool, {}), nodeClock, IN_PROBLEM_LIST)
+    await check.run('fenbu_event', AbortSignal.timeout(60_000))
+    expect(check.problem).toBeUndefined()
   })
 })
