@@ -170,7 +170,7 @@ it('starts beside a running process once an operator has declared its server rep
   const { urls, left, right } = await (await sharedBankServer()).open()
   const options = { log: urls.left, databases: { left, right } }
   await start(options)
-  // The lease of the running process names the former server. `failover.deep.test.ts` runs the real pg_upgrade.
+  // The lease of the running process names the former server. `release/rolling/decision-log.deep` runs the real pg_upgrade.
   await left.query(
     `update fenbu_coordinator set databases = regexp_replace(databases::text, '@\\d+/', '@1/', 'g')::text[]`,
   )
