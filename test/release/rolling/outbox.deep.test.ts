@@ -114,6 +114,12 @@ describe.each(BOTH_WAYS)('a %s process and a %s relay', (writer, relay) => {
         }),
       )
 
+      // Plain topics of the same names do not take the events of a route or a queue.
+      const publish = vi.fn(async () => {})
+      const topics = ['routed', 'jobs'].map((name) => ({ name, publish }))
+      await (await MODULES[relay].openOutbox(client, { topics })).close()
+      expect(publish).not.toHaveBeenCalled()
+
       const destinations = await destinationsOf(relay)
       const received = new Map()
       for (const [name, destination] of Object.entries(destinations)) {

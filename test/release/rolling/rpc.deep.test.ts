@@ -9,11 +9,20 @@ import {
 } from '../../interop/shared-engines.ts'
 import { startNacosStandIn } from '../../nacos/stand-in.ts'
 import { keyedReplies } from '../stored-state.js'
-import { application, BOTH_WAYS, load, SLOW_MS, server, temporaryDirectory } from './versions.ts'
+import {
+  application,
+  BOTH_WAYS,
+  connect,
+  load,
+  SLOW_MS,
+  server,
+  temporaryDirectory,
+  VERSIONS,
+} from './versions.ts'
 
-async function registryOf(version, url) {
+async function registryOf(version, url, options = {}) {
   const { openRegistry } = await load(version, 'fenbu/registry')
-  const registry = await openRegistry(url, { registerTimeoutMs: SLOW_MS })
+  const registry = await openRegistry(url, { registerTimeoutMs: SLOW_MS, ...options })
   onTestFinished(() => registry.close())
   return registry
 }
@@ -120,6 +129,42 @@ describe.each(BOTH_WAYS)('a %s caller and a %s provider', (caller, callee) => {
   })
 })
 
+it.each(VERSIONS)(
+  "keeps a %s provider and consumer working when a service's container znodes are deleted",
+  async (version) => {
+    const { startServer } = await load('current', 'fenbu/server')
+    const running = await startServer({ temporary: true, port: 0, coordination: { reapIntervalMs: 10 } })
+    onTestFinished(() => running.close())
+    const url = `zookeeper://127.0.0.1:${running.port}`
+    // Without periodic checks, which would hide a lost watch.
+    const open = (each) => registryOf(each, url, { verifyMs: 600_000 })
+    const [current, provider, consumer] = [await open('current'), await open(version), await open(version)]
+    const tree = await connect('current', 'fenbu/coordination', url)
+    const [service, providers] = ['/fenbu/services/shop', '/fenbu/services/shop/providers']
+    const register = (registry, port) => registry.register({ service: 'shop', host: '127.0.0.1', port })
+    const watch = consumer.watch('shop')
+    const ports = () => watch.current?.instances.map(({ port }) => port)
+
+    const first = await register(current, 7001)
+    await expect.poll(ports).toEqual([7001])
+    await first.deregister()
+    await expect.poll(() => tree.exists(service)).toBeUndefined()
+    await expect.poll(ports).toEqual([])
+
+    const second = await register(current, 7002)
+    const own = await register(provider, 7003)
+    await second.deregister()
+    await expect.poll(ports).toEqual([7003])
+
+    // The state after the provider's session has expired and the server has deleted both containers.
+    const paths = [`${providers}/${own.instance.id}`, providers, service]
+    await tree.multi(paths.map((path) => ({ type: 'delete', path })))
+    await expect.poll(() => tree.exists(paths[0])).toBeDefined()
+    await own.update({ weight: 7 })
+    await expect.poll(() => watch.current.instances).toMatchObject([{ port: 7003, weight: 7 }])
+  },
+)
+
 it.each(BOTH_WAYS)(
   'the keys that a %s provider has stored are replayed by a %s one',
   async (writer, reader) => {
@@ -144,7 +189,7 @@ it.each([
     shared: { name: 'sms', whenStoreDown: 'allow' },
   }
   const outcomes = []
-  for (const version of BOTH_WAYS[0]) {
+  for (const version of VERSIONS) {
     const { govern, openLimitStore } = await load(version, 'fenbu/governance')
     await using limitStore = await openLimitStore(url, { timeoutMs: SLOW_MS })
     const guard = govern({ limit, limitStore })
