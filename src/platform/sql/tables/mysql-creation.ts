@@ -1,5 +1,5 @@
 import type { MysqlEngine } from '../../engines/index.ts'
-import { Migration, type MigrationOptions } from './migration.ts'
+import { Migration, type MigrationOptions, type SessionSource } from './migration.ts'
 
 /** Runs a `Migration` through an engine, whose statements may each take another connection. */
 export async function ensureMysqlTables(
@@ -8,14 +8,11 @@ export async function ensureMysqlTables(
 ): Promise<void> {
   const query = async <Row>(text: string): Promise<readonly Row[]> =>
     text.startsWith('select ') ? engine.read<Row>(text) : engine.write(text).then(() => [])
-  await new Migration({
-    ...wanted,
-    dialect: 'mysql',
-    read: (work) => work({ query }),
-    async change(work) {
-      // A replica may lack a table that the primary has, and a privileged account could create it there.
-      await engine.ready()
-      return work({ query, avoidsSettings: true })
-    },
-  }).run()
+  const use: SessionSource = (work) => work({ query, avoidsSettings: true })
+  const migration = new Migration({ ...wanted, dialect: 'mysql', read: use, change: use })
+  if ((await migration.plan()).every(({ state }) => state === 'current')) return
+
+  // A replica may lack a table that the primary has. Its error makes the caller wait for a primary.
+  await engine.ready()
+  await migration.run()
 }
