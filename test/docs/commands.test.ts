@@ -39,7 +39,7 @@ describe('every command in the documentation', () => {
       expect(unknown(help.stdout)).toEqual([])
     } else
       expect(
-        'git cd cp sudo rabbitmqctl docker echo mkdir curl apt-get node tsc tsx biome sleep export prisma psql openssl kubectl'.split(
+        'git cd cp sudo rabbitmqctl docker echo mkdir curl apt-get node tsc tsx biome sleep export prisma drizzle-kit sed psql openssl kubectl'.split(
           ' ',
         ),
       ).toContain(program)

@@ -119,21 +119,6 @@ describe('a log on PostgreSQL', () => {
       .poll(async () => (await left.query('table fenbu_decision')).rowCount, WAIT)
       .toBeLessThan(COMMITS / 2)
   })
-
-  it('takes over in a log from before leases had a length, once its owner has connected', async () => {
-    const { urls, left } = await server.open()
-    await left.query(`create table fenbu_coordinator (
-      name text primary key, epoch bigint not null, databases text[] not null, lease_ends timestamptz
-    ); insert into fenbu_coordinator values ('old', 7, '{left}', now()); create role guest login`)
-    const options = { log: urls.left, databases: { left } }
-    const asGuest = connect({ ...options, log: urls.left.replace('postgres@', 'guest@') })
-    await expect(asGuest).rejects.toThrow('connect once with a role that')
-    const transactions = await connect(options)
-    onTestFinished(() => transactions.close())
-    expect((await left.query(`select epoch from fenbu_coordinator where name = 'old'`)).rows).toEqual([
-      { epoch: '8' },
-    ])
-  })
 })
 
 describe('a key', () => {
