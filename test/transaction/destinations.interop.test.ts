@@ -89,12 +89,14 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     await outbox.flush()
     expect(topic.sent.toSorted()).toEqual([1, 'other key'])
 
-    await query('update fenbu_event set stored_ms = stored_ms - 61000')
+    await query('update fenbu_event set stored_ms = 1')
     await advance(10_000)
     const [from, to] = ['old name', 'shop'].map((service) => `{"topic":"steps","service":"${service}"}`)
     await expect
       .poll(() => outbox.problems.join())
-      .toContain(`fenbu outbox redirect --url URL --destination '${from}' --to '${to}'`)
+      .toContain(
+        `fenbu outbox redirect --url URL --destination '${from}' --to DESTINATION; this process publishes that name to ${to}`,
+      )
 
     const redirect = (...args) => fenbu('outbox', 'redirect', '--url', url, ...args)
     expect((await redirect('--to', to)).exitCode).toBe(EXIT.USAGE)

@@ -70,7 +70,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     const dropped = await fenbu('outbox', 'drop', '--url', url, 'renamed-0/1', '--yes')
     expect(JSON.parse(dropped.stdout)).toMatchObject({ topic: 'renamed', json: '0' })
     const to = '{"topic":"placed","service":"shop"}'
-    await fenbu('outbox', 'redirect', '--url', url, '--topic', 'renamed', '--to', to)
+    await fenbu('outbox', 'redirect', '--url', url, '--destination', 'renamed', '--to', to)
 
     await (await start()).flush()
     expect(sent).toEqual([1])

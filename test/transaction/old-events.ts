@@ -37,6 +37,6 @@ export function storeRouted(query, topic, count, keys) {
     const hash = createHash('sha256')
       .update(JSON.stringify([stored, `${n % keys}`]))
       .digest('hex')
-    return `'${topic}-${n}/1', '${stored}', '${n}', '{"key":"${n % keys}"}', '${hash}', ${n - count}`
+    return `'${topic}-${n}/1', '${stored}', '${n}', '{"key":"${n % keys}"}', '${hash}', ${n + 1}`
   })
 }

@@ -55,10 +55,14 @@ export class BacklogMonitor {
     if (this.#task.problem !== undefined || first === undefined) return this.#task.problem
 
     const own = this.#setup.topics.get(topicNameOf(first))?.destination
-    const to = own === undefined || own === first ? 'DESTINATION' : own
-    const command = commandHint('fenbu outbox redirect --url URL', [], { destination: first, to })
+    const ofThisProcess =
+      own === undefined || own === first ? '' : `; this process publishes that name to ${own}`
+    const command = commandHint('fenbu outbox redirect --url URL', [], {
+      destination: first,
+      to: 'DESTINATION',
+    })
     const names = [...new Set(this.#overdue.map((each) => shown(topicNameOf(each))))].join(', ')
-    const text = `no process has published the events of ${names} within ${OVERDUE_MS} ms, and this one does not relay their destination: run a relay of that destination, or give them another one with: ${command}`
+    const text = `no process has published the events of ${names} within ${OVERDUE_MS} ms, and this one does not relay their destination: run a relay of ${first}. Only if no service uses that destination any longer, give them another one with: ${command}${ofThisProcess}`
     return txError('TX_UNAVAILABLE', text)
   }
 

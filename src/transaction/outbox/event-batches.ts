@@ -112,11 +112,12 @@ export class EventBatches {
 
   /** Deletes the confirmed events. Returns true if later events of their keys are known to wait, or a poll may have passed them. */
   async remove(batches: readonly KeyBatch[], signal: AbortSignal): Promise<boolean> {
-    const ids = batches.flatMap(({ events, confirmed }) =>
-      events.slice(0, confirmed).map(({ messageId }) => messageId),
-    )
+    const published = batches.flatMap(({ events, confirmed }) => events.slice(0, confirmed))
     // One statement, because the deletion of a key's first event ends the lease of the others.
-    await this.#store.remove(ids, signal)
+    const ids = published.map(({ messageId }) => messageId)
+    const addresses = published.map(({ address }) => address)
+    const store = this.#store
+    await store.withTable((session, table) => store.events.remove(session, table, ids, addresses), signal)
 
     return batches.some(
       ({ head, events, confirmed, lease }) =>

@@ -65,7 +65,7 @@ function insertsOfOne(database: TableDatabase, row: Row): readonly Statement[] {
   const columns = Object.keys(row)
   const expressions = expressionsOf(row, columns, values)
   const insert = (seq: string): string =>
-    `${intoSql(database, columns)} values (${expressions}, ${constantsSql(database)}, ${seq})`
+    `${intoSql(database, columns)} values (${expressions}, ${OLD_COLUMN_VALUES}, ${seq})`
 
   const hash = row['key_hash']
   if (typeof hash !== 'string') return [[insert('0'), values]]
@@ -127,7 +127,7 @@ function insertsOfMany(database: TableDatabase, rows: readonly Row[]): readonly 
       batch.map((row) => expressionsOf(row, given, values)),
       isStored,
     )
-    const text = `${intoSql(database, columns)} select ${columns.map(columnOf)}, ${constantsSql(database)}, ${seq} from ${source}`
+    const text = `${intoSql(database, columns)} select ${columns.map(columnOf)}, ${OLD_COLUMN_VALUES}, ${seq} from ${source}`
     add(text, values, tables.events, 'message_id')
   }
   return statements
@@ -158,11 +158,7 @@ function rowOf(database: TableDatabase, { topic, destination }: RoutedTopic, eve
 }
 
 function intoSql(database: TableDatabase, columns: readonly string[]): string {
-  return `insert into ${tablesIn(database).events} (${columns}, ${OLD_COLUMNS}, stored_ms, seq)`
-}
-
-function constantsSql(database: TableDatabase): string {
-  return `${OLD_COLUMN_VALUES}, ${database.dialect.tables!.nowMs}`
+  return `insert into ${tablesIn(database).events} (${columns}, ${OLD_COLUMNS}, seq)`
 }
 
 /** Appends the parameters to `values`. */

@@ -34,6 +34,10 @@ const HEADERS_PREFIX = '#.headers.'
 const ROUTE_PREFIX = '#.routed.'
 /** Replaces the opening brace of `options` once the row has been leased. */
 const LEASED = '{"leased":true,'
+/** Moves a rehashed row before those that were stored under its new hash, whose numbers are positive. It can be repeated. */
+const EARLIER_SEQ = `case when seq > 0 then seq - ${2 ** 52} else seq end`
+/** Most rows that one step of `rehash` reads. */
+const SCANNED_MAX = 20_000
 
 /** The values of `DESTINATION_SQL` in the old rows of a topic. Any relay of that name publishes them. */
 export function oldDestinationsOf(name: string): readonly string[] {
@@ -224,10 +228,18 @@ export class OldRows {
     if (this.#rehashedId === undefined || topics.length === 0) return false
 
     const { events: sql } = this.#store
-    const values = [sql.list(topics.map((name) => ROUTE_PREFIX + name)), this.#rehashedId]
-    const rows = await this.#store.withTable(async (session, table) => {
+    const after = this.#rehashedId
+    this.#rehashedId = await this.#store.withTable(async (session, table) => {
+      // The topic has no index, so each step reads a bounded range of ids.
+      const range = `select max(message_id) as last_id, count(*) as found from (
+  select message_id from ${table.by('message_id')} where message_id > $1 order by message_id limit ${SCANNED_MAX}) as ids`
+      const [scanned] = await sql.query<{ last_id: string | null; found: unknown }>(session, range, [after])
+      const lastId = scanned?.last_id
+      if (typeof lastId !== 'string') return undefined
+
       const text = `select message_id, key_hash, ${OLD_COLUMNS} from ${table.by('message_id')}
-  where ${sql.isIn('topic', '$1')} and message_id > $2 order by message_id limit ${IDS_MAX}`
+  where ${sql.isIn('topic', '$1')} and message_id > $2 and message_id <= $3 order by message_id limit ${IDS_MAX}`
+      const values = [sql.list(topics.map((name) => ROUTE_PREFIX + name)), after, lastId]
       const found = await sql.query<IdRow & OldColumns & Pick<EventRow, 'key_hash'>>(session, text, values)
 
       const hashes = new Map<string, string>()
@@ -237,12 +249,10 @@ export class OldRows {
         if (hash !== null && hash !== stored) hashes.set(id, hash)
       }
       const parameters: string[] = []
-      const assignment = `key_hash = ${byIdSql(hashes, parameters)}`
-      if (hashes.size > 0) await sql.update(session, table, [...hashes.keys()], assignment, parameters)
-      return found
+      const assignments = `key_hash = ${byIdSql(hashes, parameters)}, seq = ${EARLIER_SEQ}`
+      if (hashes.size > 0) await sql.update(session, table, [...hashes.keys()], assignments, parameters)
+      return found[IDS_MAX - 1]?.message_id ?? (Number(scanned?.found) === SCANNED_MAX ? lastId : undefined)
     }, signal)
-
-    this.#rehashedId = rows[IDS_MAX - 1]?.message_id
     return this.#rehashedId !== undefined
   }
 }

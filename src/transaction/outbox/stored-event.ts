@@ -22,6 +22,8 @@ export interface LeasedEvent extends StoredOptions {
   readonly text: string
   readonly trace?: TraceHeaders
   readonly keyHash: string | null
+  /** See `EventSql.address`. Empty where there is none. */
+  readonly address: string
   /** Recorded failures. */
   readonly attempts: number
   /** False if it has been leased before, so that it may have been published. */
@@ -42,6 +44,7 @@ export interface EventRow {
   readonly trace: string | null
   readonly leases: string
   readonly attempts: string
+  readonly address?: string
 }
 
 export function optionsOf({
@@ -62,6 +65,7 @@ export function leasedEventOf(row: EventRow, topic: string): LeasedEvent {
     topic,
     text: row.event,
     keyHash: row.key_hash,
+    address: row.address ?? '',
     attempts: Number(row.attempts),
     isOriginal: row.leases === '1',
     ...optionsOf(row),

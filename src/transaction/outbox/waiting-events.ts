@@ -53,8 +53,8 @@ type Row = EventRow &
   Record<'age' | 'due' | 'seq' | 'behind', string> &
   Record<'stored' | 'last_error', string | null>
 
-/** An event with its number within its key. */
-type Numbered = WaitingEvent & { readonly seq: number }
+/** An event with its number within its key, and its value of `DESTINATION_SQL`. */
+type Numbered = WaitingEvent & { readonly seq: number; readonly selector: string }
 
 /** Most event bodies that are read at once. */
 const BODIES_MAX = 20
@@ -89,10 +89,7 @@ export class WaitingEvents {
     const failed = hasFailed ? 'attempts > 0 and ' : ''
     const keep = (page: readonly Numbered[]): void => {
       for (const event of page)
-        if (
-          (topic ?? event.topic) === event.topic &&
-          (destination ?? event.destination) === event.destination
-        )
+        if ((topic ?? event.topic) === event.topic && (destination ?? event.selector) === event.selector)
           events.push(event)
     }
     for (const table of this.#tables) {
@@ -211,6 +208,7 @@ export class WaitingEvents {
       topic: topicNameOf(row.destination),
       ...(row.stored !== null && { destination: row.stored }),
       seq: Number(row.seq),
+      selector: row.destination,
       ...optionsOf(row),
       ageMs: Math.max(0, Number(row.age)),
       dueInMs: Math.max(0, Number(row.due)),
@@ -252,7 +250,7 @@ function oldestFirst(events: readonly Numbered[]): readonly WaitingEvent[] {
   const lastFirst = events
     .toSorted((a, b) => a.seq - b.seq)
     .reverse()
-    .map(({ seq: _, ...event }) => {
+    .map(({ seq: _, selector: __, ...event }) => {
       if (event.key === undefined) return event
       const name = JSON.stringify([event.topic, event.key])
       const ageMs = Math.max(event.ageMs, greatestAges.get(name) ?? 0)

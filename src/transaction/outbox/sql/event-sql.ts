@@ -74,6 +74,8 @@ export interface QueryFragments {
 export interface EventSql extends QueryFragments {
   /** The `order by` with which the events without a key are read through the index on `key_hash`. */
   readonly orderWithoutKey: string
+  /** The expression for a row's address, where that is a cheaper way to the row than its id. */
+  readonly address?: string
   /** Suffix of an insert into `fenbu_event` that skips the ids that exist. */
   readonly orSkip: string
   query<Row>(session: Session, text: string, values: readonly unknown[]): Promise<readonly Row[]>
@@ -113,7 +115,13 @@ export interface EventSql extends QueryFragments {
     assignments: string,
     values: readonly string[],
   ): Promise<unknown>
-  remove(session: Session, table: IndexedTable, ids: readonly string[]): Promise<unknown>
+  /** `addresses` are those at which the rows were last seen. */
+  remove(
+    session: Session,
+    table: IndexedTable,
+    ids: readonly string[],
+    addresses?: readonly string[],
+  ): Promise<unknown>
 }
 
 /** Parses `QueryFragments.candidate`. */

@@ -66,7 +66,7 @@ const sqlite: KeyCounters = {
     [insert(`${sqlite.reservedAfter(tables, `$${values.length + 1}`, 1)} + 1`), [...values, hash]],
   ],
   reservedAfter: ({ events }, hash) =>
-    `(select coalesce(max(seq), 0) from ${events} where key_hash = ${hash})`,
+    `max(0, (select coalesce(max(seq), 0) from ${events} where key_hash = ${hash}))`,
 }
 
 export const KEY_COUNTERS: Readonly<Record<SqlDialect, KeyCounters>> = { postgres, mysql, sqlite }

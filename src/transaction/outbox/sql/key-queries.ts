@@ -155,12 +155,12 @@ export class KeyQueries {
   }
 
   get #lease(): Change {
-    const { nowMs } = this.#sql
+    const { nowMs, address } = this.#sql
     return {
       // On MySQL, an assignment sees the results of the earlier ones.
       assignments: `${COUNT_LEASE}, due_ms = ${nowMs} + ${this.#selection.workLeaseMs}`,
       condition: dueSql(nowMs),
-      returning: [...eventColumns(this.#sql), 'event'],
+      returning: [...eventColumns(this.#sql), 'event', ...(address ? [`${address} as address`] : [])],
     }
   }
 
@@ -242,7 +242,7 @@ export class KeyQueries {
 
 type Row = EventRow & OldColumns
 
-/** A row that was stored without `stored_ms` has that time in `due_ms` until its first lease. */
+/** Until its first lease, a row has the time of its insert in `due_ms`. */
 const COUNT_LEASE = 'leases = leases + 1, stored_ms = coalesce(stored_ms, due_ms)'
 
 export function headsOf(keys: readonly WaitingKey[]): readonly Candidate[] {

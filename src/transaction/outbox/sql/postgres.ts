@@ -40,6 +40,7 @@ const fragments: QueryFragments = {
 export const postgresEventSql: EventSql = {
   ...fragments,
   orderWithoutKey: 'key_hash',
+  address: 'ctid::text',
   orSkip: 'on conflict do nothing',
   query,
   withIds,
@@ -67,7 +68,8 @@ update ${table.name} set ${assignments} where ${IS_TARGET} returning ${returning
 
   update: (session, table, ids, assignments, values) =>
     changeAll(session, table, `update ${table.name} set ${assignments}`, ids, values),
-  remove: (session, table, ids) => changeAll(session, table, `delete from ${table.name}`, ids, []),
+  remove: (session, table, ids, addresses) =>
+    changeAll(session, table, `delete from ${table.name}`, ids, [], addresses),
 }
 
 /** The first event of a key need not be among the oldest due ones, because a retry makes it due later than those behind it. */
@@ -129,12 +131,14 @@ async function changeAll(
   change: string,
   ids: readonly string[],
   values: readonly string[],
+  addresses?: readonly string[],
 ): Promise<void> {
   let target = `select ctid, message_id from ${withIds(table)}`
   let wanted = fragments.list(ids)
-  if (session.crashesOnDisconnect) {
+  if (addresses || session.crashesOnDisconnect) {
     const search = `select ctid::text as address, message_id as id from ${withIds(table)}`
-    wanted = JSON.stringify(await query(session, search, [wanted]))
+    const given = addresses?.map((address, at) => ({ address, id: ids[at] }))
+    wanted = JSON.stringify(given ?? (await query(session, search, [wanted])))
     target = `select address as ctid, id as message_id from ${GIVEN}`
   }
 
