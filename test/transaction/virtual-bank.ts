@@ -97,7 +97,7 @@ export class VirtualBank {
     const tables = [
       ['left', 'prepared'],
       ['right', 'prepared'],
-      ['left', 'outbox'],
+      ['left', 'event'],
       ['log', 'decision'],
     ] as const
     return (
