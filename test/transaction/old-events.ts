@@ -1,12 +1,10 @@
 // The outbox tables and rows of the event rows 1 to 5, written with plain SQL in any number.
 import { createHash } from 'node:crypto'
+import { oldTableSql } from './event-rows.ts'
 
 /** Adds `fenbu_outbox` to a database that has the present tables. */
 export async function createOldTable(query, dialect) {
-  const [key, text] = dialect === 'mysql' ? ['varbinary(800)', 'longblob'] : ['text', 'text']
-  await query(`create table fenbu_outbox (message_id ${key} primary key, topic ${text} not null, event ${text} not null,
-    due_ms bigint not null default 1, taker varchar(36))`)
-  await query('create index fenbu_outbox_due on fenbu_outbox (due_ms)')
+  for (const text of oldTableSql(dialect)) await query(text)
 }
 
 async function insert(query, table, columns, numbers, rowOf) {
