@@ -167,7 +167,9 @@ it('the metrics have the age of the oldest event, and an event that is gone leav
   const { db, outbox, advance, store } = await start(refusing(new Error('no')))
   await store(['bad 1', 'bad 2'], 'key')
   await outbox.flush()
-  db.exec(`update fenbu_event set stored_ms = coalesce(stored_ms, due_ms) - 3600000, due_ms = ${NOW_MS} + 100000`)
+  db.exec(
+    `update fenbu_event set stored_ms = coalesce(stored_ms, due_ms) - 3600000, due_ms = ${NOW_MS} + 100000`,
+  )
   db.exec(
     insertEvents('without a relay', `select 'a/1', '1', ${NOW_MS} - 7200000`, 'message_id, event, stored_ms'),
   )
