@@ -158,3 +158,21 @@ it('takes the name of the service from the application', async () => {
     { destination: '{"topic":"hooks","service":"shop"}' },
   ])
 })
+
+it('reports its events that a process without the option schema has stored after its start', async () => {
+  const { url, query } = await openDatabase('postgres')
+  const { client, transaction } = await driver(url)
+  const topic = recording('placed')
+  const open = (service) => closing(openOutbox(client, { topics: [topic], service, relay: false }))
+  const [own, other] = [await open('shop'), await open('billing')]
+  const { outbox, advance } = await openVirtualOutbox(client, [topic], { schema: 'Fenbu', pollMs: 600_000 })
+  await closing(Promise.resolve(outbox))
+  await transaction((tx) => Promise.all([own.publish(tx, topic, 1), other.publish(tx, topic, 2)]))
+  await query('update public.fenbu_event set stored_ms = 1')
+
+  const problems = () => advance(10_000).then(() => outbox.problems.join())
+  await expect.poll(problems).toContain('without the option schema have waited in public.fenbu_event')
+  await (await closing(openOutbox(client, { topics: [topic], service: 'shop' }))).flush()
+  expect(topic.sent).toEqual([1])
+  await expect.poll(problems).toBe('')
+})

@@ -112,6 +112,23 @@ describe.each([
     expect(ordered.sent).toEqual([])
   })
 
+  it('stores no call that waits behind another at a rollback', async () => {
+    const { transaction, insert, ordered, outbox } = await open(name, dialect)
+    for (const round of numbers(5)) {
+      let publishing: Promise<unknown>
+      const failing = transaction(async (tx) => {
+        const events = ['a', 'b'].map((key) => ({ event: round, key }))
+        publishing = Promise.allSettled(numbers(3).map(() => outbox.publishAll(tx, ordered, events)))
+        throw new Error('declined')
+      })
+      await expect(failing).rejects.toThrow('declined')
+      await transaction((tx) => insert(tx, round).then(() => unlessStranded(publishing)))
+    }
+
+    await outbox.flush()
+    expect(ordered.sent).toEqual([])
+  })
+
   it('stores nothing in the next transaction after an asynchronous check', async () => {
     const checked = gate()
     const shop = await open(name, dialect, { checkOutboxEvent: () => checked.opened })

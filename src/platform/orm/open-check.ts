@@ -12,6 +12,7 @@ export class TransactionEnded extends Error {
 
 /** The first value of an insert, as `mysqlStatement` writes it. It is part of the primary key in each of fenbu's tables. */
 const FIRST_VALUE = /_utf8mb4 x'\w*'/
+const FROM_QUERY = /\) select /
 /** A second row, or a query in place of the rows. */
 const SEVERAL_ROWS = /\),\(|\) select /
 /**
@@ -139,7 +140,12 @@ async function insertInMysql(
   for (let attempt = 1; ; attempt++) {
     const [wasOpen, inserted] = await Promise.allSettled([isOpen('mysql', send), query(guarded, [])])
     if (wasOpen.status === 'rejected') throw wasOpen.reason
-    if (inserted.status === 'fulfilled') return inserted.value
+    if (inserted.status === 'fulfilled') {
+      // A query that selects no row does not evaluate the key.
+      if (!wasOpen.value && FROM_QUERY.test(text) && writeResultOf(inserted.value)?.count === 0)
+        throw new TransactionEnded()
+      return inserted.value
+    }
     if (kindOf('mysql', inserted.reason) !== refused.error) throw inserted.reason
     if (!wasOpen.value) throw new TransactionEnded()
     if (attempt === ATTEMPTS_MAX) throw inserted.reason

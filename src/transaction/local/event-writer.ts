@@ -3,7 +3,7 @@ import { isFenbuError, shownError } from '../../platform/base/index.ts'
 import { type LocalDatabase, type LocalSession, tableIn, withAdvice } from '../../platform/sql/internal.ts'
 import type { RoutedTopic } from '../outbox/destination.ts'
 import type { CheckedEvent } from '../outbox/event-check.ts'
-import { insertsOf, type NewEvent } from '../outbox/event-inserts.ts'
+import { checkMayDelete, insertsOf, type NewEvent } from '../outbox/event-inserts.ts'
 import { chunksOf } from '../outbox/sql/event-sql.ts'
 import { withStoreAdvice } from '../outbox/store-advice.ts'
 
@@ -29,9 +29,11 @@ export class EventWriter {
     topic: RoutedTopic,
     checked: readonly CheckedEvent[],
   ): Promise<void> {
-    const checks = Promise.all(checked.flatMap(({ pending }) => pending ?? []))
+    const pendings = checked.flatMap(({ pending }) => pending ?? [])
+    const checks = Promise.all(pendings)
     // If the insert fails, nothing awaits the checks.
     checks.catch(() => {})
+    if (pendings.length > 0) checkMayDelete(this.#database, topic)
 
     const events = checked.map(({ text, stored }) => ({
       messageId: `${this.#idPrefix}-${++this.#events}/1`,

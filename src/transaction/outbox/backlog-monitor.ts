@@ -5,7 +5,7 @@ import type { TransactionWorld } from '../world.ts'
 import type { RoutedTopic } from './destination.ts'
 import { type Backlog, type EventStore, OVERDUE_MS } from './event-store.ts'
 import type { FailedEvents } from './failed-events.ts'
-import { type OldRows, topicNameOf } from './old-rows.ts'
+import { type OldRows, tablesWithoutSchema, topicNameOf } from './old-rows.ts'
 
 /** The waiting events of one topic. */
 export interface TopicBacklog extends Omit<Backlog, 'destination'> {
@@ -35,6 +35,8 @@ export class BacklogMonitor {
   #measured: readonly TopicBacklog[] = []
   /** The destinations with overdue events that this process does not relay. */
   #overdue: readonly string[] = []
+  /** The tables of another schema with overdue events that this process would relay. */
+  #otherTables: readonly string[] = []
 
   constructor(setup: Setup, world: TransactionWorld) {
     this.#setup = setup
@@ -51,6 +53,11 @@ export class BacklogMonitor {
 
   /** The error of the last measurement, or the overdue events of other destinations, as after a topic has got another exchange. */
   get problem(): unknown {
+    if (this.#otherTables.length > 0) {
+      const text = `events that were stored without the option schema have waited in ${this.#otherTables.join(' and ')} for ${OVERDUE_MS} ms: run one process without that option until it has published them`
+      return txError('TX_UNAVAILABLE', text)
+    }
+
     const [first] = this.#overdue
     if (this.#task.problem !== undefined || first === undefined) return this.#task.problem
 
@@ -97,6 +104,14 @@ export class BacklogMonitor {
     this.#overdue = backlogs.flatMap(({ destination, ageMs }) =>
       ageMs > OVERDUE_MS && !isRelayed(destination) ? destination : [],
     )
+
+    const otherTables: string[] = []
+    for (const table of await tablesWithoutSchema(store, signal)) {
+      const waiting = await store.backlog([table], signal)
+      if (waiting.some(({ destination, ageMs }) => ageMs > OVERDUE_MS && isRelayed(destination)))
+        otherTables.push(table.name)
+    }
+    this.#otherTables = otherTables
     return MEASURE_MS
   }
 }

@@ -1,6 +1,8 @@
 // The statements that store events in the application's transaction.
 import { randomUUID } from 'node:crypto'
 import { shown } from '../../platform/base/index.ts'
+import { engineError } from '../../platform/engines/index.ts'
+import { lacksPrivilege } from '../../platform/sql/index.ts'
 import type { Statement, TableDatabase } from '../../platform/sql/internal.ts'
 import { tableIn, txError, withSession } from '../../platform/sql/internal.ts'
 import type { RoutedTopic } from './destination.ts'
@@ -23,6 +25,8 @@ interface StoreSettings {
   /** The result of `TableSql.valueBytesMax`. */
   readonly bytesMax: number
   readonly traces: EventTraces | undefined
+  /** False if the role lacks the privileges to delete an event. */
+  readonly mayDelete: boolean
 }
 
 /** Most rows of one statement. They have up to seven parameters, of which Prisma takes 32,767. */
@@ -34,14 +38,34 @@ const ROW_BYTES = 150
 
 const settings = new WeakMap<TableDatabase, StoreSettings>()
 
-/** Prepares `insertsOf` for a database. It reads the size above which an event is refused, if the database has one. */
+/** Prepares `insertsOf` and `checkMayDelete` for a database. It reads the size above which an event is refused, if the database has one. */
 export async function configureInserts(
   database: TableDatabase,
   traces: EventTraces | undefined,
+  isRelaying: boolean,
 ): Promise<void> {
-  const { valueBytesMax } = database.dialect.tables!
+  const { valueBytesMax, queryAlone, dialect } = database.dialect.tables!
   const bytesMax = valueBytesMax ? await withSession(database, valueBytesMax) : Number.POSITIVE_INFINITY
-  settings.set(database, { bytesMax, traces })
+
+  // Only a role that does not relay may lack that privilege, which the catalog of MySQL does not show.
+  const probe = `delete from ${tablesIn(database).events} where message_id is null`
+  const mayDelete =
+    isRelaying ||
+    dialect === 'sqlite' ||
+    (await withSession(database, (session) => queryAlone(session, probe, [])).then(
+      () => true,
+      (error) => !lacksPrivilege(error),
+    ))
+  settings.set(database, { bytesMax, traces, mayDelete })
+}
+
+/** Throws `ENGINE_TABLE_MISSING` if an event that fails its asynchronous check could not be deleted again. */
+export function checkMayDelete(database: TableDatabase, { topic }: RoutedTopic): void {
+  if (settings.get(database)?.mayDelete !== false) return
+
+  const { events } = tablesIn(database)
+  const text = `the check of the topic ${shown(topic.name)} is asynchronous, so the role must be able to delete an event that fails it; as the table's owner, run: grant select, delete on ${events} to ROLE, and restart this process`
+  throw engineError('ENGINE_TABLE_MISSING', text)
 }
 
 /**

@@ -2,16 +2,24 @@ import type { SqlDialect } from '../../platform/engines/index.ts'
 import type { Session, TableDatabase, TableSql } from '../../platform/sql/internal.ts'
 import { findTable, tableIn, withSession } from '../../platform/sql/internal.ts'
 import { dueRangesSql } from '../log/work-lease.ts'
-import { DESTINATION_SQL, type EventTable } from './old-rows.ts'
 import { byIdSql, type EventSql, type IdRow, type IndexedTable } from './sql/event-sql.ts'
 import { mysqlEventSql } from './sql/mysql.ts'
 import { postgresEventSql } from './sql/postgres.ts'
 import { sqliteEventSql } from './sql/sqlite.ts'
+import { DESTINATION_SQL } from './stored-event.ts'
 
 const EVENT_SQL: Readonly<Record<SqlDialect, EventSql>> = {
   postgres: postgresEventSql,
   mysql: mysqlEventSql,
   sqlite: sqliteEventSql,
+}
+
+/** A table with events. */
+export interface EventTable {
+  /** The qualified name. */
+  readonly name: string
+  /** For a `from`: the table with the columns of `fenbu_event`. It needs an alias. */
+  readonly source: string
 }
 
 /** A failed attempt to publish an event. */
@@ -58,6 +66,11 @@ export class EventStore {
   /** The qualified name of `fenbu_event`. */
   get name(): string {
     return this.nameOf('fenbu_event')
+  }
+
+  /** The option `schema`, where it applies. */
+  get schema(): string | undefined {
+    return this.sql.dialect === 'postgres' ? this.#database.schema : undefined
   }
 
   nameOf(table: string): string {

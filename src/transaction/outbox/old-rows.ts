@@ -3,9 +3,10 @@
 // Processes of 0.6.0 keep storing such rows during a rolling deploy. They share `fenbu_event` and its key hashes with this
 // version, so neither relay lets an event overtake one of the other version. Their rows are converted as they are read, and
 // stay valid for those processes. The rows of `fenbu_outbox` are first moved to `fenbu_event`.
+import { IS_READABLE } from '../../platform/sql/internal.ts'
 import { dueSql } from '../log/work-lease.ts'
 import { topicNameIn } from './destination.ts'
-import type { EventStore } from './event-store.ts'
+import type { EventStore, EventTable } from './event-store.ts'
 import {
   byIdSql,
   type Candidate,
@@ -17,8 +18,6 @@ import {
 } from './sql/event-sql.ts'
 import { type EventRow, keyHashOf, type StoredOptions } from './stored-event.ts'
 
-/** Old rows have no destination, and are selected by their column `topic`. */
-export const DESTINATION_SQL = 'coalesce(destination, topic)'
 /** The columns that `converted` needs. */
 export const OLD_COLUMNS: readonly string[] = ['topic', 'options']
 /** The values of those columns in a new row. They cannot be null, and no relay of 0.6.0 selects this topic. */
@@ -86,14 +85,6 @@ function traceIn(suffix: string): string | null {
   }
 }
 
-/** A table with events. */
-export interface EventTable {
-  /** The qualified name. */
-  readonly name: string
-  /** For a `from`: the table with the columns of `fenbu_event`. It needs an alias. */
-  readonly source: string
-}
-
 /** The value of each column in a table that lacks it. */
 const DEFAULTS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
@@ -130,9 +121,25 @@ async function tableOf(
   signal?: AbortSignal,
 ): Promise<EventTable | undefined> {
   const found = await store.columnsOf(table, signal)
-  if (found.length === 0) return undefined
+  return found.length === 0 ? undefined : withAllColumns(store.nameOf(table), found)
+}
 
-  const name = store.nameOf(table)
+/** The event tables that a process without the option `schema` uses, if this one has that option. */
+export async function tablesWithoutSchema(
+  store: EventStore,
+  signal: AbortSignal,
+): Promise<readonly EventTable[]> {
+  if (store.schema === undefined) return []
+
+  const text = `select relnamespace::regnamespace || '.' || relname as name,
+  (select string_agg(attname::text, ',') from pg_attribute where attrelid = pg_class.oid) as columns
+from pg_class where relname in ('fenbu_event', 'fenbu_outbox') and pg_table_is_visible(oid) and ${IS_READABLE}
+  and relnamespace <> to_regnamespace(quote_ident($1))`
+  const rows = await store.query<Record<'name' | 'columns', string>>(text, [store.schema], signal)
+  return rows.map(({ name, columns }) => withAllColumns(name, columns.split(',')))
+}
+
+function withAllColumns(name: string, found: readonly string[]): EventTable {
   const columns = Object.entries(DEFAULTS).map(([column, value]) =>
     found.includes(column) ? column : `${value} as ${column}`,
   )

@@ -2,6 +2,9 @@
 import { createHash } from 'node:crypto'
 import type { StoredHeaders } from './event-headers.ts'
 
+/** What a relay selects a row by. For a row without a destination, `oldDestinationsOf` has the values. */
+export const DESTINATION_SQL = 'coalesce(destination, topic)'
+
 /** A trace context as the application's propagator writes it, such as `{ traceparent }`. */
 export type TraceHeaders = Readonly<Record<string, string>>
 

@@ -96,7 +96,7 @@ export class TableRelay {
   async open(): Promise<void> {
     const privileges = outboxPrivileges(this.#options.relay)
     await ensureTables(this.#database, 'outbox', outboxTables(this.#store.sql.dialect), { privileges })
-    await configureInserts(this.#database, this.#traces)
+    await configureInserts(this.#database, this.#traces, this.#options.relay)
     await this.#oldRows.find()
   }
 

@@ -3,15 +3,8 @@ import { missingTable } from '../../platform/sql/index.ts'
 import type { TableDatabase } from '../../platform/sql/internal.ts'
 import { locateTables } from '../../platform/sql/internal.ts'
 import { byTopic, type TopicBacklog } from './backlog-monitor.ts'
-import { EventStore } from './event-store.ts'
-import {
-  converted,
-  type EventTable,
-  type OldColumns,
-  OldRows,
-  tablesOfAnyRelease,
-  topicNameOf,
-} from './old-rows.ts'
+import { EventStore, type EventTable } from './event-store.ts'
+import { converted, type OldColumns, OldRows, tablesOfAnyRelease, topicNameOf } from './old-rows.ts'
 import { chunksOf, IDS_MAX } from './sql/event-sql.ts'
 import { eventColumns } from './sql/key-queries.ts'
 import { type EventRow, optionsOf, type StoredOptions } from './stored-event.ts'

@@ -1,8 +1,8 @@
 import type { Session } from '../../../platform/sql/internal.ts'
 import { dueRangesSql, dueSql } from '../../log/work-lease.ts'
 import { withinBytes } from '../batch-limit.ts'
-import { converted, DESTINATION_SQL, OLD_COLUMNS, type OldColumns } from '../old-rows.ts'
-import { type EventRow, type LeasedEvent, leasedEventOf } from '../stored-event.ts'
+import { converted, OLD_COLUMNS, type OldColumns } from '../old-rows.ts'
+import { DESTINATION_SQL, type EventRow, type LeasedEvent, leasedEventOf } from '../stored-event.ts'
 import {
   type Candidate,
   type Change,
