@@ -1,1 +1,2 @@
+export { DUBBO_ERRORS } from './errors.ts'
 export { toDubboVersion } from './versions.ts'

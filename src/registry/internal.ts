@@ -1,5 +1,5 @@
 export { WEIGHT_MAX } from './core/index.ts'
-export { registryError } from './errors.ts'
+export { REGISTRY_ERRORS, registryError } from './errors.ts'
 export type { ForeignLayout, TreeLayout, TreeView, Znode } from './foreign/layout.ts'
 export type { ConsulEntry, ConsulLayout } from './leased/consul-layout.ts'
 export type { LeaseStore, ReadChanges } from './leased/lease-store.ts'

@@ -1,4 +1,4 @@
-export { storageError } from './errors.ts'
+export { STORAGE_ERRORS, storageError } from './errors.ts'
 export { encodeEpoch, LocalLog } from './local-log.ts'
 export type { SnapshotArrival } from './snapshot-arrival.ts'
 export type { SnapshotInfo } from './snapshot-codec.ts'
