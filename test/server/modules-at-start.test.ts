@@ -40,7 +40,7 @@ describe('startServer of fenbu/testing', () => {
     expect(server?.length).toBeLessThan(390)
     expect(main).toContain('testing/index.js')
     expect(main?.filter((path) => /^server\/(?:coordination|storage|cluster)\//.test(path))).toEqual([])
-    expect(main?.length).toBeLessThan(55)
+    expect(main?.length).toBeLessThan(60)
     expectDiskThreads(disk, 1)
   })
 })

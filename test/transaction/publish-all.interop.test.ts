@@ -119,6 +119,7 @@ describe.each([
       const failing = transaction(async (tx) => {
         const events = ['a', 'b'].map((key) => ({ event: round, key }))
         publishing = Promise.allSettled(numbers(3).map(() => outbox.publishAll(tx, ordered, events)))
+        for (let tick = 0; tick < round; tick++) await setImmediate()
         throw new Error('declined')
       })
       await expect(failing).rejects.toThrow('declined')
