@@ -311,35 +311,36 @@ it('a role that may only insert into fenbu_event stores an event with its trace'
   ])
 })
 
-it.each(['postgres', 'mysql'])(
-  'a role that cannot delete on %s is refused an asynchronous check',
-  async (dialect) => {
-    const database = await openDatabase(dialect)
-    await fenbu('schema', 'migrate', database.url, '--for', 'outbox')
-    const url = await restrictedUrl(dialect, database)
-    const { username, pathname } = new URL(url)
-    await database.query(
-      dialect === 'postgres'
-        ? `revoke delete on fenbu_event from ${username}`
-        : `revoke delete on ${pathname.slice(1)}.* from ${username}@'127.0.0.1'`,
-    )
-    const { client, transaction } = await driver(url)
-    const plain = { name: 'plain', publish: async () => {} }
-    const checked = {
-      ...plain,
-      name: 'checked',
-      checkOutboxEvent: () => Promise.reject(new Error('invalid')),
-    }
-    const outbox = await closing(
-      openOutbox(client, { service: 'shop', topics: [plain, checked], relay: false }),
-    )
+it.each([
+  ['delete', 'postgres'],
+  ['delete', 'mysql'],
+  ['select', 'mysql'],
+])('a role that cannot %s on %s is refused an asynchronous check', async (privilege, dialect) => {
+  const database = await openDatabase(dialect)
+  await fenbu('schema', 'migrate', database.url, '--for', 'outbox')
+  const url = await restrictedUrl(dialect, database)
+  const { username, pathname } = new URL(url)
+  await database.query(
+    dialect === 'postgres'
+      ? `revoke ${privilege} on fenbu_event from ${username}`
+      : `revoke ${privilege} on ${pathname.slice(1)}.* from ${username}@'127.0.0.1'`,
+  )
+  const { client, transaction } = await driver(url)
+  const plain = { name: 'plain', publish: async () => {}, checkOutboxEvent: (event) => event }
+  const checked = {
+    ...plain,
+    name: 'checked',
+    checkOutboxEvent: () => Promise.reject(new Error('invalid')),
+  }
+  const outbox = await closing(
+    openOutbox(client, { service: 'shop', topics: [plain, checked], relay: false }),
+  )
 
-    await transaction(async (tx) => {
-      await expect(outbox.publish(tx, checked, 1)).rejects.toThrow(/grant select, delete on \S*fenbu_event/)
-      await outbox.publish(tx, plain, 2)
-    })
-    expect((await database.query('select event from fenbu_event')).map(({ event }) => String(event))).toEqual(
-      ['2'],
-    )
-  },
-)
+  await transaction(async (tx) => {
+    await expect(outbox.publish(tx, checked, 1)).rejects.toThrow(/grant select, delete on \S*fenbu_event/)
+    await outbox.publish(tx, plain, 2)
+  })
+  expect((await database.query('select event from fenbu_event')).map(({ event }) => String(event))).toEqual([
+    '2',
+  ])
+})

@@ -77,8 +77,14 @@ export function isMysqlNowait(error: unknown): boolean {
 /** True if a table or a schema cannot be created or used for lack of a privilege. A refused login does not count. */
 export function isDeniedObject(error: unknown): boolean {
   const { code, errno }: DriverError = Object(error)
-  // ER_TABLEACCESS_DENIED_ERROR. PostgreSQL gives invalid_schema_name if the role may use no schema of its `search_path`.
-  return errno === 1142 || code === '3F000' || classifySqlError('postgres', error) === 'missing-privilege'
+  // ER_TABLEACCESS_DENIED_ERROR and ER_COLUMNACCESS_DENIED_ERROR.
+  // PostgreSQL gives invalid_schema_name if the role may use no schema of its `search_path`.
+  return (
+    errno === 1142 ||
+    errno === 1143 ||
+    code === '3F000' ||
+    classifySqlError('postgres', error) === 'missing-privilege'
+  )
 }
 
 /** The error with which a read-only MySQL server would refuse an account that is not exempt: ER_READ_ONLY_MODE. */

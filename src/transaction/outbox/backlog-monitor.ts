@@ -54,7 +54,7 @@ export class BacklogMonitor {
   /** The error of the last measurement, or the overdue events of other destinations, as after a topic has got another exchange. */
   get problem(): unknown {
     if (this.#otherTables.length > 0) {
-      const text = `events that were stored without the option schema have waited in ${this.#otherTables.join(' and ')} for ${OVERDUE_MS} ms: run one process without that option until it has published them`
+      const text = `events that were stored without the option schema have waited in ${this.#otherTables.join(' and ')} for ${OVERDUE_MS} ms: if they are this service's, run openOutbox without that option, with the same topics and service, until it has published them. They arrive after any later events of their keys`
       return txError('TX_UNAVAILABLE', text)
     }
 

@@ -6,6 +6,7 @@ import {
   checkKnownOptions,
   invalidOption,
   isFenbuError,
+  isThenable,
   optionError,
   shown,
   wholeNumberOption,
@@ -148,5 +149,5 @@ function runOwnCheck(topic: EventTopic, text: string, stored: StoredOptions): Pr
     ...options,
     ...(atMs !== undefined && { at: new Date(atMs) }),
   })
-  return result === undefined ? undefined : Promise.resolve(result)
+  return isThenable(result) ? Promise.resolve(result) : undefined
 }
