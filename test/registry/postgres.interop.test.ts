@@ -6,6 +6,7 @@ import { connect } from '../../src/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { firstValue, startFailoverPair, until as untilTrue } from '../interop/postgres-failover.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 import { until } from './outage.ts'
 
 const PATIENT = { timeoutMs: 60_000 }
