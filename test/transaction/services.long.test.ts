@@ -131,7 +131,7 @@ describe('a remote branch in the SQLite file of another service', () => {
 
   it('publishes only if the caller commits, under the gid of the caller', async () => {
     const topic = { name: 'taken', publish: vi.fn(async (_: string) => {}) }
-    const { buy, hooks } = await open({ topics: [topic] })
+    const { buy, hooks } = await open({ service: 'stock', topics: [topic] })
     hooks.within = (tx) => tx.publish(topic, tx.gid)
     await expect(buy(() => Promise.reject(REGRET))).rejects.toBe(REGRET)
     let gid = ''
