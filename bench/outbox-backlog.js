@@ -69,5 +69,6 @@ export function report({ sizes, cases }) {
   return `${table(head, rows)}
 
 One relay drains the whole backlog from a local PostgreSQL with default settings. Its topic confirms at once, so the figures show the
-cost of the relay and the database alone. Each is the median of ${sizes.rounds} rounds, in which the two sizes alternate.`
+cost of the relay and the database alone. Each is the median of ${sizes.rounds} rounds, in which the two sizes alternate.
+An event without a key has the same columns and index entries as one with a key, and its lease and its deletion pay for them.`
 }

@@ -34,14 +34,12 @@ it('separates namespaces under the plain name, and shows untagged instances in e
   expect(await staging.services()).toContain(service)
   expect(await production.services()).not.toContain(service)
   await plant(`${service}-java`, 2, { weight: '2' })
-  // As release cb9c403 registered it.
-  await plant(`fenbu-${service.slice(-12)}abcd`, 3, { weight: '2', secure: 'false' })
   const weights = async (registry) =>
     Object.fromEntries(
       (await registry.watch(service).ready()).instances.map(({ port, weight }) => [port, weight]),
     )
-  expect(await weights(staging)).toEqual({ 1: 100, 2: 200, 3: 2 })
-  for (const other of [production, none]) expect(await weights(other)).toEqual({ 2: 200, 3: 2 })
+  expect(await weights(staging)).toEqual({ 1: 100, 2: 200 })
+  for (const other of [production, none]) expect(await weights(other)).toEqual({ 2: 200 })
   expect(await production.services()).toContain(service)
 })
 

@@ -19,8 +19,7 @@ export const other = 'a relay by hand'
 export const note =
   'Both sides use `pg` and a fenbu broker, which is equally far away. The relay by hand uses amqplib, is woken after each commit, and must be the only one.\n' +
   'A drain has 100 events of one key in the row "one at a time", and otherwise 1,000 events of 32 keys. The rows "commit to consumer" give the\n' +
-  "inverse of the median delay. With 32 writers, fenbu's relay polls every 30 ms, so that several events share a batch. A batch with keys takes\n" +
-  'more statements, and a pause of 25 ms follows it.'
+  "inverse of the median delay. With 32 writers, fenbu's relay pauses between its batches, so that several events share one."
 
 export const workloads = [
   { name: 'outbox-drain', title: 'drain', open: sides(drain, false) },
