@@ -109,10 +109,12 @@ describe('a released process and a current relay', () => {
         }),
       )
 
-      // Plain topics of the same names do not take the events of a route or a queue.
+      // A topic of the same name does not take the events of a queue.
       const publish = vi.fn(async () => {})
-      const topics = ['routed', 'jobs'].map((name) => ({ name, publish }))
-      await (await MODULES[relay].openOutbox(client, { topics })).close()
+      const topics = [{ name: 'jobs', publish }]
+      const other = await MODULES[relay].openOutbox(client, { topics, service: 'shop' })
+      await other.flush()
+      await other.close()
       expect(publish).not.toHaveBeenCalled()
 
       const destinations = await destinationsOf(relay)

@@ -153,7 +153,8 @@ it('processes of both versions share an outbox, an inbox and workflows on MySQL'
       await Promise.all(processes.map((each) => each.handle(id, { messageId })))
     }
     const topic = { name: 'placed', ordered: true, publish }
-    const outbox = await closing(fenbu.openOutbox(client, { topics: [topic], pollMs: 20, ...options }))
+    const own = { topics: [topic], ...(fenbu === current && { service: 'shop' }) }
+    const outbox = await closing(fenbu.openOutbox(client, { ...own, pollMs: 20, ...options }))
     const workflows = await closing(fenbu.openWorkflows(client, { pollMs: 20, concurrency: 2, ...options }))
     const order = workflows.define('order', async (flow, id) => {
       await flow.waitFor('paid')
