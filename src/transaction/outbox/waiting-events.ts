@@ -44,7 +44,7 @@ export interface EventPreview {
 type Row = EventRow &
   OldColumns &
   Record<'age' | 'due' | 'seq' | 'behind', string> &
-  Record<'stored' | 'last_error', string | null>
+  Record<'given' | 'last_error', string | null>
 
 /** An event with its number within its key, and its value of `DESTINATION_SQL`. */
 type Numbered = WaitingEvent & { readonly seq: number; readonly selector: string }
@@ -192,14 +192,14 @@ export class WaitingEvents {
     const earlier = `select 1 from ${source} earlier where earlier.key_hash = e.key_hash and earlier.seq < e.seq`
     const columns = [
       ...eventColumns(store.events),
-      `'' as event, e.destination as stored, last_error, seq, ${store.ageSql} as age, due_ms - ${store.sql.nowMs} as due`,
+      `'' as event, e.destination as given, last_error, seq, ${store.ageSql} as age, due_ms - ${store.sql.nowMs} as due`,
       `case when exists (${earlier}) then 'yes' else 'no' end as behind`,
     ]
     const text = `select ${columns} from ${source} e where ${condition} order by ${order} limit ${IDS_MAX}`
     return (await store.query<Row>(text, values)).map(converted<Row>).map((row) => ({
       messageId: row.message_id,
       topic: topicNameOf(row.destination),
-      ...(row.stored !== null && { destination: row.stored }),
+      ...(row.given !== null && { destination: row.given }),
       seq: Number(row.seq),
       selector: row.destination,
       ...optionsOf(row),
