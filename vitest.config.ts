@@ -53,6 +53,9 @@ const TIMEOUT_MS = 240_000
 /** Simulations are CPU-bound, and run faster as one bundle. */
 const BUNDLED = /\.sim(\.long|\.deep)?\.test\.ts$/
 
+/** fenbu imports this optional peer, which is installed with the ORMs. */
+const POSTGRES_JS = `${import.meta.dirname}/test/interop/node_modules/postgres/src/index.js`
+
 /** Id of a mutant to apply to the source. */
 const MUTANT = process.env['FENBU_MUTANT']
 
@@ -64,7 +67,7 @@ export default defineConfig({
       plugins: MUTANT ? [mutantPlugin(mutantOf(MUTANT))] : [],
     }),
   ],
-  resolve: { conditions },
+  resolve: { conditions, alias: [{ find: /^postgres$/, replacement: POSTGRES_JS }] },
   ssr: { resolve: { conditions } },
   test: {
     projects: [

@@ -148,11 +148,13 @@ class FenbuDialect implements DalDialect {
   }
 
   createAdapter(): DialectAdapter {
-    const { engine } = this.#cluster
+    const { engine, sources } = this.#cluster
     // The DAL listens to the errors of its connections, so an inbox or a workflow may give them an idle limit.
     const adapter = Object.assign(engine.createAdapter(), {
       fenbuHandlesDisconnects: true,
       fenbuEngine: engine.name,
+      // A worker of workflows opens its own connection with the settings of this pool.
+      ...(!this.#shards && { fenbuDriverPool: async () => (await sources[0]!.pool.open()).handle }),
     })
     const { kyselyMigrationLock } = rulesOf(engine.name)
     if (this.#shards || kyselyMigrationLock === 'none')

@@ -11,8 +11,8 @@ export interface Flow<Client = unknown, Input = unknown> {
   /** The id of the run. */
   readonly id: string
   /**
-   * Aborts when this process begins to close, and when it finds that the run was cancelled or taken over. Stop by throwing, as
-   * `throwIfAborted()` does: the work is then repeated or cancelled, and has not failed. A job that returns has completed.
+   * Aborts when this process begins to close or cannot renew its lease, and when it finds that the run was cancelled or taken over. Work that
+   * then throws or returns is repeated or cancelled, and has neither failed nor completed. A transaction that returns still commits.
    */
   readonly signal: AbortSignal
   /**
@@ -77,7 +77,7 @@ export interface ContinueOptions {
 
 /** The argument of a step's functions. Pass it as the options of a `fenbu/rpc` call: `stock.with(call).reserve(order)`. */
 export interface FlowCall extends StepCall {
-  /** Aborts at the attempt's timeout, and when this process no longer executes the run. */
+  /** Aborts at the attempt's timeout, and when this process cannot renew its lease or no longer executes the run. */
   readonly signal: AbortSignal
 }
 

@@ -33,8 +33,8 @@ export interface WorkflowsOptions {
    */
   readonly leaseMs?: number
   /**
-   * A second client of the same database, such as a pool of two connections with a short connect timeout, which nothing else uses. A lease whose renewal is late
-   * is also renewed through it. Default: none, so connections that are all held or silent can make a step run twice. Not for SQLite.
+   * A second client of the same database, which nothing else uses. The worker keeps its leases through it while the pool is full or silent.
+   * Default: a connection that fenbu opens with the client's settings. Required if the client hides them, as Kysely's own dialects do. Not for SQLite.
    */
   readonly leaseClient?: object | undefined
   /** Time for which the runs that this process starts are kept after their end. Default 7 days. After that, their ids start new runs. */

@@ -10,8 +10,13 @@ import { Results } from './results.ts'
 import { type Schedule, Scheduler } from './scheduler.ts'
 import { Spans } from './spans.ts'
 import { WorkflowDatabase } from './store/database.ts'
-import { openLeaseDatabase } from './store/lease-client.ts'
 import { RunStore } from './store/run-store.ts'
+import {
+  deriveConnection,
+  needsLeaseClient,
+  openLeaseClient,
+  type WorkerConnection,
+} from './store/worker-connection.ts'
 import { workflowTask } from './tasks.ts'
 import { loggedErrorOf } from './values.ts'
 import { warnOfFailedRun } from './warnings.ts'
@@ -33,6 +38,7 @@ export class Runtime {
   readonly metrics: WorkflowMetrics = new WorkflowMetrics()
   readonly spans: Spans | undefined = Spans.find()
   readonly #isTesting: boolean
+  readonly #connection: WorkerConnection | undefined
   readonly #sweep: BackgroundTask
   #allowExit: (() => void) | undefined
   /** True if this process has a schedule, or a definition whose runs it executes. */
@@ -44,18 +50,19 @@ export class Runtime {
   private constructor(
     client: object,
     store: RunStore,
-    leaseStore: RunStore | undefined,
+    connection: WorkerConnection | undefined,
     settings: Settings,
     isTesting: boolean,
   ) {
     this.settings = settings
     this.store = store
     this.#isTesting = isTesting
+    this.#connection = connection
 
     const onReleased = this.#onReleased.bind(this)
     this.worker = new Worker(client, store, {
       ...settings,
-      leaseStore,
+      ownStore: connection?.store,
       spans: this.spans,
       isTesting,
       onReleased,
@@ -80,14 +87,19 @@ export class Runtime {
   ): Promise<Runtime> {
     const settings = resolveOptions(where, options)
     const database = await WorkflowDatabase.open(where, client, options)
-    const leaseDatabase = await openLeaseDatabase(where, database, options)
-    const leaseStore = leaseDatabase && new RunStore(leaseDatabase)
-    return new Runtime(client, new RunStore(database), leaseStore, settings, isTesting)
+
+    let connection: WorkerConnection | undefined
+    if (options.leaseClient !== undefined)
+      connection = await openLeaseClient(where, database, options, settings)
+    else if (needsConnection(database, settings, isTesting))
+      connection = await deriveConnection(where, database, settings)
+    return new Runtime(client, new RunStore(database), connection, settings, isTesting)
   }
 
   get problems(): readonly string[] {
     const failures = Object.entries({
       'runs cannot be claimed or stored': this.worker.problem,
+      'the worker has no connection of its own': this.#connection?.problem,
       'ticks cannot be started': this.scheduler.problem,
       'stuck runs cannot be checked': this.monitor.problem,
       'expired runs cannot be deleted': this.#sweep.problem,
@@ -98,13 +110,17 @@ export class Runtime {
 
   define(where: string, definition: Definition, schedule?: Schedule): void {
     if (this.#draining) throw workflowError('WORKFLOW_CLOSED', `${where} was called after close()`)
+    const { database } = this.store
+    if (!this.#connection && needsConnection(database, this.settings, this.#isTesting))
+      throw needsLeaseClient(where, database)
+
     this.worker.define(where, definition)
     this.metrics.define(definition.name)
 
     // With catch-up, the result of a test would depend on the time of day.
     if (schedule) this.scheduler.add(this.#isTesting ? { ...schedule, catchUpMs: 0 } : schedule)
     if (schedule || this.settings.concurrency > 0) this.#hasWork = true
-    this.#keepAliveForWork()
+    this.#prepareForWork()
   }
 
   /** Executes no run, starts no tick and lets the process exit, until `resume`. Call it before the first `define`. */
@@ -119,14 +135,14 @@ export class Runtime {
     this.#isPaused = false
     this.worker.resume()
     this.scheduler.resume()
-    this.#keepAliveForWork()
+    this.#prepareForWork()
   }
 
   /** The first part of `close`. Afterwards `result` still waits for the runs that other processes finish. */
   async drain(timeoutMs: number = this.settings.drainTimeoutMs): Promise<void> {
     this.#draining ??= Promise.all([
       this.scheduler.close(),
-      this.worker.close(timeoutMs),
+      this.worker.close(timeoutMs).finally(() => this.#connection?.close()),
       this.monitor.close(),
       closeTask(nodeTimers, this.#sweep),
     ])
@@ -146,8 +162,10 @@ export class Runtime {
     this.#allowExit?.()
   }
 
-  #keepAliveForWork(): void {
-    if (this.#hasWork && !this.#isPaused) this.#allowExit ??= keepAlive()
+  #prepareForWork(): void {
+    if (!this.#hasWork || this.#isPaused) return
+    this.#allowExit ??= keepAlive()
+    this.#connection?.start()
   }
 
   #onReleased(claimed: Run, released: Run, thrown: unknown): void {
@@ -173,4 +191,13 @@ export class Runtime {
     if ((isTick || hasFailedUnexpectedly(record)) && !isLogging()) warnOfFailedRun(run, outcome.error, thrown)
     else log(isTick ? 'schedule.failed' : 'workflow.failed', { workflow, id, error })
   }
+}
+
+/** SQLite has one writer, and a test has no other worker that could take a run over. */
+function needsConnection(
+  { dialect }: WorkflowDatabase,
+  { concurrency }: Settings,
+  isTesting: boolean,
+): boolean {
+  return dialect !== 'sqlite' && concurrency > 0 && !isTesting
 }

@@ -1,5 +1,5 @@
 // Warnings about single runs. An outage affects thousands at once, so each has a rate limit for each workflow.
-import { propertyOf, shown, shownError } from '../platform/base/index.ts'
+import { propertyOf, shown } from '../platform/base/index.ts'
 import { warnOfHook } from '../platform/telemetry/index.ts'
 import { labelOf, type Run, type RunKey, runLabel, type StoredError } from './core/index.ts'
 import { loggedErrorOf } from './values.ts'
@@ -18,21 +18,10 @@ export function warnOfUnusedRetry(run: RunKey): void {
   warnOfRun(run, 'retry', text)
 }
 
-/** `work` names the operation or the function. */
-export function warnOfReturnAfterAbort(run: RunKey, work: string): void {
-  const text = `was told to stop by close(), and ${work} has then returned, so it counts as completed: if its work can be unfinished, stop with signal.throwIfAborted(), and another process continues it`
-  warnOfRun(run, 'abort', text)
-}
-
-export function warnOfLateRenewal(run: RunKey, waitedMs: number): void {
-  const text = `has waited ${waitedMs} ms to renew its lease, and another process repeats its work if the lease expires: if the database is up, the connections are probably in use or silent, so give the option leaseClient a pool of its own`
+export function warnOfUnconfirmedLease(run: RunKey): void {
+  const text =
+    'was told to stop, because its worker could not renew the lease in time, and is continued when the database answers: check that the database is up, and that it accepts one connection for each worker beside the pools'
   warnOfRun(run, 'renewal', text)
-}
-
-export function warnOfLeaseClient(error: unknown): void {
-  warnOfHook('leaseClient', 'FenbuWorkflow', () => ({
-    problem: `a late statement has failed on leaseClient too, and is sent again: ${shownError(error)}`,
-  }))
 }
 
 export function warnOfSkippedTicks(run: RunKey, count: number): void {

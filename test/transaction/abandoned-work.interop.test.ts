@@ -6,7 +6,7 @@ import { repeatsInDeepRun } from '../effort.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { openClient } from '../platform/orm/clients.mjs'
-import { closing, expectFailure, openShop, restrictedUrl } from '../platform/orm/databases.ts'
+import { closing, expectFailure, leaseOptions, openShop, restrictedUrl } from '../platform/orm/databases.ts'
 import { gate } from './manual-timeout.ts'
 import { provideHere } from './pool-load.ts'
 
@@ -29,8 +29,8 @@ async function calling(method) {
   return (signal) => own.with({ metadata: STEP, signal }).method()
 }
 
-async function running(client, operation) {
-  const workflows = await closing(openWorkflows(client))
+async function running(client, operation, lease) {
+  const workflows = await closing(openWorkflows(client, lease))
   const order = workflows.define('order', (flow) => operation(flow, { timeoutMs, retry: { attempts: 1 } }))
   let runs = 0
   return async () => {
@@ -56,8 +56,8 @@ const KINDS = {
     const action = (await inboxOf(client)).guarded(work)
     return running(client, (flow, options) => flow.step('write', action, options))
   },
-  'flow.transaction': (client, work) =>
-    running(client, (flow, options) => flow.transaction('write', work, options)),
+  'flow.transaction': (client, work, lease) =>
+    running(client, (flow, options) => flow.transaction('write', work, options), lease),
   'transactions.idempotent': async (client, work) =>
     delivering(
       (await managerOf(client, { timeoutMs: 600_000 })).idempotent('c', client, (_, tx) =>
@@ -164,7 +164,11 @@ it.each(ROWS)(
       written.open()
       await late
     }
-    const attempt = await KINDS[kind](await clientOf(shop, name, dialect, route), work)
+    const attempt = await KINDS[kind](
+      await clientOf(shop, name, dialect, route),
+      work,
+      await leaseOptions(name, shop.url),
+    )
     const unlock = wait === 'a lock' ? await lockItem(shop) : undefined
 
     const giveUp = new AbortController()

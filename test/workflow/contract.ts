@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { openInbox } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
-import { closing, openShop } from '../platform/orm/databases.ts'
+import { closing, leaseOptions, openShop } from '../platform/orm/databases.ts'
 import { codeOf, DAY_MS, Declined, HOUR_MS, latch, MINUTE_MS, open, recordWarnings } from './setup.ts'
 
 /** Texts that some quoting, placeholder syntax or collation gets wrong. */
@@ -11,7 +11,10 @@ const TEXTS = ['a', 'A', 'a ', '键😀', `'); --`, '\\', `\\'`, '"', '$1', '$$'
 export function itRunsWorkflows(name: string, dialect: string): void {
   async function openWithShop(options = {}) {
     const shop = await openShop(name, dialect)
-    return { ...shop, workflows: await open(shop.client, options) }
+    return {
+      ...shop,
+      workflows: await open(shop.client, { ...(await leaseOptions(name, shop.url)), ...options }),
+    }
   }
 
   it('completes a paid order, and compensates an unpaid and a cancelled one in reverse order', async () => {
@@ -214,13 +217,14 @@ export function itRunsWorkflows(name: string, dialect: string): void {
   })
 
   it('executes each of many concurrently started and signalled runs once', async () => {
-    const { client, another, insert, ids } = await openShop(name, dialect)
+    const { client, another, insert, ids, url } = await openShop(name, dialect)
     // Two SQLite connections in one process would block each other's event loop.
     const clients = dialect === 'sqlite' ? [client] : [client, (await another()).client]
     const steps = []
     const handles = []
     for (const each of clients) {
-      const workflows = await closing(openWorkflows(each, { concurrency: 4, pollMs: 50 }))
+      const options = { concurrency: 4, pollMs: 50, ...(await leaseOptions(name, url)) }
+      const workflows = await closing(openWorkflows(each, options))
       const run = async (flow, id) => {
         await flow.step('count', () => steps.push(id))
         await flow.transaction('insert', async (tx) => void (await insert(tx, id)))
@@ -282,7 +286,7 @@ export function itRunsWorkflows(name: string, dialect: string): void {
   })
 
   it('rolls back the transaction of a worker whose run was taken over', async () => {
-    const { workflows, another, insert, ids } = await openWithShop()
+    const { workflows, another, insert, ids, url } = await openWithShop()
     const begun = latch()
     const thawed = latch()
     const frozen = workflows.define('order', (flow) =>
@@ -296,7 +300,7 @@ export function itRunsWorkflows(name: string, dialect: string): void {
     await begun
 
     const second = await another()
-    const successor = await open(second.client)
+    const successor = await open(second.client, await leaseOptions(name, url))
     successor.define('order', (flow) =>
       flow.transaction('insert', (tx) => second.insert(tx, 2).then(() => 'successor')),
     )

@@ -1,9 +1,7 @@
 // The cases that depend on one driver or database. The deep run repeats those that use sharedMariaDb on MySQL.
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { openInbox } from '../../src/transaction/index.ts'
-import { sharedPostgres } from '../interop/shared-engines.ts'
-import { closing, openShop } from '../platform/orm/databases.ts'
-import { openDatabase } from './faults/databases.ts'
+import { closing, leaseOptions, openShop } from '../platform/orm/databases.ts'
 import { HOUR_MS, latch, open, recordWarnings } from './setup.ts'
 
 it.each(['drizzlePostgresJs', 'drizzlePostgresJs4'])(
@@ -92,11 +90,12 @@ it.each([
   'with the %s on %s, close returns the lease of a transaction that it has rolled back',
   async (name, dialect) => {
     recordWarnings()
-    const { client, insert, ids } = await openShop(name, dialect)
+    const { client, insert, ids, url } = await openShop(name, dialect)
+    const options = await leaseOptions(name, url)
     const begun = latch()
     const archive = (work) => (flow) =>
       flow.transaction('archive', work, { timeoutMs: HOUR_MS, retry: { attempts: 1 } })
-    const before = await open(client)
+    const before = await open(client, options)
     await before
       .define(
         'archive',
@@ -106,7 +105,7 @@ it.each([
     await begun
     await before.close({ drainTimeoutMs: 0 })
 
-    const after = await open(client)
+    const after = await open(client, options)
     const job = after.define(
       'archive',
       archive(async (tx) => void (await insert(tx, 2))),
@@ -115,38 +114,6 @@ it.each([
     expect([(await job.status(1)).state, await ids()]).toEqual(['completed', [2]])
   },
 )
-
-it('transactions that wait for a full pool leave its last connection to the renewals', async () => {
-  const { client, close } = await openDatabase((await sharedPostgres()).url, 2)
-  onTestFinished(close)
-  const ended = latch()
-  const begun = []
-  const job = (await open(client)).define('archive', (flow, timeoutMs) =>
-    flow.transaction('archive', () => begun.push(flow.id) && ended, { timeoutMs, retry: { attempts: 1 } }),
-  )
-  await job.start('first', HOUR_MS)
-  await expect.poll(() => begun).toEqual(['first'])
-
-  // Admission would lend the connection in the last third of this time.
-  await job.start('second', 1_500)
-  await expect(job.result('second')).rejects.toThrow('pool')
-  ended.resolve()
-  expect(begun).toEqual(['first'])
-})
-
-it('a renewal that waits for a full pool causes a warning', async () => {
-  const { client, close } = await openDatabase((await sharedPostgres()).url, 1)
-  onTestFinished(close)
-  const warned = latch()
-  const warning = recordWarnings()
-  const job = (await open(client, { leaseMs: 300 })).define('archive', async () => {
-    const connection = await client.connect()
-    warning.mockImplementation(warned.resolve)
-    return warned.finally(() => connection.release())
-  })
-  await job.start(1)
-  expect(await job.result(1)).toMatch(/renew its lease.*a pool of its own/)
-})
 
 it("without a strict sql_mode, startAll stores nothing after its transaction's end", async () => {
   const { client, query } = await openShop('driver', 'mysql')

@@ -1,6 +1,5 @@
-import { once } from 'node:events'
 import { expect, it } from 'vitest'
-import { Declined, latch, open, recordWarnings } from './setup.ts'
+import { Declined, open, recordWarnings } from './setup.ts'
 
 const down = () => Promise.reject(new Error('down'))
 
@@ -61,36 +60,4 @@ it('retry causes a warning when a function without steps fails unexpectedly', as
 
   const names = warningsWith('flow.step').map((message) => /of "(.*?)"/.exec(message)[1])
   expect(names.sort()).toEqual(['job', 'plain'])
-})
-
-it.each([
-  ['an interruptible step', 1, (flow, work) => flow.step('export', work, { interruptible: true })],
-  ['a step that reads flow.signal', 1, (flow, work) => flow.step('export', () => work(flow))],
-  ['a transaction that reads flow.signal', 1, (flow, work) => flow.transaction('export', () => work(flow))],
-  ['a function after its step', 1, (flow, work) => flow.step('earlier', () => {}).then(() => work(flow))],
-  ['a plain job that reads flow.signal', 1, (flow, work) => work(flow)],
-  [
-    'an ordinary step',
-    0,
-    async (flow, work) => {
-      await flow.step('earlier', () => {}, { interruptible: true })
-      await flow.step('export', work)
-    },
-  ],
-])('%s that returns during a shutdown completes, with %i warnings', async (_, count, perform) => {
-  const warningsWith = watchWarnings()
-  const workflows = await open()
-  const begun = latch()
-  const ended = latch()
-  const work = async ({ signal }) => {
-    begun.resolve()
-    await (count === 0 ? ended : once(signal, 'abort'))
-  }
-  const job = workflows.define('export', (flow) => perform(flow, work))
-  await job.start(1)
-  await begun
-  await Promise.all([workflows.close(), ended.resolve()])
-
-  expect((await job.status(1)).state).toBe('completed')
-  expect(warningsWith('signal.throwIfAborted()')).toHaveLength(count)
 })

@@ -54,20 +54,17 @@ function linkTo(db) {
 }
 
 it.each([1_000, 20_000])(
-  'with pollMs %i, a live owner keeps its run after an outage, and a lost one is told',
+  'with pollMs %i, a live owner keeps its run after an outage, and loses it if it alone is cut off',
   async (pollMs) => {
     useVirtualTime()
     recordWarnings()
     const db = memoryDatabase()
-    const signals = []
+    let executions = 0
     async function instance() {
       const link = linkTo(db)
       const workflows = await openWorkflows(link, { pollMs })
       onTestFinished(() => workflows.close())
-      const job = workflows.define(
-        'export',
-        ({ signal }) => signals.push(signal) === 1 && sleep(HOUR_MS, 0, { signal }),
-      )
+      const job = workflows.define('export', () => ++executions === 1 && virtualSleep(HOUR_MS))
       return Object.assign(link, { job })
     }
     const owner = await instance()
@@ -84,15 +81,89 @@ it.each([1_000, 20_000])(
     await vi.advanceTimersByTimeAsync(7_000)
     owner.isDown = false
     await vi.advanceTimersByTimeAsync(MINUTE_MS)
-    expect(signals.map(({ aborted }) => aborted)).toEqual([false])
+    expect(executions).toBe(1)
 
     owner.isDown = true
     await vi.advanceTimersByTimeAsync(31_000 + 2 * pollMs)
     owner.isDown = false
     await vi.advanceTimersByTimeAsync(5_000)
-    expect(signals.map(({ reason }) => reason?.code)).toEqual(['WORKFLOW_INTERRUPTED', undefined])
+    expect(executions).toBe(2)
   },
 )
+
+const ONCE = { timeoutMs: HOUR_MS, retry: { attempts: 1 } }
+const aborted = (signal) => new Promise((resolve) => signal.addEventListener('abort', resolve))
+
+/** Starts a run with the default lease of 30 s, whose worker then cannot reach the database. */
+async function startCutOff(run) {
+  useVirtualTime()
+  const warning = recordWarnings()
+  const link = linkTo(memoryDatabase())
+  const workflows = await openWorkflows(link)
+  onTestFinished(() => workflows.close())
+  const job = workflows.define('export', run)
+  await job.start(1)
+  await vi.advanceTimersByTimeAsync(100)
+  link.isDown = true
+
+  const reconnect = async () => {
+    link.isDown = false
+    await vi.advanceTimersByTimeAsync(MINUTE_MS)
+    return job.status(1)
+  }
+  return { reconnect, warning }
+}
+
+const PERFORMS = {
+  'a plain job': (flow, work) => work(flow),
+  'a step': (flow, work) => flow.step('work', work, ONCE),
+  'an interruptible step': (flow, work) => flow.step('work', work, { ...ONCE, interruptible: true }),
+}
+
+it.each(
+  Object.keys(PERFORMS).flatMap((kind) => [
+    [kind, 'throws'],
+    [kind, 'returns'],
+  ]),
+)(
+  '%s is told to stop before its lease ends, and is repeated without using an attempt if it then %s',
+  async (kind, reaction) => {
+    const signals = []
+    const work = async ({ signal }) => {
+      if (signals.push(signal) > 1) return 'whole'
+      await aborted(signal)
+      return reaction === 'returns' ? 'partial' : Promise.reject(new Error('the request was aborted'))
+    }
+    const { reconnect, warning } = await startCutOff((flow) => PERFORMS[kind](flow, work))
+
+    await vi.advanceTimersByTimeAsync(26_000)
+    expect(signals[0].aborted).toBe(false)
+    await vi.advanceTimersByTimeAsync(2_000)
+    expect(signals[0].reason.code).toBe('WORKFLOW_INTERRUPTED')
+    expect(warning.mock.calls.join()).toContain('could not renew the lease')
+    expect(await reconnect()).toMatchObject({ state: 'completed', result: 'whole' })
+  },
+)
+
+it.each(['a plain job', 'a step'])(
+  '%s that has not read its signal keeps its result through an outage',
+  async (kind) => {
+    const work = vi.fn(() => virtualSleep(50_000).then(() => 'whole'))
+    const { reconnect } = await startCutOff((flow) => PERFORMS[kind](flow, work))
+    await vi.advanceTimersByTimeAsync(40_000)
+    expect([(await reconnect()).result, work.mock.calls.length]).toEqual(['whole', 1])
+  },
+)
+
+it('an outage that ends within the lease does not abort a step', async () => {
+  const work = ({ signal }) => virtualSleep(50_000).then(() => signal.aborted)
+  const { reconnect, warning } = await startCutOff((flow) => flow.step('work', work, ONCE))
+  await vi.advanceTimersByTimeAsync(22_000)
+  expect([(await reconnect()).result, warning.mock.calls.join()]).toEqual([
+    false,
+    expect.not.stringContaining('lease'),
+  ])
+})
 
 it.each([
   ['another workflow', 'order', 2_000],

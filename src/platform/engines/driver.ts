@@ -1,7 +1,7 @@
 import { engineError } from './errors.ts'
 
 // The drivers are optional peers. Each import stands directly in a `try` block, because bundlers then include an
-// installed driver and tolerate a missing one. All functions fail with `ENGINE_DRIVER_MISSING`.
+// installed driver and tolerate a missing one. A function fails with `ENGINE_DRIVER_MISSING`, unless it says otherwise.
 
 export async function loadPg(): Promise<typeof import('pg').default> {
   try {
@@ -16,6 +16,21 @@ export async function loadMysql2(): Promise<typeof import('mysql2/promise')> {
     return await import('mysql2/promise')
   } catch (cause) {
     throw driverFailure(cause, 'mysql', 'mysql2', 'mysql')
+  }
+}
+
+type PostgresJs = (options: object) => {
+  unsafe(text: string): Promise<readonly object[]>
+  end(options: { readonly timeout: number }): Promise<void>
+}
+
+/** Undefined if the package cannot be imported from here. */
+export async function loadPostgresJs(): Promise<PostgresJs | undefined> {
+  try {
+    // The cast lets fenbu compile without the package.
+    return (await import('postgres' as string)).default
+  } catch {
+    return undefined
   }
 }
 

@@ -14,6 +14,7 @@ export {
   tlsFaultOf,
 } from '../host/index.ts'
 export { type AccessTarget, accessProblemOf, findAccessProblem, loginRefusalOf } from './access-problem.ts'
+export { loadPostgresJs } from './driver.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole, SqlDialect } from './engine.ts'
 export { engineUrl } from './engine-url.ts'
 export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'

@@ -1,3 +1,5 @@
+export { connectorOf } from './connectors.ts'
+export { DedicatedConnection } from './dedicated-connection.ts'
 export { driverBeneath, mysqlConnectionOf, releasePgClient } from './driver-beneath.ts'
 export { driverErrorOf, isReadOnlyError } from './driver-error.ts'
 export { untilAnswered } from './failed-transaction.ts'

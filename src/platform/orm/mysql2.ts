@@ -22,7 +22,7 @@ interface Connection {
 }
 
 /** Overrides every option of the pool that changes the shape of rows. Only a function overrides a `typeCast` function. */
-const PLAIN_ROWS = {
+export const PLAIN_ROWS = {
   rowsAsArray: false,
   nestTables: false,
   typeCast: (_: unknown, next: () => unknown): unknown => next(),

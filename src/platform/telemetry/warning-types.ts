@@ -274,7 +274,7 @@ export const WARNING_TYPES = {
   },
   FenbuWorkflow: {
     meaning:
-      'A run, a schedule or a worker needs attention, as with a stuck run or a late renewal of a lease.',
+      'A run, a schedule or a worker needs attention, as with a stuck run or a lease that could not be renewed.',
     remedy: 'Inspect the run with `fenbu workflow`, or set the option that the message names.',
   },
 } as const

@@ -46,35 +46,41 @@ export class WorkflowDatabase {
   readonly clock: DatabaseClock
   /** SQLite has one writer, and some clients fail or block the event loop instead of waiting for it. */
   readonly #writer: Semaphore | undefined
+  /** See `through`. */
+  readonly #turnMs: number | undefined
 
-  private constructor(local: LocalDatabase, table: string, clock: DatabaseClock) {
+  private constructor(local: LocalDatabase, table: string, clock: DatabaseClock, turnMs?: number) {
     this.local = local
     this.clock = clock
     this.dialect = local.orm.dialect
     this.table = table
-    this.#writer = this.dialect === 'sqlite' ? new Semaphore(nodeTimers, 1) : undefined
+    this.#turnMs = turnMs
+    this.#writer = this.dialect === 'sqlite' || turnMs ? new Semaphore(nodeTimers, 1) : undefined
   }
 
-  /** Fails with `OPTION_INVALID`, `ENGINE_TABLE_MISSING` or `TX_UNAVAILABLE`. Two clients of one database share their `clock`. */
-  static async open(
-    where: string,
-    client: unknown,
-    options: LocalOptions,
-    clock: DatabaseClock = new DatabaseClock(nodeClock),
-  ): Promise<WorkflowDatabase> {
+  /** Fails with `OPTION_INVALID`, `ENGINE_TABLE_MISSING` or `TX_UNAVAILABLE`. */
+  static async open(where: string, client: unknown, options: LocalOptions): Promise<WorkflowDatabase> {
     const local = await LocalDatabase.open(where, client, options, 'workflow')
     const { dialect } = local.orm
 
     const prepare = async (signal: AbortSignal): Promise<WorkflowDatabase> => {
       await checkReadsEvents(local)
 
-      const database = new WorkflowDatabase(local, tableIn(local, TABLE), clock)
+      const database = new WorkflowDatabase(local, tableIn(local, TABLE), new DatabaseClock(nodeClock))
       const tables = WORKFLOW_TABLES[dialect]!
       await database.retrying(() => ensureTables(local, 'workflow', tables, { signal }), signal)
       await database.readTime(signal)
       return database
     }
     return reaching(where, () => withDeadline(where, prepare))
+  }
+
+  /**
+   * The same table and clock through the worker's own connection. Its statements take turns, and each has `turnMs` from the start of
+   * its turn. A limit that included the wait would end statements that have just begun, and close the connection again and again.
+   */
+  through(local: LocalDatabase, turnMs: number): WorkflowDatabase {
+    return new WorkflowDatabase(local, this.table, this.clock, turnMs)
   }
 
   /** The item of a select list that `queryWithTime` needs. */
@@ -89,13 +95,16 @@ export class WorkflowDatabase {
 
   /** Runs a statement in a transaction of its own. */
   query<Row>(text: string, values: readonly string[], signal: AbortSignal): Promise<readonly Row[]> {
-    return this.retrying(() => this.local.query<Row>(text, values, signal), signal)
+    return this.retrying((limit) => this.local.query<Row>(text, values, limit), signal)
   }
 
   /** Like `query`, for a range of the index that its `order by` names. PostgreSQL then uses that index whatever its statistics say. */
   queryRange<Row>(text: string, values: readonly string[], signal: AbortSignal): Promise<readonly Row[]> {
     if (this.dialect !== 'postgres') return this.query(text, values, signal)
-    return this.retrying(async () => queryByIndex<Row>(await this.local.open(signal), text, values), signal)
+    return this.retrying(
+      async (limit) => queryByIndex<Row>(await this.local.open(limit), text, values),
+      signal,
+    )
   }
 
   /** Like `query`, for at most one row that has `timeColumn`. It sets the clock. */
@@ -116,23 +125,25 @@ export class WorkflowDatabase {
 
   /** Runs several statements in one transaction. */
   transaction<Result>(work: (query: Query) => Promise<Result>, signal: AbortSignal): Promise<Result> {
-    return this.retrying(() => this.local.ownTransaction(work, signal), signal)
+    return this.retrying((limit) => this.local.ownTransaction(work, limit), signal)
   }
 
   /** Runs work that takes a connection, and repeats it after a conflict, which has rolled it back. */
-  retrying<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+  retrying<Result>(work: (signal: AbortSignal) => Promise<Result>, signal: AbortSignal): Promise<Result> {
     return retryConflicts(
       () => abortable(this.inTurn(work, signal), signal),
       (error, retries) => (this.isConflict(error) ? backOff(retries, signal) : undefined),
     )
   }
 
-  /** On SQLite, runs `work` when the earlier work of this object has ended. */
-  async inTurn<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+  /** On SQLite and on the worker's own connection, runs `work` when the earlier work of this object has ended. */
+  async inTurn<Result>(work: (signal: AbortSignal) => Promise<Result>, signal: AbortSignal): Promise<Result> {
     if (this.#writer) await this.#writer.acquire(Number.POSITIVE_INFINITY)
     try {
       signal.throwIfAborted()
-      return await work()
+      return await (this.#turnMs
+        ? withDeadline("the worker's own connection", work, this.#turnMs)
+        : work(signal))
     } finally {
       this.#writer?.release()
     }

@@ -15,8 +15,8 @@ import type { RunStore } from '../store/run-store.ts'
 import { keyHashOf } from '../store/table.ts'
 import type { Turns } from '../store/turns.ts'
 import { decode } from '../values.ts'
-import type { Statement } from './late-statements.ts'
 import type { Definition } from './running-function.ts'
+import type { Statement } from './statements.ts'
 
 /** Sends statements until they are answered. */
 type Send = <Result>(statement: Statement<Result>) => Promise<Result>

@@ -21,7 +21,6 @@ import type { RunStore } from '../store/run-store.ts'
 import type { Turns } from '../store/turns.ts'
 import { decode, encodeResult, storedErrorOf } from '../values.ts'
 import { isAnswer, readableErrorOf } from './failures.ts'
-import type { LateStatements } from './late-statements.ts'
 import type { RunningFunction } from './running-function.ts'
 import type { Steps } from './steps.ts'
 import type { Transactions } from './transactions.ts'
@@ -29,7 +28,8 @@ import type { Transactions } from './transactions.ts'
 /** The parts of a worker that all of its executions share. */
 export interface AttemptTools {
   readonly store: RunStore
-  readonly statements: LateStatements
+  /** The runs as the worker's own connection reaches them. */
+  readonly ownStore: RunStore | undefined
   /** By key of `perKey`. */
   readonly admissions: Turns
   readonly steps: Steps
@@ -55,8 +55,10 @@ export class Attempts {
   readonly #run: Run
   readonly #function: RunningFunction
   readonly #tools: AttemptTools
-  /** Aborts the attempt in flight. */
+  /** Ends the attempt in flight. */
   #current: AbortController | undefined
+  /** The signal of the step in flight. Unlike `#current`, its abort does not end the wait for the step. */
+  #stepSignal: LinkedSignal | undefined
   #interruption: Error | undefined
 
   constructor(run: Run, running: RunningFunction, tools: AttemptTools) {
@@ -71,21 +73,26 @@ export class Attempts {
     const { operation } = this.#function.effectAt(call.index)
     const { timeoutMs } = operation
     const graceMs = Math.max(leaseMs, timeoutMs)
-    if (call.step.operation === 'cancel') await steps.endOfActions(call.step)
+    const isAction = call.step.operation === 'action'
+    if (!isAction) await steps.endOfActions(call.step)
 
     return this.#attempt(call, async (signal) => {
-      const result = await steps.run(
-        call.step,
-        (argument) =>
-          this.#invokeStep(
-            call,
-            call.step.operation === 'action' ? this.#actionCall(call, argument) : argument,
-          ),
-        { signal, timeoutMs },
-        graceMs,
-      )
-      if (call.step.operation === 'action' && !signal.aborted) this.#function.noteReturn(operation)
-      return this.#encoded(call, result)
+      let hasReadSignal = false
+      const invoke = (given: FlowCall): Promise<unknown> => {
+        const argument = isAction ? this.#actionCall(call, given) : given
+        return this.#invokeStep(
+          call,
+          notingSignal(argument, () => {
+            hasReadSignal = true
+          }),
+        )
+      }
+      const result = await steps.run(call.step, invoke, { signal, timeoutMs }, graceMs)
+
+      const mayBeUnfinished =
+        (hasReadSignal && signal.aborted) ||
+        this.#function.mayHaveReturnedEarly(isAction && operation.isInterruptible)
+      return mayBeUnfinished ? undefined : this.#encoded(call, result)
     })
   }
 
@@ -103,7 +110,6 @@ export class Attempts {
       const { operation } = this.#function.effectAt(call.index)
       const { timeoutMs } = operation
       await this.#tools.transactions.run((tx) => this.#invoke(call, tx), writeOf, { key, signal, timeoutMs })
-      if (call.step.operation === 'action') this.#function.noteReturn(operation)
       return value
     })
   }
@@ -114,7 +120,13 @@ export class Attempts {
     this.#current?.abort(reason)
   }
 
-  async #attempt(call: Call, work: (signal: AbortSignal) => Promise<Encoded>): Promise<Attempt> {
+  /** Tells the step in flight to stop, which then costs no attempt. A step that has not read its signal keeps its result. */
+  requestStop(reason: Error): void {
+    this.#stepSignal?.abort(reason)
+  }
+
+  /** `work` resolves with undefined if it was interrupted. */
+  async #attempt(call: Call, work: (signal: AbortSignal) => Promise<Encoded | undefined>): Promise<Attempt> {
     const { operation, context } = this.#function.effectAt(call.index)
     const { spans } = this.#tools
     const { defect } = this.#function
@@ -131,19 +143,22 @@ export class Attempts {
     }
     const world = { timers: nodeTimers, clock: nodeClock }
     const timer = new AttemptTimer(world, operation.timeoutMs, timedOut, !isTransaction)
-    timer.attachTo(current.signal)
-    if (!isTransaction) guardListeners(current.signal)
+    this.#stepSignal = isTransaction ? undefined : new LinkedSignal([current.signal])
+    const { signal } = this.#stepSignal ?? current
+    timer.attachTo(signal)
+    if (!isTransaction) guardListeners(signal)
 
     const name = `${isAction ? operation.kind : 'compensate'} ${operation.name}`
-    const limited = (): Promise<Encoded> => abortable(work(current.signal), current.signal)
+    const limited = (): Promise<Encoded | undefined> => abortable(work(signal), current.signal)
     try {
       if (this.#interruption) throw this.#interruption
       const value = await context.run(() => (spans ? spans.attempt(this.#run, name, limited) : limited()))
-      return { type: 'succeeded', value }
+      return value === undefined ? { type: 'interrupted' } : { type: 'succeeded', value }
     } catch (thrown) {
       const error = readableErrorOf(thrown)
       // An action that has timed out may still be running, so it has not stopped.
-      const hasStopped = !current.signal.aborted && this.#function.isStoppedBy(error)
+      const isStop = this.#function.isStoppedBy(error) || (signal.aborted && !isAnswer(error))
+      const hasStopped = isStop && !current.signal.aborted
 
       // An ORM may report a lost connection while the application's work is still running.
       if (isTransaction) current.abort(error)
@@ -157,6 +172,7 @@ export class Attempts {
     } finally {
       timer.cancel()
       this.#current = undefined
+      this.#stepSignal = undefined
     }
   }
 
@@ -234,4 +250,14 @@ export class Attempts {
       ? 'conflict'
       : 'transient'
   }
+}
+
+/** Calls `onRead` whenever the application reads the signal of a call, also by a spread. */
+function notingSignal(call: FlowCall, onRead: () => void): FlowCall {
+  const { signal } = call
+  const get = (): AbortSignal => {
+    onRead()
+    return signal
+  }
+  return Object.defineProperty(call, 'signal', { get, enumerable: true })
 }

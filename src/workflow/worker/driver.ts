@@ -7,7 +7,7 @@ import {
   unreachable,
   withTimeout,
 } from '../../platform/base/index.ts'
-import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
+import { nodeClock, nodeTimers, peerTimers } from '../../platform/engines/index.ts'
 import { log, TaskLog } from '../../platform/telemetry/index.ts'
 import {
   type Attempt,
@@ -21,19 +21,16 @@ import {
   type WorkerWorld,
   workflowError,
 } from '../core/index.ts'
-import { withDeadline } from '../store/database.ts'
 import { storedErrorOf } from '../values.ts'
-import { warnOfLateRenewal } from '../warnings.ts'
+import { warnOfUnconfirmedLease } from '../warnings.ts'
 import { admit, needsAdmission } from './admission.ts'
 import { Attempts, type AttemptTools } from './attempts.ts'
-import type { Statement } from './late-statements.ts'
 import { type Definition, RunningFunction } from './running-function.ts'
+import { type Statement, Statements } from './statements.ts'
 
 const READ_BACKOFF_MS = 50
-const STATEMENT_MS_MIN = 2_000
-const STATEMENT_MS_MAX = 120_000
-/** Least wait for the database that causes a warning, in ms. */
-const WARNING_MS_MIN = 500
+/** The share of the lease that is left when running work is told to stop. */
+const LEASE_MARGIN = 0.1
 
 /** Executes one claimed run: it carries out the core's commands with SQL, timers and the application's functions. */
 export class Driver {
@@ -45,14 +42,14 @@ export class Driver {
   readonly #tools: AttemptTools
   readonly #function: RunningFunction
   readonly #attempts: Attempts
+  readonly #statements: Statements
   readonly #abandoned = new AbortController()
   readonly #log = new TaskLog('write of a workflow run')
   #work: Promise<Request | Attempt | undefined> = Promise.resolve(undefined)
   /** True while the function or a step runs. Unlike a transaction, neither can be stopped by force. */
   #isWorking = false
-  #failures = 0
-  /** Runs until a statement is answered, also across the failures that the timeout of a full pool causes. */
-  #waitWarning: Timer | undefined
+  /** Runs while the core waits for the database instead of for the function or the step. */
+  #leaseWatch: { readonly leaseEndMs: number; timer: Timer } | undefined
   /** The monotonic time at which a scheduled job times out. */
   #timeoutAtMs = Number.POSITIVE_INFINITY
 
@@ -63,6 +60,7 @@ export class Driver {
     this.#tools = tools
     this.#function = new RunningFunction(claimed, definition)
     this.#attempts = new Attempts(claimed, this.#function, tools)
+    this.#statements = new Statements(tools.store, tools.ownStore, tools.leaseMs)
   }
 
   get leaseEndMs(): number {
@@ -77,7 +75,6 @@ export class Driver {
   /** Resolves with the row that the execution has left, or with undefined if it has parked, lost or abandoned the run. */
   async run(): Promise<Run | undefined> {
     const { signal } = this.#abandoned
-    const freeConnection = this.#tools.transactions.keepConnectionFree()
     let timeLimit: Timer | undefined
     try {
       if (needsAdmission(this.claimed, this.#definition) && !(await this.#admit())) return undefined
@@ -86,6 +83,7 @@ export class Driver {
       const execution = execute(this.#owned)
       let command = execution.next().value
       while (command.type !== 'stop') {
+        this.#watchLease(command)
         const reply = await this.#carryOut(command)
         signal.throwIfAborted()
         command = execution.next(reply).value
@@ -96,9 +94,8 @@ export class Driver {
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
-      freeConnection?.()
       timeLimit?.cancel()
-      this.#waitWarning?.cancel()
+      this.#leaseWatch?.timer.cancel()
     }
 
     this.abandon()
@@ -107,7 +104,7 @@ export class Driver {
 
   /** Tells the function through `flow.signal` that the process is closing. */
   requestStop(): void {
-    this.#function.requestStop(this.#interruption('is closing, and another one continues'), true)
+    this.#function.interrupt(this.#interruption('is closing, and another one continues'))
   }
 
   /** Rolls back a transaction, after which the execution releases its run. Other work in flight is abandoned. */
@@ -149,6 +146,35 @@ export class Driver {
       this.#owned.timeOut({ ...storedErrorOf(error), isDeclared: false })
       this.#function.requestStop(error)
     })
+  }
+
+  /**
+   * Tells running work to stop before another worker can take the run over. After a blocked event loop the renewal still gets
+   * one margin, in which it can show that the run was not taken over.
+   */
+  #watchLease({ type }: Command): void {
+    const { leaseEndMs } = this
+    const isWaitingForDatabase = this.#isWorking && type !== 'await'
+    if (isWaitingForDatabase && this.#leaseWatch?.leaseEndMs === leaseEndMs) return
+    this.#leaseWatch?.timer.cancel()
+    this.#leaseWatch = undefined
+    if (!isWaitingForDatabase) return
+
+    const marginMs = this.#tools.leaseMs * LEASE_MARGIN
+    const delayMs = Math.max(0, leaseEndMs - this.#owned.world.nowMs() - 2 * marginMs)
+    const timer = nodeTimers.after(delayMs, () => {
+      watch.timer = peerTimers.after(marginMs, () => this.#stopBeforeTakeover())
+    })
+    const watch = { leaseEndMs, timer }
+    this.#leaseWatch = watch
+  }
+
+  #stopBeforeTakeover(): void {
+    if (!this.#isWorking) return
+    const reason = this.#interruption('could not renew the lease of')
+    warnOfUnconfirmedLease(this.claimed)
+    this.#attempts.requestStop(reason)
+    this.#function.interrupt(reason)
   }
 
   #interruption(predicate: string): Error {
@@ -211,10 +237,11 @@ export class Driver {
 
   async #write(write: Extract<Command, { type: 'write' }>): Promise<boolean> {
     try {
-      const isWritten = await this.#statement((store, signal) =>
-        store.replace(write, signal, this.#tools.leaseMs),
+      const isWritten = await this.#statements.write(
+        (store, signal) => store.replace(write, signal, this.#tools.leaseMs),
+        this.leaseEndMs,
+        this.#abandoned.signal,
       )
-      this.#failures = 0
       this.problem = undefined
       this.#log.recovered()
       return isWritten
@@ -228,7 +255,7 @@ export class Driver {
   async #untilAnswered<Result>(statement: Statement<Result>): Promise<Result> {
     for (;;) {
       try {
-        return await this.#statement(statement)
+        return await this.#statements.send(statement, this.leaseEndMs, this.#abandoned.signal)
       } catch (error) {
         if (isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error
         this.#failed(error)
@@ -236,36 +263,16 @@ export class Driver {
       const delayMs = backoffMs(
         READ_BACKOFF_MS,
         retryDelayMsMax(this.#tools.leaseMs),
-        this.#failures - 1,
+        this.#statements.failures - 1,
         Math.random(),
       )
       await sleep(nodeTimers, delayMs, this.#abandoned.signal)
     }
   }
 
-  /**
-   * A renewal that is given up loses its place in the queue of a busy pool, so the first time limit is long. It still leaves a sixth
-   * of the lease to renew it on another connection, in case the first one is silent. The limit then doubles.
-   */
-  async #statement<Result>(statement: Statement<Result>): Promise<Result> {
-    // A renewal begins with two thirds of the lease left, so this warns before the lease expires.
-    const warningMs = Math.max(WARNING_MS_MIN, Math.ceil(this.#tools.leaseMs / 3))
-    this.#waitWarning ??= nodeTimers.after(warningMs, () => warnOfLateRenewal(this.claimed, warningMs))
-
-    const firstMs = Math.max(STATEMENT_MS_MIN, Math.ceil(this.#tools.leaseMs / 2))
-    const timeoutMs = backoffMs(firstMs, STATEMENT_MS_MAX, this.#failures)
-    const send = (signal: AbortSignal): Promise<Result> =>
-      this.#tools.statements.send(statement, this.leaseEndMs, signal)
-    const result = await withDeadline('storing a run', send, timeoutMs, this.#abandoned.signal)
-
-    this.#waitWarning?.cancel()
-    this.#waitWarning = undefined
-    return result
-  }
-
   #failed(error: unknown): void {
     this.#abandoned.signal.throwIfAborted()
     this.problem = error
-    this.#log.failed(error, ++this.#failures)
+    this.#log.failed(error, this.#statements.failures)
   }
 }

@@ -17,7 +17,7 @@ import type { Flow, WaitOptions } from '../flow.ts'
 import type { Retry } from '../options.ts'
 import { type ChildOutcome, childOutcomeOf } from '../status.ts'
 import { decode, encodeResult, errorOf, loggedErrorOf, storedErrorOf } from '../values.ts'
-import { warnOfReturnAfterAbort, warnOfUnusedRetry } from '../warnings.ts'
+import { warnOfUnusedRetry } from '../warnings.ts'
 import { isAnswer, readableErrorOf } from './failures.ts'
 import { childrenOf, continuationOf, type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
 import { isInAttempt } from './transactions.ts'
@@ -74,8 +74,8 @@ export class RunningFunction {
   #hasReadSignal = false
   /** Unlike `#hasReadSignal`, it is not set by an interruptible step. */
   #hasReadFlowSignal = false
-  /** Set if a shutdown is the only reason to stop. After any other, a result has no effect. */
-  #warnsOfReturn = false
+  /** True if another execution continues the run, and that is the only reason to stop. After any other, the run is undone. */
+  #isInterrupted = false
   #operations = 0
   #pending: Pending | undefined
   #onRequest: (request: Request) => void = () => {}
@@ -95,7 +95,10 @@ export class RunningFunction {
     })
 
     // `Promise.all` has requested its second operation by now, so not even the first one begins.
-    return this.defect ? { type: 'defect', defect: this.defect } : request
+    if (this.defect) return { type: 'defect', defect: this.defect }
+
+    // The function may have left work out, so nothing that follows it may be stored.
+    return request.type === 'operation' && this.mayHaveReturnedEarly() ? { type: 'interrupted' } : request
   }
 
   effectAt(index: number): RequestedEffect {
@@ -111,17 +114,21 @@ export class RunningFunction {
     return this.#stop.signal
   }
 
-  /** Aborts `flow.signal`. */
-  requestStop(reason: Error, isShutdown = false): void {
-    this.#warnsOfReturn = isShutdown && !this.#stop.signal.aborted
+  /** Aborts `flow.signal` because the run is cancelled, has timed out or is lost. */
+  requestStop(reason: Error): void {
+    this.#isInterrupted = false
     this.#stop.abort(reason)
   }
 
-  /** Warns once if an action, or else the function, may have returned early because of a shutdown. */
-  noteReturn(step?: EffectOperation): void {
-    if (!this.#warnsOfReturn || !(step?.isInterruptible || this.#hasReadFlowSignal)) return
-    this.#warnsOfReturn = false
-    warnOfReturnAfterAbort(this.#run, step ? labelOf(step) : 'its function')
+  /** Aborts `flow.signal` so that another execution continues the run. */
+  interrupt(reason: Error): void {
+    if (!this.#stop.signal.aborted) this.#isInterrupted = true
+    this.#stop.abort(reason)
+  }
+
+  /** True if the application's code may have returned because of `interrupt`. An interruptible action has `flow.signal` too. */
+  mayHaveReturnedEarly(isInterruptible = false): boolean {
+    return this.#isInterrupted && (isInterruptible || this.#hasReadFlowSignal)
   }
 
   /** True if an error counts as the reaction to `flow.signal`. Libraries replace the reason of an abort by errors of their own. */
@@ -134,12 +141,7 @@ export class RunningFunction {
     try {
       const workflowFunction = this.#definition.run
       const result = await workflowFunction(this.#flow(), decode(this.#run.record.input))
-      this.noteReturn()
-      const encoded = encodeResult('the result of the function', result)
-      end =
-        typeof encoded === 'string'
-          ? { type: 'returned', value: encoded }
-          : { type: 'defect', defect: encoded }
+      end = this.mayHaveReturnedEarly() ? { type: 'interrupted' } : returned(result)
     } catch (error) {
       const thrown = readableErrorOf(error)
       end = this.isStoppedBy(thrown) ? { type: 'interrupted' } : this.#threw(thrown)
@@ -260,4 +262,11 @@ export class RunningFunction {
     this.#onRequest({ type: 'defect', defect: this.defect })
     this.onDefect?.(this.defect)
   }
+}
+
+function returned(result: unknown): Request {
+  const encoded = encodeResult('the result of the function', result)
+  return typeof encoded === 'string'
+    ? { type: 'returned', value: encoded }
+    : { type: 'defect', defect: encoded }
 }

@@ -62,14 +62,9 @@ export class Transactions {
     }
 
     return this.#handlers.run(
-      { ...attempt, refusesCommit: true, inTurn: (begin) => database.inTurn(begin, signal) },
+      { ...attempt, refusesCommit: true, inTurn: (begin) => database.inTurn(() => begin(), signal) },
       handler,
     )
-  }
-
-  /** Keeps transactions from filling the pool, through which leases are renewed. Returns the function that ends this. */
-  keepConnectionFree(): (() => void) | undefined {
-    return this.#handlers.pool?.admission.keepLastConnection()
   }
 
   close(): void {

@@ -29,15 +29,14 @@ import { Turns } from '../store/turns.ts'
 import { workflowTask } from '../tasks.ts'
 import type { AttemptTools } from './attempts.ts'
 import { Driver } from './driver.ts'
-import { LateStatements } from './late-statements.ts'
 import type { Definition } from './running-function.ts'
 import { isLimited, roomOf, type Share, shareKeyOf, shareOf } from './share.ts'
 import { Steps } from './steps.ts'
 import { Transactions } from './transactions.ts'
 
 export interface WorkerOptions extends Settings {
-  /** The runs as `leaseClient` reaches them. */
-  readonly leaseStore: RunStore | undefined
+  /** The runs as the worker's own connection reaches them. */
+  readonly ownStore: RunStore | undefined
   readonly spans: Spans | undefined
   readonly isTesting: boolean
   /** Called when an execution has released its run and its slot. `thrown` is the value that its function has thrown. */
@@ -88,7 +87,7 @@ export class Worker {
       store,
       spans,
       leaseMs,
-      statements: new LateStatements(store, options.leaseStore, leaseMs),
+      ownStore: options.ownStore,
       admissions: new Turns(),
       steps: new Steps(),
       transactions: new Transactions(client, store, leaseMs),

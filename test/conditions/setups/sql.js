@@ -72,7 +72,8 @@ export async function openInbox(engine) {
 
 export async function openWorkflows(engine) {
   const { db, url } = await openKysely(engine)
-  const workflows = closing(await (await import('fenbu/workflow')).openWorkflows(db))
+  const leaseClient = engine === 'mysql' ? await openPool(engine) : undefined
+  const workflows = closing(await (await import('fenbu/workflow')).openWorkflows(db, { leaseClient }))
   /** Defines a workflow, and starts its run `one`. */
   const start = async (run, input) => {
     const runs = workflows.define(uniqueName(), run)

@@ -49,6 +49,11 @@ export async function openScenario({ engine, log = 'postgres', needsErrorListene
       client,
       transaction,
       openClient: async () => (await open(clientName, url, needsErrorListeners)).client,
+      // Kysely hides its settings, and the build of fenbu in this repository cannot import postgres-js.
+      openLeaseClient: async () =>
+        ['kysely', 'drizzlePostgresJs'].includes(clientName)
+          ? (await open('driver', url, true)).client
+          : undefined,
       pay: async (tx, id, count = 1) =>
         void (await raw(tx, `update account set payments = payments + ${count} where id = ${id}`)),
     }

@@ -49,6 +49,12 @@ export async function openShop(name: string, dialect: string) {
   }
 }
 
+/** The options that a worker of workflows needs with this client. Kysely hides the settings of its connections. */
+export async function leaseOptions(name: string, url: string) {
+  if (name !== 'kysely' || url.startsWith('sqlite:')) return {}
+  return { leaseClient: (await closing(openClient('driver', url))).client }
+}
+
 /** Closes it when the test ends, before the clients that were opened earlier. */
 export async function closing<Opened extends { close(): Promise<void> }>(
   opening: Promise<Opened>,

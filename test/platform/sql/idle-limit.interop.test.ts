@@ -19,7 +19,14 @@ import { insertEvent, insertEvents } from '../../transaction/event-rows.ts'
 import { openPgPool } from '../../transaction/pools.ts'
 import { virtualWorld } from '../../transaction/virtual-outbox.ts'
 import { latch } from '../../workflow/setup.ts'
-import { closing, expectFailure, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
+import {
+  closing,
+  expectFailure,
+  leaseOptions,
+  openDatabase,
+  openShop,
+  recordingTopic,
+} from '../orm/databases.ts'
 import { openBehindProxy } from '../orm/fault-contract.ts'
 import { DEFAULT_MS, itLimitsIdleTransactions, itSurvivesItsLimit, LIMIT } from './idle-contract.ts'
 
@@ -88,11 +95,13 @@ describe("the limit of a user's function", () => {
   })
 
   it('is leaseMs before the commit of flow.transaction, also on Kysely', async () => {
-    const { client, query, insert } = await openShop('kysely', 'postgres')
+    const { client, query, insert, url } = await openShop('kysely', 'postgres')
     await query(`create table seen (ms text);
       create function note() returns trigger language plpgsql as $$ begin insert into seen ${LIMIT.postgres}; return null; end $$;
       create constraint trigger note after insert on item initially deferred for each row execute function note()`)
-    const workflows = await closing(openWorkflows(client, { leaseMs: 20_000 }))
+    const workflows = await closing(
+      openWorkflows(client, { leaseMs: 20_000, ...(await leaseOptions('kysely', url)) }),
+    )
     const order = workflows.define('order', (flow) =>
       flow.transaction('book', async (tx) => void (await insert(tx, 1))),
     )

@@ -8,16 +8,23 @@ import { startProxySql } from '../../interop/proxy-sql.ts'
 import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { openDeliveries } from '../../transaction/changed-schemas.ts'
 import { openClient } from '../orm/clients.mjs'
-import { closing, expectFailure, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
+import {
+  closing,
+  expectFailure,
+  leaseOptions,
+  openDatabase,
+  openShop,
+  recordingTopic,
+} from '../orm/databases.ts'
 
 const CLIENTS = ['driver', 'prisma', ...repeatsInDeepRun('drizzle', 'typeorm', 'kysely', 'knex', 'sequelize')]
 const plainTopic = () => ({ ...recordingTopic(), name: 'plain' })
 
-async function openAll(client, topics, options) {
+async function openAll(client, topics, options, lease = {}) {
   return {
     outbox: await closing(openOutbox(client, { service: 'shop', topics, pollMs: 20, ...options })),
     inbox: await closing(openInbox(client, options)),
-    workflows: await closing(openWorkflows(client, { pollMs: 20, ...options })),
+    workflows: await closing(openWorkflows(client, { pollMs: 20, ...options, ...lease })),
   }
 }
 
@@ -28,16 +35,16 @@ async function openBehindProxy(name, proxyOptions) {
   const proxy = await startProxySql(direct.url, proxyOptions)
   const orm = await openClient(name, proxy.url)
   onTestFinished(() => orm.close())
-  return { ...orm, direct, proxy }
+  return { ...orm, direct, proxy, lease: await leaseOptions(name, direct.url) }
 }
 
 describe.each(CLIENTS)('%s behind ProxySQL', (name) => {
   it('with sessionSettings: false, works beside a stopped replica and pins no connection', async () => {
-    const { client, transaction, insert, proxy, direct } = await openBehindProxy(name)
+    const { client, transaction, insert, proxy, direct, lease } = await openBehindProxy(name)
     const warnings = emittedWarnings()
     const topics = [plainTopic(), recordingTopic(true)]
     const [plain, keyed] = topics
-    const { outbox, inbox, workflows } = await openAll(client, topics, { sessionSettings: false })
+    const { outbox, inbox, workflows } = await openAll(client, topics, { sessionSettings: false }, lease)
     const child = workflows.define('child', (flow, id) =>
       flow.transaction('book', async (tx) => void (await insert(tx, id))),
     )
@@ -74,10 +81,12 @@ describe.each(CLIENTS)('%s behind ProxySQL', (name) => {
   })
 
   it('by default, warns once for each module, and sends no SET TRANSACTION in a transaction', async () => {
-    const { client, transaction, insert, raw, direct } = await openBehindProxy(name, { splitsReads: false })
+    const { client, transaction, insert, raw, direct, lease } = await openBehindProxy(name, {
+      splitsReads: false,
+    })
     const warnings = emittedWarnings()
     const topic = plainTopic()
-    const { outbox, inbox, workflows } = await openAll(client, [topic], {})
+    const { outbox, inbox, workflows } = await openAll(client, [topic], {}, lease)
     const warning = { type: 'FenbuProxy', problem: expect.stringContaining('sessionSettings: false') }
     expect(warnings).toEqual([warning, warning, warning])
     await closing(openInbox(client, { sessionSettings: true }))

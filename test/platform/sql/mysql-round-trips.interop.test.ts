@@ -6,7 +6,7 @@ import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../../effort.ts'
 import { openClient } from '../orm/clients.mjs'
-import { closing, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
+import { closing, leaseOptions, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
 import { startFaultyProxy } from '../orm/faulty-proxy.ts'
 
 it.each([
@@ -27,7 +27,9 @@ it.each([
 
   const inbox = await openInbox(client)
   await inbox.close()
-  const workflows = await closing(openWorkflows(client, { pollMs: 60_000 }))
+  const workflows = await closing(
+    openWorkflows(client, { pollMs: 60_000, ...(await leaseOptions(name, url)) }),
+  )
   const ofSteps = workflows.define('steps', async (flow) => {
     for (const step of ['a', 'b']) await flow.step(step, () => 1)
   })

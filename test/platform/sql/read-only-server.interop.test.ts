@@ -10,7 +10,7 @@ import { repeatsInDeepRun } from '../../effort.ts'
 import { type RealMariaDb, startRealMariaDb } from '../../interop/real-mariadb.ts'
 import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { openClient } from '../orm/clients.mjs'
-import { closing, recordingTopic } from '../orm/databases.ts'
+import { closing, leaseOptions, recordingTopic } from '../orm/databases.ts'
 
 let server: RealMariaDb
 let admin: mysql.Connection
@@ -58,7 +58,8 @@ async function openWorker(name, url, options = {}) {
   const outbox = await closing(
     openOutbox(orm.client, { service: 'shop', topics: [topic], pollMs: 20, relay, ...shared }),
   )
-  const workflows = await closing(openWorkflows(orm.client, { pollMs: 20, concurrency, ...shared }))
+  const lease = await leaseOptions(name, url)
+  const workflows = await closing(openWorkflows(orm.client, { pollMs: 20, concurrency, ...lease, ...shared }))
   const job = workflows.define('job', () => 'done')
   return { ...orm, topic, outbox, job, problems: () => [outbox.problems, workflows.problems] }
 }

@@ -163,6 +163,13 @@ export class LocalDatabase implements TableDatabase {
     return this.#own.dialect === 'postgres' && this.#own.queryInOneMessage !== undefined
   }
 
+  /** The same database through another adapter, for fenbu's own statements. It repeats none of the checks of `open`. */
+  through(orm: Orm): LocalDatabase {
+    const database = new LocalDatabase(this.client, orm, orm, false, this.schema, !this.avoidsSettings)
+    database.#maySetConfig = this.#maySetConfig
+    return database
+  }
+
   /** Each statement of the session takes a connection of the ORM, and returns it. */
   async open(signal?: AbortSignal): Promise<Session> {
     const { orm } = this

@@ -9,9 +9,10 @@ const UPDATE = /update \S*fenbu_workflow/
 const WRITE = /update \S*fenbu_workflow set .*record =/
 const nothing = async () => {}
 
-async function open({ client }, options) {
+async function open({ client, openLeaseClient }, options) {
   const { openWorkflows } = await import('fenbu/workflow')
-  return closing(await openWorkflows(client, { leaseMs: TIMEOUT_MS, ...options }))
+  const leaseClient = options?.concurrency === 0 ? undefined : await openLeaseClient()
+  return closing(await openWorkflows(client, { leaseMs: TIMEOUT_MS, leaseClient, ...options }))
 }
 
 function unrelatedRuns(workflows) {
