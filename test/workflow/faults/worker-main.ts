@@ -23,25 +23,28 @@ process.on('disconnect', () => process.exit(1))
 
 async function perform({ fault, point, skips = 0, order, overlap }: Task): Promise<void> {
   const database = await openDatabase(url, Number(poolSize))
+  // The writes on a connection that fenbu opens itself could not be watched.
+  const lease = database.dialect === 'sqlite' ? undefined : await openDatabase(url, 1)
   let passes = 0
-  watchWrites(database, (hit) => {
+  const onPoint = (hit) => {
     if (hit.write !== point.write || hit.phase !== point.phase || passes++ !== skips) return
     report(hit)
     if (fault === 'disconnected') throw new Error('the test has broken the connection')
     process.kill(process.pid, fault === 'killed' ? 'SIGKILL' : 'SIGSTOP')
-  })
+  }
+  watchWrites(database, onPoint, lease?.client)
 
   const beforeReserve = async (call) => {
     if (point.write === 'progress') call.progress(1)
     while (['renewal', 'progress'].includes(point.write) && passes <= skips) await sleep(LEASE_MS / 3)
   }
-  const worker = await openWorker(database, { beforeReserve })
+  const worker = await openWorker(database, { beforeReserve, leaseClient: lease?.client })
   if (order === undefined) return void worker.schedule(overlap)
 
   // The report follows the last statement, including those of an execution that has lost its run.
   const outcome = await placeOrder(worker.define(order.id), order)
   await worker.close()
-  await database.close()
+  await Promise.all([database.close(), lease?.close()])
   report({ outcome })
 }
 

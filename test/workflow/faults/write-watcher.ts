@@ -20,7 +20,11 @@ export interface Hit extends Point {
 }
 
 /** Calls `onPoint` synchronously at each point. If that throws, the statement fails, and its connection is destroyed. */
-export function watchWrites({ dialect, client }: Database, onPoint: (hit: Hit) => void): void {
+export function watchWrites(
+  { dialect, client }: Database,
+  onPoint: (hit: Hit) => void,
+  leaseClient?: object,
+): void {
   const writeOf = writeRecognizer()
   const lockingConnections = new Set()
   const guardedConnections = new Set()
@@ -76,7 +80,9 @@ export function watchWrites({ dialect, client }: Database, onPoint: (hit: Hit) =
       client,
       watchConnection(() => {}),
     )
-  else wrapPool(client, dialect === 'postgres' ? 'connect' : 'getConnection', watchConnection)
+  else
+    for (const pool of [client, leaseClient].filter(Boolean))
+      wrapPool(pool, dialect === 'postgres' ? 'connect' : 'getConnection', watchConnection)
 }
 
 function wrapPool(pool, checkout: string, watchConnection): void {
