@@ -1,6 +1,5 @@
 import { Cron } from 'croner'
-import { invalidOption, shown } from '../platform/base/index.ts'
-import { warnAtStart } from '../platform/telemetry/index.ts'
+import { invalidOption } from '../platform/base/index.ts'
 import type { NextTick } from './core/index.ts'
 
 const EXPRESSION = 'a cron expression of five fields, or six with the seconds first, such as "0 3 * * *"'
@@ -22,7 +21,7 @@ export function parseCron(where: string, expression: string, timeZone: string, n
     throw invalidOption(where, 'timeZone', timeZone, 'an IANA time zone, such as Asia/Shanghai')
   }
 
-  if (ABBREVIATION.test(timeZone)) warnOfAbbreviation(where, timeZone, nowMs)
+  if (ABBREVIATION.test(timeZone)) throw ambiguousZone(where, timeZone)
 
   // Croner would take a text with a colon for the date of a single run.
   if (typeof expression !== 'string' || expression.includes(':'))
@@ -39,13 +38,15 @@ export function parseCron(where: string, expression: string, timeZone: string, n
   }
 }
 
-function warnOfAbbreviation(where: string, timeZone: string, nowMs: number): void {
-  const format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
-  const offset = format.formatToParts(nowMs).find(({ type }) => type === 'timeZoneName')?.value
-  warnAtStart(
-    `${where}: the timeZone ${shown(timeZone)} is an abbreviation, and means ${format.resolvedOptions().timeZone}, which is now ${offset}: name the zone by its city, such as Europe/London or Asia/Shanghai`,
-    'FenbuWorkflow',
-  )
+/** The text by which a tick names the times of its schedule. Spare white space and the case of letters do not change it. */
+export function timetableOf(expression: string, timeZone: string): string {
+  return `${expression.trim().split(/\s+/).join(' ')} ${timeZone}`.toLowerCase()
+}
+
+function ambiguousZone(where: string, timeZone: string): Error {
+  const meant = new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone
+  const allowed = `a zone that is named by its city, such as Europe/London or Asia/Shanghai; this abbreviation has several meanings, and would be ${meant}`
+  return invalidOption(where, 'timeZone', timeZone, allowed)
 }
 
 /** Discards a computed tick that does not advance, which would otherwise start again and again. */

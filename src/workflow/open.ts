@@ -6,7 +6,7 @@ import {
   withReloadAdvice,
 } from '../platform/base/index.ts'
 import { warningOfObservables } from '../platform/telemetry/index.ts'
-import { parseCron } from './cron.ts'
+import { parseCron, timetableOf } from './cron.ts'
 import { runsOf, triggerOf, workflowOf } from './handles.ts'
 import {
   checkName,
@@ -98,8 +98,9 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
           hasRetryOption: options.retry !== undefined,
           concurrency: concurrencyOf(where, options),
           timeoutMs,
+          nextTick: next,
         },
-        { ...resolved, name, retentionMs, next },
+        { ...resolved, name, retentionMs, next, timeoutMs, timetable: timetableOf(cron, timeZone) },
       )
       return { ...runsOf(runtime, name), trigger: triggerOf(runtime, name, undefined) }
     },

@@ -78,12 +78,16 @@ export interface PerKeyOptions<Input> {
 export interface ScheduleOptions extends Omit<DefineOptions, 'perKey' | 'perSecond'> {
   /**
    * Time after which a running job is told to stop through `flow.signal`, and its tick fails with `WORKFLOW_TIMEOUT`, in milliseconds.
-   * A running step ends first. The time begins anew after a crash, a sleep, a wait or the delay of a retry. Default: no limit.
+   * A running step ends first. The time begins anew after a crash, a sleep, a wait or the delay of a retry.
+   * Default: until the job has run for an hour and a later tick is due.
    */
   readonly timeoutMs?: number | undefined
-  /** The IANA time zone of the expression, such as `Asia/Shanghai`. Default `UTC`. */
+  /** The IANA time zone of the expression, such as `Asia/Shanghai`. An abbreviation such as `CST` is refused. Default `UTC`. */
   readonly timeZone?: string
-  /** The latest missed tick still starts if it is at most this old, in milliseconds. Default one hour. It must be below `retentionMs`. */
+  /**
+   * The latest missed tick still starts if it is at most this old, in milliseconds, and the previous tick had the same expression and zone.
+   * Default one hour. It must be below `retentionMs`.
+   */
   readonly catchUpMs?: number
   /** With `skip`, the default, a tick is stored as skipped while an earlier one is unfinished. With `allow` it runs. */
   readonly overlap?: 'skip' | 'allow'

@@ -1,10 +1,11 @@
 import type { BackgroundTask } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
 import { closeTask } from '../platform/sql/internal.ts'
-import { latestTick, type NextTick, type Run, skipped, workflowError } from './core/index.ts'
+import { latestTick, type NextTick, type Run, skipped, TICK_MS_MIN, workflowError } from './core/index.ts'
+import { DURATION_MS_MAX } from './options.ts'
 import { isMutexLocked } from './store/lock-timeout.ts'
 import type { RunStore } from './store/run-store.ts'
-import { blockingTickOf } from './store/schedules.ts'
+import { blockingTickOf, executingTickMs, latestRegularTickOf } from './store/schedules.ts'
 import { workflowTask } from './tasks.ts'
 import { newTick, type TickSettings } from './trigger.ts'
 import { warnOfSkippedTicks } from './warnings.ts'
@@ -13,6 +14,19 @@ import type { Worker } from './worker/worker.ts'
 export interface Schedule extends TickSettings {
   readonly catchUpMs: number
   readonly next: NextTick
+  /** See `timetableOf`. */
+  readonly timetable: string
+  readonly timeoutMs: number | undefined
+}
+
+/** The position of this process in a schedule. */
+interface Position {
+  /** The time of `add`. An earlier tick is a missed one. */
+  readonly addedMs: number
+  /** The first tick that this process has neither started nor dropped. */
+  pendingMs: number
+  /** The time of the next attempt to start a tick. It is after `pendingMs` while that tick waits for the end of an earlier one. */
+  attemptMs: number
 }
 
 /** A running process starts a tick that is this late even without catch-up, in ms, because no timer is exact. */
@@ -21,6 +35,9 @@ const LATE_MS = 60_000
 const CHECK_MS = 10_000
 /** Number of skipped ticks in a row that cause a warning. */
 const SKIPPED_TICKS = 3
+/** Longest wait of a tick for an earlier one that is about to time out, and the interval of its attempts, in ms. */
+const HANDOVER_MS = 10_000
+const HANDOVER_ATTEMPT_MS = 1_000
 
 /**
  * Starts the ticks of this process's schedules. Every process does so, and the primary key admits one run for
@@ -33,8 +50,7 @@ export class Scheduler {
   readonly #store: RunStore
   readonly #worker: Worker
   readonly #onSkipped: (run: Run) => void
-  /** By schedule: the first tick that this process has neither started nor dropped. */
-  readonly #pendingMs = new Map<Schedule, number>()
+  readonly #positions = new Map<Schedule, Position>()
   /** The schedules that `#retry` starts instead of `#task`, in the order of their last attempts. */
   readonly #blocked = new Set<Schedule>()
   readonly #task: BackgroundTask
@@ -52,7 +68,7 @@ export class Scheduler {
   }
 
   get names(): readonly string[] {
-    return [...this.#pendingMs.keys()].map(({ name }) => name)
+    return [...this.#positions.keys()].map(({ name }) => name)
   }
 
   get problem(): unknown {
@@ -61,17 +77,19 @@ export class Scheduler {
 
   /** Infinity without a schedule. */
   get nextTickMs(): number {
-    return Math.min(...this.#pendingMs.values())
+    return Math.min(...[...this.#positions.values()].map(({ attemptMs }) => attemptMs))
   }
 
   tickSettingsOf(name: string): TickSettings | undefined {
-    return [...this.#pendingMs.keys()].find((schedule) => schedule.name === name)
+    return [...this.#positions.keys()].find((schedule) => schedule.name === name)
   }
 
   add(given: Schedule): void {
     // The row of a tick must outlast the latest start of the same tick by another process.
     const schedule = { ...given, retentionMs: Math.max(given.retentionMs, given.catchUpMs + 2 * LATE_MS) }
-    this.#pendingMs.set(schedule, schedule.next(this.#store.clock.nowMs() - schedule.catchUpMs))
+    const addedMs = this.#store.clock.nowMs()
+    const pendingMs = schedule.next(addedMs - schedule.catchUpMs)
+    this.#positions.set(schedule, { addedMs, pendingMs, attemptMs: pendingMs })
     if (!this.#isPaused) this.#task.schedule(0)
   }
 
@@ -82,7 +100,7 @@ export class Scheduler {
 
   resume(): void {
     this.#isPaused = false
-    if (this.#pendingMs.size > 0) this.#task.schedule(0)
+    if (this.#positions.size > 0) this.#task.schedule(0)
   }
 
   /** Starts the latest due tick of each schedule that is not blocked. Resolves with the delay before the next call. */
@@ -90,7 +108,7 @@ export class Scheduler {
     const { clock, database } = this.#store
     if (this.#nextUnblockedMs() <= clock.nowMs()) {
       const nowMs = await database.readTime(signal)
-      for (const schedule of this.#pendingMs.keys()) {
+      for (const schedule of this.#positions.keys()) {
         if (this.#blocked.has(schedule) || (await this.#startLatest(schedule, nowMs, signal))) continue
         this.#blocked.add(schedule)
         this.#retry.schedule(0)
@@ -104,8 +122,8 @@ export class Scheduler {
   }
 
   #nextUnblockedMs(): number {
-    const unblocked = [...this.#pendingMs].filter(([schedule]) => !this.#blocked.has(schedule))
-    return Math.min(...unblocked.map(([, pendingMs]) => pendingMs))
+    const unblocked = [...this.#positions].filter(([schedule]) => !this.#blocked.has(schedule))
+    return Math.min(...unblocked.map(([, { attemptMs }]) => attemptMs))
   }
 
   /** Fails at the first schedule that is still blocked, so that the connection is free during the backoff. */
@@ -130,27 +148,61 @@ export class Scheduler {
 
   /** False if another transaction blocks the tick. */
   async #startLatest(schedule: Schedule, nowMs: number, signal: AbortSignal): Promise<boolean> {
-    const pendingMs = this.#pendingMs.get(schedule)
-    if (pendingMs === undefined || pendingMs > nowMs) return true
+    const position = this.#positions.get(schedule)
+    if (position === undefined || position.attemptMs > nowMs) return true
 
-    const oldestMs = Math.max(pendingMs, nowMs - Math.max(schedule.catchUpMs, LATE_MS))
+    const oldestMs = Math.max(position.pendingMs, nowMs - Math.max(schedule.catchUpMs, LATE_MS))
     const tickMs = latestTick(schedule.next, oldestMs - 1, nowMs)
+    const isDue =
+      tickMs !== undefined && (tickMs > position.addedMs || (await this.#wasInForce(schedule, signal)))
     try {
-      if (tickMs !== undefined) await this.#start(schedule, tickMs, signal)
+      if (isDue && !(await this.#start(schedule, tickMs, signal))) {
+        position.attemptMs = nowMs + HANDOVER_ATTEMPT_MS
+        return true
+      }
     } catch (error) {
       if (this.#store.database.isConflict(error)) return false
       throw error
     }
 
-    this.#pendingMs.set(schedule, schedule.next(nowMs))
+    position.pendingMs = schedule.next(nowMs)
+    position.attemptMs = position.pendingMs
     return true
   }
 
-  async #start(schedule: Schedule, tickMs: number, signal: AbortSignal): Promise<void> {
-    const nowMs = this.#store.clock.nowMs()
-    const run = newTick(schedule, tickMs, nowMs)
-    if ((await this.#worker.start(run, signal, 'insertUnlessLocked')) || schedule.overlap === 'allow') return
+  /** False for a new or moved schedule, whose earlier times were never due. */
+  async #wasInForce({ name, timetable, next }: Schedule, signal: AbortSignal): Promise<boolean> {
+    const tick = await latestRegularTickOf(this.#store.database, name, signal)
+    if (tick === undefined) return false
+    if (tick.record.timetable !== undefined) return tick.record.timetable === timetable
 
+    // Only its time shows to which expression such a tick belongs.
+    const tickMs = Date.parse(tick.id)
+    return next(tickMs - 1) === tickMs
+  }
+
+  /** True if this tick ends the unfinished one by the default time limit. It would otherwise be skipped just before that end. */
+  async #awaitsTimeout(schedule: Schedule, tickMs: number, signal: AbortSignal): Promise<boolean> {
+    const untilMs = Math.min(tickMs + HANDOVER_MS, schedule.next(tickMs)) - HANDOVER_ATTEMPT_MS
+    if (schedule.timeoutMs !== undefined || this.#store.clock.nowMs() >= untilMs) return false
+
+    const executingMs = await executingTickMs(this.#store.database, schedule.name, signal)
+    return executingMs !== undefined && executingMs <= tickMs - TICK_MS_MIN
+  }
+
+  /** False if the tick must be tried again. */
+  async #start(schedule: Schedule, tickMs: number, signal: AbortSignal): Promise<boolean> {
+    const nowMs = this.#store.clock.nowMs()
+    const run = regularTick(schedule, tickMs, nowMs)
+    if ((await this.#worker.start(run, signal, 'insertUnlessLocked')) || schedule.overlap === 'allow')
+      return true
+    if (await this.#awaitsTimeout(schedule, tickMs, signal)) return false
+
+    await this.#skip(schedule, run, nowMs, signal)
+    return true
+  }
+
+  async #skip(schedule: Schedule, run: Run, nowMs: number, signal: AbortSignal): Promise<void> {
     // This row takes no mutex, so its insert fails only if another process has stored the tick.
     const record = skipped(run, nowMs)
     if (!(await this.#store.insertUnlessLocked(record, signal))) return
@@ -161,4 +213,12 @@ export class Scheduler {
     this.#reported.set(schedule, id)
     warnOfSkippedTicks({ name: schedule.name, id }, SKIPPED_TICKS)
   }
+}
+
+/** The run is kept until the next tick can no longer be caught up, which depends on it. */
+function regularTick(schedule: Schedule, tickMs: number, nowMs: number): Run {
+  const { next, catchUpMs, timetable } = schedule
+  const neededMs = Math.min(DURATION_MS_MAX, next(tickMs) - tickMs + catchUpMs + LATE_MS)
+  const run = newTick({ ...schedule, retentionMs: Math.max(schedule.retentionMs, neededMs) }, tickMs, nowMs)
+  return { ...run, record: { ...run.record, timetable } }
 }

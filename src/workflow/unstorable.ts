@@ -1,4 +1,6 @@
-import { shown, shownError } from '../platform/base/index.ts'
+import { opaqueTypeOf, shownError } from '../platform/base/index.ts'
+import { withoutDriverParts } from './driver-results.ts'
+import { lostGetterOf } from './storable.ts'
 
 /** Most members in a path. */
 const DEPTH_MAX = 20
@@ -29,8 +31,7 @@ export function describeUnstorable(root: unknown, encode: (value: unknown) => un
     try {
       if (Object.hasOwn(Object(value), '__proto__')) return `${subject} has the key __proto__`
       const member = membersOf(value).find(isRefused)
-      if (member === undefined)
-        return `${subject} is of the type ${Object(value).constructor?.name ?? 'Object'}`
+      if (member === undefined) return `${subject} is ${kindOf(Object(value))}`
       path += member[0]
       value = member[1]
     } catch (error) {
@@ -39,21 +40,31 @@ export function describeUnstorable(root: unknown, encode: (value: unknown) => un
   }
 }
 
-function membersOf(value: unknown): readonly Member[] {
-  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return []
+function kindOf(value: object): string {
+  const type = `of the type ${value.constructor?.name ?? 'Object'}`
+  const getter = opaqueTypeOf(value) === undefined ? lostGetterOf(value) : undefined
+  return getter === undefined
+    ? type
+    : `${type}, which has no toJSON, so that its getter ${getter} would be lost`
+}
+
+/** A path names fields and positions. The keys of a Map, and those that are no identifiers, are the application's data. */
+function membersOf(given: unknown): readonly Member[] {
+  if (typeof given !== 'object' || given === null || ArrayBuffer.isView(given)) return []
+  const value = withoutDriverParts(given)
   if (Array.isArray(value) || value instanceof Set)
     return [...value].map((item, index) => [`[${index}]`, item])
   if (value instanceof Map)
     return [...value].flatMap(([key, item], index): Member[] => [
       [`.keys()[${index}]`, key],
-      [`.get(${shown(key)})`, item],
+      [`.values()[${index}]`, item],
     ])
   if ('toJSON' in value && typeof value.toJSON === 'function') return [['.toJSON()', value.toJSON()]]
 
   // An error is refused whatever its members are.
   if (value instanceof Error) return []
-  return Object.entries(value).map(([key, item]) => [
-    IDENTIFIER.test(key) ? `.${key}` : `[${shown(key)}]`,
+  return Object.entries(value).map(([key, item], index) => [
+    IDENTIFIER.test(key) ? `.${key}` : `[key ${index}]`,
     item,
   ])
 }

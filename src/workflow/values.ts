@@ -13,7 +13,8 @@ import { nestAnswerOf } from '../platform/frameworks/index.ts'
 import { driverErrorOf } from '../platform/orm/internal.ts'
 import { codecNamed } from '../rpc/internal.ts'
 import { bytesOf, type Defect, type Encoded, type StoredError, workflowError } from './core/index.ts'
-import { restoredOf, storableOf } from './driver-results.ts'
+import { restoredOf } from './driver-results.ts'
+import { storableOf } from './storable.ts'
 import { describeUnstorable } from './unstorable.ts'
 
 const ERROR_END_LENGTH = 400
@@ -32,7 +33,7 @@ export function encode(what: string, value: unknown): Encoded {
 /** Like `encode`, for a value of a workflow function, which makes its run stuck if it cannot be stored. */
 export function encodeResult(what: string, result: unknown): Encoded | Defect {
   try {
-    return encode(what, storableOf(result))
+    return encode(what, result)
   } catch (error) {
     return { code: 'WORKFLOW_VALUE_INVALID', message: (error as Error).message }
   }
@@ -40,7 +41,7 @@ export function encodeResult(what: string, result: unknown): Encoded | Defect {
 
 function encodeChecked(value: unknown): Encoded {
   const writer = new ByteWriter()
-  codecNamed('messagepack').encode(writer, value)
+  codecNamed('messagepack').encode(writer, storableOf(value))
   const bytes = writer.view()
   const encoded = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
 

@@ -49,6 +49,22 @@ it('a result of mysql2 is stored without the packets of its columns', async () =
   expect(await order.result(1)).toEqual([[{ item: 'HHKB' }], [{ name: 'item', type: expect.any(Number) }]])
 })
 
+it.each([
+  ['driver', 'postgres', ({ rowCount, rows }) => [rowCount, rows[0].one]],
+  ['driver', 'mysql', ([rows, columns]) => [columns.length, Number(rows[0].one)]],
+  ['drizzlePostgresJs', 'postgres', (rows) => [rows.count, rows[0].one]],
+  ['drizzle', 'sqlite', ({ rows }) => [rows.length, rows[0].one]],
+])('a result of %s on %s keeps its members inside another value', async (name, dialect, read) => {
+  const { client, raw } = await openShop(name, dialect)
+  const select = (tx) => (dialect === 'sqlite' ? tx.run('select 1 as one') : raw(tx, 'select 1 as one'))
+  const order = (await open(client)).define('order', async (flow) => {
+    const { results } = await flow.transaction('select', async (tx) => ({ results: [await select(tx)] }))
+    return read(results[0])
+  })
+  await order.start(1)
+  expect(await order.result(1)).toEqual([1, 1])
+})
+
 it("Prisma's maxWait ends no start, transaction or inbox handler that waits for a busy pool", async () => {
   const { client, insert, ids } = await openShop('prismaShortWait', 'postgres')
   const inbox = await closing(openInbox(client))

@@ -1,4 +1,4 @@
-// The time limit of a scheduled job, and the warnings about schedules.
+// The time limit of a scheduled job, and the checks of schedules.
 import { once } from 'node:events'
 import { expect, it, vi } from 'vitest'
 import { codeOf, DAY_MS, HOUR_MS, latch, open, recordWarnings } from './setup.ts'
@@ -84,16 +84,13 @@ it('a job that has made three ticks be skipped causes one warning', async () => 
   ])
 })
 
-it('a time zone abbreviation causes a warning with the zone that it means', async () => {
-  const warnings = recordWarnings()
+it('a time zone abbreviation is refused with the zone that it would mean', async () => {
   const workflows = await open()
-  for (const timeZone of ['BST', 'cst', 'UTC', 'GMT', 'PRC', 'CET', 'Europe/London'])
-    workflows.schedule(timeZone, RARELY, () => {}, { timeZone })
-
-  expect(textsOf(warnings)).toEqual([
-    expect.stringContaining('"BST" is an abbreviation, and means Asia/Dhaka, which is now GMT+06:00'),
-    expect.stringContaining('means America/Chicago'),
-  ])
+  const schedule = (timeZone) => () => workflows.schedule(timeZone, RARELY, () => {}, { timeZone })
+  expect(schedule('BST')).toThrow(/timeZone is "BST".*would be Asia\/Dhaka/)
+  expect(schedule('cst')).toThrow(expect.objectContaining({ code: 'OPTION_INVALID' }))
+  for (const timeZone of ['UTC', 'GMT', 'PRC', 'CET', 'Europe/London'])
+    expect(schedule(timeZone)).not.toThrow()
 })
 
 it.each([{ timeoutMs: 0 }, { perSecond: 1 }])('schedule refuses %j', async (options) => {

@@ -15,6 +15,31 @@ async function openAt(time, db?, options?) {
 
 const timeOf = (date) => date.toISOString().slice(11, 16)
 
+/** A database on which the schedule `report` has run its tick of 03:00, and whose process has then ended. */
+async function afterFirstTick(cron) {
+  const db = memoryDatabase()
+  const workflows = await openAt('02:59', db)
+  workflows.schedule('report', cron, () => {})
+  await workflows.advance(MINUTE_MS)
+  await workflows.close()
+  return db
+}
+
+/** The ticks that the schedule `report` runs at once in a process that starts at `time`. */
+async function caughtUp(db, time, cron, options?) {
+  const workflows = await openAt(time, db)
+  const ticks = []
+  workflows.schedule('report', cron, (_, { at }) => ticks.push(timeOf(at)), options)
+  await workflows.advance(0)
+  return ticks
+}
+
+async function triggered(workflows, at) {
+  const id = await workflows.handle('report').trigger({ at })
+  await workflows.advance(0)
+  return id
+}
+
 describe('a cron expression', () => {
   it.each([
     [
@@ -108,36 +133,79 @@ describe('a schedule', () => {
     ['04:45', { catchUpMs: DAY_MS }, ['03:20']],
     ['03:20', { catchUpMs: 0 }, []],
   ])('that starts at %s with %o catches up on %o', async (time, options, expected) => {
-    const workflows = await openAt(time)
-    const ticks = []
-    workflows.schedule('report', '0,10,20 3 * * *', (_, { at }) => ticks.push(timeOf(at)), options)
-    await workflows.advance(0)
-    expect(ticks).toEqual(expected)
+    const cron = '0,10,20 3 * * *'
+    expect(await caughtUp(await afterFirstTick(cron), time, cron, options)).toEqual(expected)
   })
 
   it.each([
-    ['skip', ['00:00', '02:00'], 'WORKFLOW_SKIPPED'],
-    ['allow', ['00:00', '01:00', '02:00', '03:00'], 'succeeded'],
+    ['is new', 'UTC', undefined, []],
+    ['was moved', 'UTC', '0 3 * * *', []],
+    ['has gained a time', 'UTC', '0 3 * * *', [], '0,30 3 * * *'],
+    ['has another zone', 'Europe/London', '0,30 3 * * *', [], '0,30 3 * * *'],
+    ['differs only in white space', 'UTC', ' 0,30  3 * * *', ['03:30'], '0,30 3 * * *'],
+  ])(
+    'that %s catches up on a tick only if that was due',
+    async (_, timeZone, before, expected, cron = '30 3 * * *') => {
+      const db = before && (await afterFirstTick(before))
+      expect(await caughtUp(db, '04:00', cron, { timeZone })).toEqual(expected)
+    },
+  )
+
+  it.each([
+    ['0,30 3 * * *', ['03:30']],
+    ['30 3 * * *', []],
+  ])(
+    'with the expression %s, catches up on %o after a stored tick without an expression',
+    async (cron, expected) => {
+      const db = await afterFirstTick('0,30 3 * * *')
+      db.exec(`update fenbu_workflow set record = json_remove(record, '$.timetable')`)
+      expect(await caughtUp(db, '04:00', cron)).toEqual(expected)
+    },
+  )
+
+  it('catches up after a triggered tick', async () => {
+    const db = await afterFirstTick('0,30 3 * * *')
+    const operator = await openAt('03:10', db)
+    const report = operator.define('report', () => {})
+    for (const at of [undefined, new Date('2090-01-01T03:05Z')])
+      await report.result(await triggered(operator, at))
+    await operator.close()
+    expect(await caughtUp(db, '04:00', '0,30 3 * * *')).toEqual(['03:30'])
+  })
+
+  it('catches up although its previous tick is older than retentionMs', async () => {
+    const db = await afterFirstTick('0 3 1 * *')
+    const workflows = await openAt('03:10', db)
+    await workflows.advance(31 * DAY_MS)
+    const ticks = []
+    workflows.schedule('report', '0 3 1 * *', (flow) => ticks.push(flow.id))
+    await workflows.advance(0)
+    expect(ticks).toEqual(['2090-02-01T03:00:00.000Z'])
+  })
+
+  it.each([
+    ['skip', ['01:00', '03:00'], 'WORKFLOW_SKIPPED'],
+    ['allow', ['01:00', '02:00', '03:00'], 'succeeded'],
   ])('with overlap %s runs %o', async (overlap, expected, second) => {
-    const workflows = await openAt('00:10')
+    const workflows = await openAt('00:59')
     const ticks = []
     const job = async (flow, { at }) => {
       await flow.step('begin', () => ticks.push(timeOf(at)))
       await flow.sleep('work', 90 * MINUTE_MS)
     }
     const report = workflows.schedule('report', '0 * * * *', job, { overlap })
-    await workflows.advance(3 * HOUR_MS)
-    expect([ticks, await codeOf(report.result('2090-01-01T01:00:00.000Z'))]).toEqual([expected, second])
+    await workflows.advance(2 * HOUR_MS + 45 * MINUTE_MS)
+    expect([ticks, await codeOf(report.result('2090-01-01T02:00:00.000Z'))]).toEqual([expected, second])
   })
 
   it('continues after any error of a plain job, and ignores what the job returns', async () => {
     const workflows = await openAt('00:10')
     const outcomes = [() => Promise.reject(new TypeError('fetch failed')), () => new Response()]
     const report = workflows.schedule('report', '0 * * * *', () => outcomes.shift()())
-    await workflows.advance(HOUR_MS)
+    await workflows.advance(2 * HOUR_MS)
 
-    await expect(report.result('2090-01-01T00:00:00.000Z')).rejects.toThrow('fetch failed')
-    expect([await codeOf(report.result('2090-01-01T01:00:00.000Z')), workflows.problems]).toEqual([
+    await expect(report.result('2090-01-01T01:00:00.000Z')).rejects.toThrow('fetch failed')
+    expect([await codeOf(report.result('2090-01-01T02:00:00.000Z')), workflows.problems]).toEqual([
       'succeeded',
       [],
     ])
@@ -148,9 +216,10 @@ describe('a schedule', () => {
     const begun = latch()
     const report = workflows.schedule('report', '0 * * * *', (flow, { at }) => {
       begun.resolve(flow.id)
-      return timeOf(at) === '00:00' && latch()
+      return timeOf(at) === '00:10' && latch()
     })
 
+    await report.trigger()
     await report.cancel(await begun)
     await workflows.advance(HOUR_MS)
     expect(await codeOf(report.result('2090-01-01T01:00:00.000Z'))).toBe('succeeded')

@@ -91,6 +91,32 @@ it.each([1_000, 20_000])(
   },
 )
 
+it.each([
+  ['*/10 * * * *', {}, HOUR_MS],
+  ['0 * * * *', {}, HOUR_MS],
+  ['0 */4 * * *', {}, 4 * HOUR_MS],
+  ['0 * * * *', { timeoutMs: 1.5 * HOUR_MS }, 1.5 * HOUR_MS],
+])(
+  'a hung tick of %s with %o is ended after %i ms, and the next one that is due runs',
+  async (cron, options, limitMs) => {
+    useVirtualTime()
+    vi.setSystemTime('2090-01-01T03:59:00Z')
+    recordWarnings()
+    await using workflows = await openWorkflows(memoryDatabase(), { pollMs: MINUTE_MS, leaseMs: HOUR_MS })
+    const ticks = []
+    const job = ({ signal }, { at }) => ticks.push({ signal, at }) === 1 && latch()
+    const report = workflows.schedule('report', cron, job, options)
+
+    await vi.advanceTimersByTimeAsync(MINUTE_MS + limitMs - 1_000)
+    expect(ticks.map(({ signal }) => signal.aborted)).toEqual([false])
+    await vi.advanceTimersByTimeAsync(5_000)
+    expect(await codeOf(report.result(ticks[0].at.toISOString()))).toBe('WORKFLOW_TIMEOUT')
+
+    await vi.advanceTimersByTimeAsync(HOUR_MS)
+    expect(ticks[1].at - ticks[0].at).toBe(Math.ceil(limitMs / HOUR_MS) * HOUR_MS)
+  },
+)
+
 const ONCE = { timeoutMs: HOUR_MS, retry: { attempts: 1 } }
 const aborted = (signal) => new Promise((resolve) => signal.addEventListener('abort', resolve))
 

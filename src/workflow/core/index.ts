@@ -74,4 +74,4 @@ export {
   stateOf,
   unreadSignals,
 } from './run.ts'
-export { latestTick, type NextTick } from './ticks.ts'
+export { defaultTickLimitMs, latestTick, type NextTick, TICK_MS_MIN } from './ticks.ts'

@@ -44,6 +44,8 @@ export interface RunRecord {
   readonly trace?: Readonly<Record<string, string>> | undefined
   /** Set if a schedule has started the run: its option `overlap`. */
   readonly overlap?: 'skip' | 'allow' | undefined
+  /** The expression and the time zone for which a tick was due. A triggered tick has none, and an older stored one may lack it. */
+  readonly timetable?: string | undefined
   readonly input: Encoded
   readonly journal: readonly Entry[]
   readonly signals: readonly Signal[]

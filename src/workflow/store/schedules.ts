@@ -9,6 +9,8 @@ import { runOf } from './table.ts'
 const LAST_ID = '2999'
 /** Numbers of ticks that are searched for the last success. The first is enough for a healthy schedule. */
 const SEARCHED = [4, 1_000]
+/** Number of ticks that are searched for one that was not triggered. */
+const TRIGGERED_MAX = 1_000
 const TICK_ID = /^\d{4}-\d\d-\d\dT.*Z$/
 
 interface TickRow {
@@ -31,6 +33,34 @@ export async function latestTickOf(
 ): Promise<Run | undefined> {
   const [latest] = await latestRows(database, name, 1, signal)
   return latest && readTick(database, name, latest.id, signal)
+}
+
+/** The latest tick that a scheduler has started or skipped, unlike one that was triggered. */
+export async function latestRegularTickOf(
+  database: WorkflowDatabase,
+  name: string,
+  signal: AbortSignal,
+): Promise<Run | undefined> {
+  // An expression gives whole seconds.
+  const rows = (await latestRows(database, name, TRIGGERED_MAX, signal)).filter(({ id }) =>
+    id.endsWith('.000Z'),
+  )
+  for (const { id } of rows) {
+    const tick = await readTick(database, name, id, signal)
+    if (tick && (tick.record.timetable !== undefined || !tick.record.isOutOfOrder)) return tick
+  }
+  return undefined
+}
+
+/** The time of the unfinished tick, if a worker is executing it. */
+export async function executingTickMs(
+  database: WorkflowDatabase,
+  name: string,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const text = database.onPrimary(`select id from ${database.table} where mutex = $1 and owner is not null`)
+  const [row] = await database.query<{ id: string }>(text, [name], signal)
+  return row && Date.parse(row.id)
 }
 
 export async function healthOf(

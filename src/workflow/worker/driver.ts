@@ -12,6 +12,7 @@ import { log, TaskLog } from '../../platform/telemetry/index.ts'
 import {
   type Attempt,
   type Command,
+  defaultTickLimitMs,
   execute,
   OwnedRun,
   type Request,
@@ -133,16 +134,22 @@ export class Driver {
 
   /** The timeout acts like a cancellation: the run waits for a step that is running, but not for the function itself. */
   #limitTime(): Timer | undefined {
-    const { timeoutMs } = this.#definition
-    if (timeoutMs === undefined) return undefined
+    const { timeoutMs, nextTick } = this.#definition
+    if (nextTick === undefined) return undefined
+    const limitMs = timeoutMs ?? defaultTickLimitMs(nextTick, this.#owned.world.nowMs())
+    if (!Number.isFinite(limitMs)) return undefined
 
-    this.#timeoutAtMs = nodeClock.monotonicMs() + timeoutMs
-    return nodeTimers.after(timeoutMs, () => {
+    this.#timeoutAtMs = nodeClock.monotonicMs() + limitMs
+    return nodeTimers.after(limitMs, () => {
       this.#timeoutAtMs = Number.POSITIVE_INFINITY
 
       // The compensations of a failed or cancelled run must not be stopped.
       if (this.#owned.record.outcome) return
-      const error = workflowError('WORKFLOW_TIMEOUT', `the job has passed its timeoutMs of ${timeoutMs}`)
+      const text =
+        timeoutMs === undefined
+          ? 'the job has run for an hour or more, and a later tick is due: if it needs longer, give its schedule a timeoutMs'
+          : `the job has passed its timeoutMs of ${timeoutMs}`
+      const error = workflowError('WORKFLOW_TIMEOUT', text)
       this.#owned.timeOut({ ...storedErrorOf(error), isDeclared: false })
       this.#function.requestStop(error)
     })

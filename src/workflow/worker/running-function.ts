@@ -5,6 +5,7 @@ import {
   type Defect,
   type EffectOperation,
   labelOf,
+  type NextTick,
   type Operation,
   type Request,
   type Run,
@@ -35,6 +36,8 @@ export interface Definition extends Pick<Run, 'name' | 'version'> {
   readonly perSecond?: number | undefined
   /** The time limit of each execution of a scheduled job, in ms. */
   readonly timeoutMs?: number | undefined
+  /** Set for a scheduled job. */
+  readonly nextTick?: NextTick
 }
 
 /** A step or a transaction with the application's functions. Their last argument is the call or the transaction. */
