@@ -8,7 +8,7 @@ import {
 } from '@nestjs/common'
 import { BaseExceptionFilter } from '@nestjs/core'
 import { defer, from, isObservable, mergeMap, of, throwError } from 'rxjs'
-import { describeError, isThenable } from '../platform/base/index.ts'
+import { describeError, isThenable, withoutQuotedValues } from '../platform/base/index.ts'
 import { DefinedError, RemoteError } from '../rpc/index.ts'
 import { retriedEvents } from './retried-events.ts'
 import { unusedReplies } from './unused-replies.ts'
@@ -98,7 +98,7 @@ function noteReplyUsed(host: ArgumentsHost): void {
 }
 
 function log(error: Error): void {
-  Logger.error(describeError(error), error.stack, RemoteErrorFilter.name)
+  Logger.error(describeError(error), withoutQuotedValues(String(error.stack), error), RemoteErrorFilter.name)
 }
 
 /** Returns undefined for an error that the caller must not see. */

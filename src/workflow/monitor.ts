@@ -1,4 +1,3 @@
-import { inspect } from 'node:util'
 import { type BackgroundTask, describeError, shown } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/engines/index.ts'
 import { closeTask } from '../platform/sql/internal.ts'
@@ -17,7 +16,6 @@ import { countProblems, examplesOf, type ProblemGroup } from './store/reports.ts
 import { healthOf } from './store/schedules.ts'
 import { type RunRow, runOf } from './store/table.ts'
 import { workflowTask } from './tasks.ts'
-import { decode } from './values.ts'
 
 const INTERVAL_MS = 60_000
 /** Least time between two checks, in ms, when many runs become stuck at once. */
@@ -25,7 +23,6 @@ const GAP_MS = 2_000
 /** Most runs of one group that `problems` names, and most groups that get such examples. */
 const EXAMPLES_MAX = 5
 const DETAILED_GROUPS_MAX = 20
-const INPUT_LENGTH_MAX = 500
 
 const VERBS = {
   stuck: 'are stuck',
@@ -159,10 +156,7 @@ function describe(row: RunRow, { kind, version }: ProblemGroup): string {
       return `${label} has ended without reading the signal ${unread.join(', ')}: deal with it by hand, and then resolve the run`
     }
 
-    const stuck = `${label} is stuck: ${record.problem.code}: ${record.problem.message}`
-    if (record.problem.code !== 'WORKFLOW_COMPENSATION_FAILED') return stuck
-    const input = inspect(decode(record.input), { breakLength: Number.POSITIVE_INFINITY, compact: true })
-    return `${stuck}; its input is ${input.slice(0, INPUT_LENGTH_MAX)}`
+    return `${label} is stuck: ${record.problem.code}: ${record.problem.message}`
   } catch (error) {
     return describeError(error)
   }

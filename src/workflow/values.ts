@@ -7,6 +7,7 @@ import {
   isFenbuError,
   STORED_ERROR_LENGTH_MAX,
   shownError,
+  withoutQuotedValues,
 } from '../platform/base/index.ts'
 import { ByteWriter } from '../platform/bytes/index.ts'
 import { nestAnswerOf } from '../platform/frameworks/index.ts'
@@ -71,13 +72,16 @@ export function storedErrorOf(thrown: unknown): StoredError {
     cause,
     code = nestAnswerOf(thrown) ? 'RPC_HTTP_EXCEPTION' : undefined,
   } = Object(source) as Readonly<Record<string, unknown>>
+
+  // Any process may log a stored error, and cannot tell then which values it quotes.
+  const textOf = (text: string): string => withinLimit(withoutQuotedValues(text, thrown))
   const replayed = {
     name: typeof name === 'string' ? withinLimit(name) : 'Error',
-    message: withinLimit(typeof message === 'string' && message !== '' ? message : shownError(thrown)),
+    message: textOf(typeof message === 'string' && message !== '' ? message : shownError(thrown)),
     ...(typeof code === 'string' && { code: withinLimit(code) }),
     ...(Number.isFinite(code) && { code: Number(code) }),
     // The message of `fetch`, for example, says only "fetch failed".
-    ...(cause !== undefined && source === thrown && { cause: withinLimit(shownError(cause)) }),
+    ...(cause !== undefined && source === thrown && { cause: textOf(shownError(cause)) }),
   }
 
   // The stored message of a plain object says nothing, so its whole description takes the place of the causes.

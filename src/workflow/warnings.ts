@@ -1,5 +1,5 @@
 // Warnings about single runs. An outage affects thousands at once, so each has a rate limit for each workflow.
-import { propertyOf, shown } from '../platform/base/index.ts'
+import { propertyOf, shown, withoutQuotedValues } from '../platform/base/index.ts'
 import { warnOfHook } from '../platform/telemetry/index.ts'
 import { labelOf, type Run, type RunKey, runLabel, type StoredError } from './core/index.ts'
 import { loggedErrorOf } from './values.ts'
@@ -8,7 +8,7 @@ import { loggedErrorOf } from './values.ts'
 export function warnOfFailedRun(run: RunKey, stored: StoredError, thrown: unknown): void {
   const error = loggedErrorOf({ ...stored, data: undefined })
   const stack = propertyOf(thrown, 'stack')
-  if (typeof stack === 'string') error.stack = stack
+  if (typeof stack === 'string') error.stack = withoutQuotedValues(stack, thrown)
   warnOfRun(run, 'failure', 'has failed', error)
 }
 

@@ -1,6 +1,6 @@
 // The advice of the guide that needs an engine or a large batch.
 import { expect, it } from 'vitest'
-import { openShop } from '../platform/orm/databases.ts'
+import { leaseOptions, openShop } from '../platform/orm/databases.ts'
 import { codeOf, Declined, open } from './setup.ts'
 
 it('startAll starts 20,000 runs, and none waits for the pool', async () => {
@@ -17,8 +17,11 @@ it('startAll starts 20,000 runs, and none waits for the pool', async () => {
 it.each(['driver', 'prisma', 'typeorm', 'drizzle', 'kysely', 'knex', 'sequelize'])(
   "workflows on their own %s client start a run in the application's transaction",
   async (name) => {
-    const { transaction, another } = await openShop(name, 'postgres')
-    const echo = (await open((await another()).client)).define('echo', (_, input) => input)
+    const { transaction, another, url } = await openShop(name, 'postgres')
+    const echo = (await open((await another()).client, await leaseOptions(name, url))).define(
+      'echo',
+      (_, input) => input,
+    )
     const refused = transaction(async (tx) => {
       await echo.start('never', 1, { tx })
       throw Declined('no')

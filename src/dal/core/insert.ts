@@ -1,5 +1,5 @@
 import type * as K from 'kysely'
-import { shown } from '../../platform/base/index.ts'
+import { quoting, shown } from '../../platform/base/index.ts'
 import type { Shard } from './algorithms.ts'
 import { column, is, type Node, rowNodes, unwrapRaw, value } from './ast.ts'
 import type { ColumnInfo } from './catalog.ts'
@@ -74,7 +74,10 @@ function entryOf(row: K.ValuesItemNode, index: number): Node {
 export function shardOfValue(given: unknown, table: ShardedTable, key: ColumnInfo): Shard {
   const invalid = (problem: string): Error => {
     const text = (given as { toJSON?(): string } | null)?.toJSON?.() ?? given
-    return dalError('DAL_KEY_INVALID', `${table.name}.${table.key} is ${shown(text)}: ${problem}`)
+    const quotation = `is ${shown(text)}`
+    return quoting(dalError('DAL_KEY_INVALID', `${table.name}.${table.key} ${quotation}: ${problem}`), [
+      quotation,
+    ])
   }
 
   const canonical = canonicalKey(given, key)

@@ -1,4 +1,4 @@
-import { checkFunction, shown, shownError } from '../../platform/base/index.ts'
+import { checkFunction, quoting, shown, shownError } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/host/index.ts'
 import { type OwnedClient, ownedClient } from '../../platform/orm/internal.ts'
 import { watchDrain } from '../../platform/telemetry/index.ts'
@@ -128,7 +128,10 @@ class OpenShards<Client extends object> implements Shards<Client> {
       const canonical = canonicalKey(key, column)
       if (canonical !== undefined) return this.#clientOf(this.#algorithm.shardOf(canonical)!.source)
     }
-    throw dalError('DAL_KEY_INVALID', `${shown(key)} is no shard key; ${keyAdvice(this.#keyColumns)}`)
+    throw quoting(
+      dalError('DAL_KEY_INVALID', `${shown(key)} is no shard key; ${keyAdvice(this.#keyColumns)}`),
+      [`${shown(key)} is`],
+    )
   }
 
   async each<Result>(

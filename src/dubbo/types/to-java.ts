@@ -1,4 +1,4 @@
-import { builtInTypeOf, opaqueTypeOf, shown } from '../../platform/base/index.ts'
+import { builtInTypeOf, opaqueTypeOf, quoting, shown } from '../../platform/base/index.ts'
 import { DEPTH_MAX } from '../../rpc/core/index.ts'
 import { dubboError } from '../errors.ts'
 import { type HessianNode, type HessianValue, node, objectNode } from '../hessian/value.ts'
@@ -221,7 +221,7 @@ class Mapping {
     if (!Number.isInteger(value)) return { kind: 'double', value }
     return (
       long.write(value) ??
-      this.#fail(`is ${value}, which may be rounded; pass a bigint, or declare it as double`)
+      this.#fail(`is ${value}, which may be rounded; pass a bigint, or declare it as double`, `is ${value}`)
     )
   }
 
@@ -266,11 +266,15 @@ class Mapping {
   }
 
   #misfit(value: unknown, type: JavaType, expected: string): never {
-    this.#fail(`is ${shown(value)}, but ${type.name === '[]' ? 'a Java array' : type.name} needs ${expected}`)
+    this.#fail(
+      `is ${shown(value)}, but ${type.name === '[]' ? 'a Java array' : type.name} needs ${expected}`,
+      `is ${shown(value)}`,
+    )
   }
 
-  #fail(what: string): never {
-    throw dubboError('DUBBO_TYPE_UNMAPPABLE', `${shownPath(this.#path)} ${what}`)
+  /** `quotation` is the part of `what` that has the value. */
+  #fail(what: string, quotation = ''): never {
+    throw quoting(dubboError('DUBBO_TYPE_UNMAPPABLE', `${shownPath(this.#path)} ${what}`), [quotation])
   }
 }
 

@@ -2,6 +2,7 @@
 import {
   checkKnownOptions,
   parseExactJson,
+  quotingIssues,
   type StandardSchema,
   shown,
   shownError,
@@ -124,7 +125,7 @@ export class ValueFormat<Value> {
       const steps = path.map((step) => String(typeof step === 'object' ? step.key : step))
       return steps.length === 0 ? message : `${steps.join('.')}: ${message}`
     })
-    throw this.#invalid(key, `does not match the schema: ${issues.join('; ')}`)
+    throw quotingIssues(this.#invalid(key, `does not match the schema: ${issues.join('; ')}`), result.issues)
   }
 
   #invalid(key: string, problem: string, cause?: unknown): Error {

@@ -1,4 +1,4 @@
-import { describeError, isFenbuError, STORED_ERROR_LENGTH_MAX } from '../../platform/base/index.ts'
+import { describeErrorWithValues, isFenbuError, STORED_ERROR_LENGTH_MAX } from '../../platform/base/index.ts'
 import {
   EMPTY_TABLE,
   type FieldTable,
@@ -123,7 +123,7 @@ export class RetryPolicy {
     if (delayMs === undefined) return undefined
     const attempt = delivery.attempt + 1
     const properties = copyOf(delivery, ATTEMPT_HEADERS, [
-      [HEADER.ERROR, describeError(failure.error, STORED_ERROR_LENGTH_MAX)],
+      [HEADER.ERROR, describeErrorWithValues(failure.error, STORED_ERROR_LENGTH_MAX)],
       [HEADER.ATTEMPT, attempt],
       [HEADER.RETRY_AT, Math.floor(this.#clock.advancingWallMs()) + delayMs],
       ...this.#expiryHeader(delivery),
@@ -135,7 +135,7 @@ export class RetryPolicy {
   deadLetter(delivery: Delivery, error: unknown): MessageCopy {
     const { undecodable } = delivery.message
     const properties = copyOf(delivery, ATTEMPT_HEADERS, [
-      [HEADER.ERROR, describeError(error, STORED_ERROR_LENGTH_MAX)],
+      [HEADER.ERROR, describeErrorWithValues(error, STORED_ERROR_LENGTH_MAX)],
       [HEADER.QUEUE, this.#queue],
       ...(undecodable ? ([[HEADER.PROPERTIES, undecodable.bytes]] as const) : []),
     ])

@@ -4,6 +4,7 @@ import {
   invalidOption,
   isThenable,
   type JsonSender,
+  quotingIssues,
   type SchemaIssue,
   type SchemaResult,
   shownError,
@@ -257,7 +258,7 @@ export class MessageFormat {
   async #checked(value: unknown): Promise<unknown> {
     const result = await this.#options.schema!['~standard'].validate(value)
     if (result.issues === undefined) return result.value
-    throw mqClientError('MQ_MESSAGE_REFUSED', this.#mismatch(result.issues))
+    throw this.#mismatch('MQ_MESSAGE_REFUSED', result.issues)
   }
 
   /** `json` is the text of the validated value, or empty if the schema got the value as it was given. */
@@ -270,12 +271,17 @@ export class MessageFormat {
     const advice = JSON_DATE.test(text)
       ? '; the schema gets a Date as its ISO text, which z.coerce.date() accepts and z.date() does not'
       : ''
-    throw mqClientError('MQ_BODY_INVALID', this.#mismatch(issues) + advice)
+    throw this.#mismatch('MQ_BODY_INVALID', issues, advice)
   }
 
-  #mismatch(issues: readonly SchemaIssue[]): string {
-    const text = issues.slice(0, ISSUES_SHOWN).map(issueText).join('; ')
-    return `${this.#where}: the body does not match the schema: ${text}`
+  #mismatch(
+    code: 'MQ_MESSAGE_REFUSED' | 'MQ_BODY_INVALID',
+    issues: readonly SchemaIssue[],
+    advice = '',
+  ): Error {
+    const first = issues.slice(0, ISSUES_SHOWN)
+    const text = `${this.#where}: the body does not match the schema: ${first.map(issueText).join('; ')}${advice}`
+    return quotingIssues(mqClientError(code, text), first)
   }
 }
 

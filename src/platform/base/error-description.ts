@@ -1,6 +1,7 @@
 import { isFenbuError, propertyOf } from './error.ts'
 import { builtInTypeOf } from './opaque.ts'
 import { printable } from './printable.ts'
+import { withoutQuotedValues } from './quoted-values.ts'
 import { hideSecrets, withoutLoggedSecrets } from './secrets.ts'
 
 /** Longest description, in UTF-16 units. */
@@ -32,13 +33,18 @@ interface Reason {
 
 /**
  * Describes any thrown value to an operator, with its causes and the members of an `AggregateError`. The result
- * is one printable line without credentials. Never throws. Do not send it to a remote caller.
+ * is one printable line without credentials and quoted values. Never throws. Do not send it to a remote caller.
  */
 export function describeError(error: unknown, lengthMax: number = LENGTH_MAX): string {
+  return joined(loggedReasonsOf(error), lengthMax)
+}
+
+/** Like `describeError`, with the values that the messages quote. It is for a text that is stored beside those values. */
+export function describeErrorWithValues(error: unknown, lengthMax: number): string {
   return joined(reasonsOf(error), lengthMax)
 }
 
-/** Like `describeError`, without the name or the code in front of the first message. */
+/** Like `describeErrorWithValues`, without the name or the code in front of the first message. */
 export function describeProblem(error: unknown): string {
   const message = textProperty(error, 'message')
   const unnamed = message === '' ? error : { message, errors: membersOf(error), cause: causeOf(error) }
@@ -47,7 +53,7 @@ export function describeProblem(error: unknown): string {
 
 /** The part of the description that follows the error's own text. Empty if there is none. */
 export function describeCauses(error: unknown, lengthMax: number = LENGTH_MAX): string {
-  return joined(reasonsOf(error).slice(1), lengthMax)
+  return joined(loggedReasonsOf(error).slice(1), lengthMax)
 }
 
 /** The first members of an `AggregateError` of any realm or library, and a text that counts the others. */
@@ -62,10 +68,15 @@ export function membersOf(error: unknown): readonly unknown[] {
   }
 }
 
+function loggedReasonsOf(error: unknown): readonly Reason[] {
+  return reasonsOf(error, undefined, (text) => withoutQuotedValues(text, error))
+}
+
 /** The error and all that have led to it, outermost first, without those that an earlier one quotes. */
 export function reasonsOf(
   error: unknown,
   isOwn: boolean = propertyOf(error, 'name') === 'FenbuError',
+  filter: (text: string) => string = (text) => text,
 ): readonly Reason[] {
   const reasons: Reason[] = []
   const seen = new Set<unknown>()
@@ -75,8 +86,8 @@ export function reasonsOf(
     seen.add(each)
 
     const isCause = seen.size > 1
-    const text = examinedPartOf(ownTextOf(each, isCause), EXAMINED_LENGTH_MAX)
-    const message = textProperty(each, 'message')
+    const text = examinedPartOf(filter(ownTextOf(each, isCause)), EXAMINED_LENGTH_MAX)
+    const message = filter(textProperty(each, 'message'))
     const members = membersOf(each)
     // Node's error for a host whose addresses have all failed says nothing beyond its members.
     const isOnlyList = message === '' && members.length > 0

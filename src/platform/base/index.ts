@@ -39,6 +39,7 @@ export {
 export {
   describeCauses,
   describeError,
+  describeErrorWithValues,
   describeProblem,
   examinedPartOf,
   membersOf,
@@ -82,6 +83,7 @@ export { isNotExecuted, withOverallOutcome } from './overall-outcome.ts'
 export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
 export { escapeControls, printable, printableLines } from './printable.ts'
+export { quoting, quotingIssues, withoutQuotedValues } from './quoted-values.ts'
 export { HIDDEN, hideSecrets, isSecretName, withoutLoggedSecrets } from './secrets.ts'
 export { Semaphore } from './semaphore.ts'
 export {

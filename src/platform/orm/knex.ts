@@ -1,3 +1,4 @@
+import { quoting } from '../base/index.ts'
 import type { SqlDialect } from '../engines/index.ts'
 import { releasing } from './failed-transaction.ts'
 import { mysqlQuery } from './mysql2.ts'
@@ -116,7 +117,10 @@ function interceptClient(client: Client, own: object, guard: Guard): void {
 
 function rawQuery(transaction: Knex): Query {
   return async (text) => {
-    const result = await transaction.raw(text)
+    // Knex begins its message with the statement, whose literals are the application's data.
+    const result = await Promise.resolve(transaction.raw(text)).catch((error) =>
+      Promise.reject(quoting(error, [text])),
+    )
     return Array.isArray(result) ? result : []
   }
 }

@@ -1,5 +1,5 @@
+export { describedWithStack } from './error-detail.ts'
 export { guardListeners } from './guarded-signal.ts'
-export { describedWithStack, inspected } from './inspected.ts'
 export {
   isLogging,
   type LogRecord,

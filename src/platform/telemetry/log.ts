@@ -9,8 +9,9 @@ import {
   type Timer,
   type Timers,
   withoutLoggedSecrets,
+  withoutQuotedValues,
 } from '../base/index.ts'
-import { inspected } from './inspected.ts'
+import { describedWithStack } from './error-detail.ts'
 import { LOG_EVENTS, type LogEvent, type LogLevel } from './log-events.ts'
 import { admitRecord } from './log-rate.ts'
 import type { WarningType } from './warning-types.ts'
@@ -104,7 +105,7 @@ export function warnOfHook(
   const { problem, error } = describe()
   if (hasWriter()) publish('warning', { type, problem, error })
   if (isLogging()) return
-  warnUnlessLogging(problem, { type, ...(error !== undefined && { detail: inspected(error) }) })
+  warnUnlessLogging(problem, { type, ...(error !== undefined && { detail: describedWithStack(error) }) })
 }
 
 function isWithinRate(event: LogEvent, key: string = event): boolean {
@@ -132,11 +133,12 @@ function recordOf(error: unknown, causes: number): object {
   try {
     const { name, message, stack, cause, code } = error as Error & { readonly code?: unknown }
     const members = membersOf(error)
+    const field = (text: string): string => errorField(withoutQuotedValues(text, error))
     return {
       name,
       ...((typeof code === 'string' || typeof code === 'number') && { code }),
-      message: errorField(message === '' && members.length > 0 ? describeError(error) : String(message)),
-      ...(typeof stack === 'string' && { stack: errorField(stack) }),
+      message: field(message === '' && members.length > 0 ? describeError(error) : String(message)),
+      ...(typeof stack === 'string' && { stack: field(stack) }),
       ...(members.length > 0 && { errors: members.map(described) }),
       ...(cause !== undefined && { cause: recordOf(cause, causes - 1) }),
     }

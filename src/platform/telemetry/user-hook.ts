@@ -1,6 +1,6 @@
 import { runDetached } from '../async-context/index.ts'
 import { describeError, isThenable } from '../base/index.ts'
-import { inspected } from './inspected.ts'
+import { describedWithStack } from './error-detail.ts'
 import { warnOfHook } from './log.ts'
 import type { WarningType } from './warning-types.ts'
 
@@ -95,7 +95,7 @@ export class ObserverHook extends UserHook {
     this.#hasReported = true
     process.emitWarning(
       `${this.name} failed: ${describeError(error)}; the observed operation is unaffected, and further failures are not reported`,
-      { type: this.type, detail: inspected(error) },
+      { type: this.type, detail: describedWithStack(error) },
     )
   }
 

@@ -1,4 +1,4 @@
-import { inspected, log } from '../../platform/telemetry/index.ts'
+import { describedWithStack, log } from '../../platform/telemetry/index.ts'
 import { mqError, type ReplyErrorCode, replyError } from '../../protocols/amqp/index.ts'
 import { INITIAL_USER } from '../broker/core/index.ts'
 import { ACCOUNT_ROUTES, deleteRemovedUsers } from './account-routes.ts'
@@ -60,7 +60,7 @@ export async function answer(
     if (server === undefined) throw loginRefused(request, 'the broker has no users')
     return await server.whileServing(() => dispatch(server, request))
   } catch (error) {
-    if (!replyError(error)) server?.warn(`A management request failed: ${inspected(error)}`)
+    if (!replyError(error)) server?.warn(`A management request failed: ${describedWithStack(error)}`)
     return responseTo(error)
   }
 }

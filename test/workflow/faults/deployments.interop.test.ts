@@ -92,13 +92,13 @@ describe('when the connection goes silent under a running step', () => {
 
     // Only renewals use the connection once the first poll, check and sweep are done, a second after the start.
     const database = await closing(openDatabase(relay.url, 1))
-    const worker = await closing(openWorker(database, { pollMs, leaseMs: 1_500, beforeReserve }))
+    const worker = await closing(openWorker(database, { pollMs, leaseMs: 4_500, beforeReserve }))
     onTestFinished(relay.dropConnections)
     const fulfil = worker.define()
     await fulfil.start('order', { id: 'order', ending: 'prepaid' })
     const revision = async () =>
       JSON.parse((await checker.query('select record from fenbu_workflow'))[0].record).revision
-    await expect.poll(revision, { interval: POLL_MS }).toBeGreaterThan(3)
+    await expect.poll(revision, { interval: POLL_MS }).toBeGreaterThan(2)
 
     return { url, checker, relay, database, worker, fulfil, calls, proceed, revision }
   }

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { AsyncContext } from '../../../platform/async-context/index.ts'
 import { FenbuError } from '../../../platform/base/index.ts'
 import type { Connection } from '../../../platform/host/index.ts'
-import { inspected, warn } from '../../../platform/telemetry/index.ts'
+import { describedWithStack, warn } from '../../../platform/telemetry/index.ts'
 import {
   CALLBACKS_PER_CALL_MAX,
   CALLBACKS_PER_CONNECTION_MAX,
@@ -205,7 +205,7 @@ function failureOf(error: unknown, name: string): RemoteFailure {
   const id = randomBytes(4).toString('hex')
   warn(`a function that was passed to ${name} failed (id ${id})`, {
     type: 'FenbuCallbackFailure',
-    detail: inspected(error),
+    detail: describedWithStack(error),
   })
   const message = `a function that was passed to ${name} failed in the caller's process (id ${id})`
   return { code: 'RPC_CALLBACK_FAILED', outcome: 'unknown', message, details: undefined }

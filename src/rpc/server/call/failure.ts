@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { describeError, type FenbuError, STORED_ERROR_LENGTH_MAX } from '../../../platform/base/index.ts'
-import { inspected, isLogging, log, UserHook } from '../../../platform/telemetry/index.ts'
+import { describedWithStack, isLogging, log, UserHook } from '../../../platform/telemetry/index.ts'
 import { ERROR_CODE, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { withCallerCause } from '../../policy/caller-cause.ts'
 import { pushBackDetails } from '../../policy/push-back.ts'
@@ -82,6 +82,6 @@ export function warnOfFailure({ id, service, method, error }: HandlerFailure): v
   else
     process.emitWarning(`handler ${service}.${method} failed (id ${id})`, {
       type: 'FenbuHandlerFailure',
-      detail: inspected(error),
+      detail: describedWithStack(error),
     })
 }

@@ -1,4 +1,5 @@
 import type { Outcome } from '../../../platform/base/index.ts'
+import { quotingIssues } from '../../../platform/base/index.ts'
 import { type CallbackSchema, issueText, rpcError } from '../../core/index.ts'
 import { andThen, type Validation, validate, validateArguments } from '../../validation.ts'
 
@@ -34,6 +35,6 @@ export function checkedFunction(
 /** Throws `RPC_CALLBACK_INVALID`. The issues may quote the value, so they go into the cause, which is not sent. */
 function fitting<Value>(validation: Validation<Value>, what: string, outcome: Outcome): Value {
   if (validation.issues === undefined) return validation.value
-  const cause = new Error(validation.issues.map(issueText).join('; '))
+  const cause = quotingIssues(new Error(validation.issues.map(issueText).join('; ')), validation.issues)
   throw rpcError('RPC_CALLBACK_INVALID', `${what} a value that does not match its schema`, { outcome, cause })
 }

@@ -1,4 +1,4 @@
-import { isThenable } from '../../../platform/base/index.ts'
+import { isThenable, quotingIssues } from '../../../platform/base/index.ts'
 import { ambientCall } from '../../call-context.ts'
 import {
   CallbackSchema,
@@ -104,7 +104,7 @@ function refuse(error: unknown): unknown {
   return andThen(validate(schema, (error as DefinedError).data), ({ issues }) => {
     if (issues === undefined) throw error
     const what = `the data of ${(error as DefinedError).code} does not match its schema`
-    throw new Error(`${what}: ${issues.map(issueText).join('; ')}`, { cause: error })
+    throw quotingIssues(new Error(`${what}: ${issues.map(issueText).join('; ')}`, { cause: error }), issues)
   })
 }
 

@@ -1,3 +1,4 @@
+import { quotingIssues } from '../../../platform/base/index.ts'
 import { type Issue, issueText } from '../../core/index.ts'
 
 /** A handler's result does not match its schema. The issues may quote the value, so they are not sent to the caller. */
@@ -8,6 +9,7 @@ export class InvalidAnswer extends Error {
     super(`the result does not match its schema: ${issues.map(issueText).join('; ')}`, options)
     this.name = 'InvalidAnswer'
     this.issues = issues
+    quotingIssues(this, issues)
   }
 }
 

@@ -1,29 +1,12 @@
-import { inspect } from 'node:util'
-import {
-  describeCauses,
-  describeError,
-  examinedPartOf,
-  hideSecrets,
-  printableLines,
-  shortened,
-} from '../base/index.ts'
+import { describeError, examinedPartOf, hideSecrets, printableLines, shortened } from '../base/index.ts'
 
 const LENGTH_MAX = 6_000
 const CAUSES_MAX = 3
 
-/** The detail of a warning: an error with its stack and properties, but without credentials. Never throws. */
-export function inspected(error: unknown): string {
-  const description = describeError(error)
-  try {
-    const text = printableWithin(inspect(error))
-    // `inspect` stops at the second cause, and a long message would displace even the first.
-    return describeCauses(error) === '' ? text : `${description}\n${text}`
-  } catch {
-    return description
-  }
-}
-
-/** Like `inspected`, with the stacks of the error and its causes but without the properties, in which drivers keep parameters. */
+/**
+ * The detail of a warning: the description of an error, with its stack and those of its causes. It leaves out the properties, in which
+ * drivers and HTTP clients keep parameters. Never throws.
+ */
 export function describedWithStack(error: unknown): string {
   const lines: string[] = []
   try {
