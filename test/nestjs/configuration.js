@@ -137,8 +137,8 @@ export function configuration({ common, core, fenbuNest, fenbuRpc, serverUrl }) 
         common.Inject(FENBU_WORKFLOWS)(Worker, undefined, 0)
         Provide('who', { methods: ['who'] })(Worker)
         Consume('who')(Worker.prototype, 'take')
-        Schedule('yearly', '0 0 1 1 *', { catchUpMs: 400 * 86_400_000 })(Worker.prototype, 'tick')
-        const workflows = { client, pollMs: 50, retentionMs: 500 * 86_400_000 }
+        Schedule('tick', '* * * * * *')(Worker.prototype, 'tick')
+        const workflows = { client, pollMs: 50 }
         return { providers: [{ provide: 'worker', useClass: Worker }], options: { serve, workflows } }
       }
       const handled = Promise.all([once(events, 'taken'), once(events, 'tick')])

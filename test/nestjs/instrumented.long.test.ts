@@ -115,21 +115,21 @@ it('runs the schedules and the outbox of a wrapped application', async () => {
   const onReported = vi.fn()
   class Reports {
     constructor(outbox, topic) {
-      this.report = (flow) => flow.transaction('report', (tx) => outbox.publish(tx, topic, 'yearly'))
+      this.report = (flow) => flow.transaction('report', (tx) => outbox.publish(tx, topic, 'sales'))
     }
     onReported = (event) => onReported(event)
   }
   fenbuNest.InjectOutbox()(Reports, undefined, 0)
   fenbuNest.InjectTopic('reported')(Reports, undefined, 1)
-  Schedule('report', '0 0 1 1 *', { catchUpMs: 400 * 86_400_000 })(Reports.prototype, 'report')
+  Schedule('report', '* * * * * *')(Reports.prototype, 'report')
   Subscribe('reported', 'reports')(Reports.prototype, 'onReported')
   const imports = [
     FenbuModule.forFeature({ imports: [providing(db)], topics: ['reported'], outbox: { client: 'db' } }),
   ]
-  const workflows = { client: db, retentionMs: 500 * 86_400_000 }
+  const workflows = { client: db }
 
   await withNest({ instrument, imports, providers: [Reports], options: { workflows } }, () =>
-    expect.poll(() => onReported.mock.calls).toEqual([['yearly']]),
+    expect.poll(() => onReported.mock.calls[0]).toEqual(['sales']),
   )
 })
 

@@ -4,8 +4,7 @@ import { EventEmitter, once } from 'node:events'
 import Libsql from 'libsql'
 import { applications } from './application.js'
 
-/** The latest tick of this schedule is always caught up at the start. */
-const YEARLY = ['0 0 1 1 *', { catchUpMs: 400 * 86_400_000 }]
+const EVERY_SECOND = '* * * * * *'
 
 /** Returns the tests by title. */
 export function workflows({ common, core, rxjs, fenbuNest, serverUrl }) {
@@ -25,7 +24,7 @@ export function workflows({ common, core, rxjs, fenbuNest, serverUrl }) {
     }
     const databases = moduleOf('Databases', { providers: [Database], exports: [Database] })
     Global()(databases)
-    const workflows = { client: Database, retentionMs: 500 * 86_400_000 }
+    const workflows = { client: Database }
     return withNest({ imports: [databases], providers, options: { workflows, ...options } }, use)
   }
 
@@ -53,7 +52,7 @@ export function workflows({ common, core, rxjs, fenbuNest, serverUrl }) {
         isReady = false
         constructor(workflows) {
           this.check = workflows.define('check', () => this.isReady)
-          workflows.schedule('report', YEARLY[0], () => events.emit('tick', this.isReady), YEARLY[1])
+          workflows.schedule('report', EVERY_SECOND, () => events.emit('tick', this.isReady))
         }
         async onModuleInit() {
           await this.check.start(1)
@@ -77,15 +76,15 @@ export function workflows({ common, core, rxjs, fenbuNest, serverUrl }) {
         title = 'sales'
         async run(flow, { at }) {
           const title = await flow.step('read', () => this.title)
-          return rxjs.defer(async () => events.emit('sent', title, at.toISOString().slice(5)))
+          return rxjs.defer(async () => events.emit('sent', title, at.getUTCMilliseconds()))
         }
       }
-      Schedule('report', ...YEARLY)(Reports.prototype, 'run')
+      Schedule('report', EVERY_SECOND)(Reports.prototype, 'run')
 
       const guard = { provide: core.APP_GUARD, useValue: { canActivate: () => false } }
       const providers = [Reports, { provide: 'alias', useExisting: Reports }, guard]
       await withWorkflows({ providers, options: { pipeline: true } }, async () =>
-        assert.deepEqual(await sent, ['sales', '01-01T00:00:00.000Z']),
+        assert.deepEqual(await sent, ['sales', 0]),
       )
     },
 

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { openPaused } from '../../src/workflow/internal.ts'
-import { codeOf, DAY_MS, latch, memoryDatabase, open } from './setup.ts'
+import { codeOf, latch, memoryDatabase, open } from './setup.ts'
 
 async function paused(db) {
   const opened = await openPaused('the test', db, { pollMs: 5 })
@@ -13,7 +13,7 @@ it('paused workflows store a run, but execute it and start ticks only after resu
   const { workflows, resume } = await paused(db)
   const ticked = latch()
   const double = workflows.define('double', (_flow, value) => 2 * value)
-  workflows.schedule('report', '0 * * * *', () => ticked.resolve(), { catchUpMs: DAY_MS })
+  workflows.schedule('report', '* * * * * *', () => ticked.resolve())
 
   await double.start(1, 21)
   expect(await codeOf(double.result(1, { timeoutMs: 50 }))).toBe('WORKFLOW_TIMEOUT')

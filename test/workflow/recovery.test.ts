@@ -223,7 +223,7 @@ it('a value that cannot be stored is named by its path', async () => {
   const values = {
     '[1].reason is of the type Error': await Promise.allSettled([1, typo()]),
     'lines[0].order refers to an object that contains it': cycle,
-    '["on end"].get("a")[0] is of the type Function': { 'on end': new Map([['a', new Set([() => {}])]]) },
+    '[key 0].values()[0][0] is of the type Function': { 'on end': new Map([['a', new Set([() => {}])]]) },
     'body has the key __proto__': { body: JSON.parse('{"__proto__":1}') },
     'a getter or the toJSON of cart has thrown': { cart: { toJSON: () => null.total } },
     'it is of the type Symbol': Symbol(),

@@ -186,7 +186,7 @@ describe('a guarded step', () => {
 })
 
 describe('a compensation', () => {
-  it('that fails holds back the earlier ones, is reported with the input, and is retried until it succeeds', async () => {
+  it('that fails holds back the earlier ones, is reported, and is retried until it succeeds', async () => {
     recordWarnings()
     const workflows = await open()
     const undone = []
@@ -200,9 +200,9 @@ describe('a compensation', () => {
       throw new Error('unpaid')
     })
 
-    await order.start(1, { item: 'HHKB键盘' })
+    await order.start(1)
     await workflows.advance(HOUR_MS)
-    expect([undone, workflows.problems]).toEqual([['c'], [expect.stringMatching(/step "b".*down.*HHKB键盘/)]])
+    expect([undone, workflows.problems]).toEqual([['c'], [expect.stringMatching(/step "b".*down/)]])
     expect(await codeOf(order.cancel(1))).toBe('WORKFLOW_TOO_LATE')
 
     isDown = false

@@ -29,7 +29,7 @@ it('the warning of a failure has the stack and the cause of its error, and no ot
   await workflows.advance(0)
 
   const [, { detail }] = warning.mock.lastCall
-  expect(detail).toMatch(/down.*warnings\.test.*refused/s)
+  expect(detail).toMatch(/down.*refused.*warnings\.test/s)
   expect(detail).not.toContain("'card'")
 })
 

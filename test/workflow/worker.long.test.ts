@@ -110,7 +110,7 @@ it.each([
     await vi.advanceTimersByTimeAsync(MINUTE_MS + limitMs - 1_000)
     expect(ticks.map(({ signal }) => signal.aborted)).toEqual([false])
     await vi.advanceTimersByTimeAsync(5_000)
-    expect(await codeOf(report.result(ticks[0].at.toISOString()))).toBe('WORKFLOW_TIMEOUT')
+    expect((await report.status(ticks[0].at.toISOString())).error.code).toBe('WORKFLOW_TIMEOUT')
 
     await vi.advanceTimersByTimeAsync(HOUR_MS)
     expect(ticks[1].at - ticks[0].at).toBe(Math.ceil(limitMs / HOUR_MS) * HOUR_MS)

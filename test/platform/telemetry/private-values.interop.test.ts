@@ -50,7 +50,7 @@ const CASES = {
       .get()
       .catch(() => {})
     await inHandler(app, (user) => app.service(users).add(user))
-    return ['the result does not match its schema: email', 'invalid arguments for users.add']
+    return ['the result does not match its schema: .email', 'invalid arguments for users.add']
   },
 
   async 'a failed callback'() {
@@ -77,7 +77,7 @@ const CASES = {
 
   async 'a value of a data set that does not match its schema'() {
     const app = await openApp()
-    await inHandler(app, (user) => app.kv('users', { schema: NUMERIC }).put('one', user))
+    await inHandler(app, (user) => app.kv('users', { consistency: 'cp', schema: NUMERIC }).put('one', user))
     return ['does not match the schema: email']
   },
 

@@ -2,12 +2,13 @@
 import { describe, expect, it } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
-import { DAY_MS } from '../setup.ts'
 import { openDatabase } from './databases.ts'
 
-/** Its latest tick is due at once, and no other follows during the test. */
-const YEARLY = `0 0 1 ${((new Date().getUTCMonth() + 6) % 12) + 1} *`
-const CATCH_UP = { catchUpMs: 300 * DAY_MS }
+/** An expression whose tick is due within two seconds. No other follows during the test. */
+function soon() {
+  const at = new Date(Date.now() + 2_000)
+  return `${at.getUTCSeconds()} ${at.getUTCMinutes()} ${at.getUTCHours()} * * *`
+}
 
 describe.each([
   ['PostgreSQL', sharedPostgres, 'show lock_timeout'],
@@ -20,7 +21,7 @@ describe.each([
     const database = await openDatabase(url, 1)
     const holder = await openDatabase(url, 1)
     const timeout = await database.query(showTimeout)
-    const workflows = await openWorkflows(database.client, { retentionMs: 365 * DAY_MS })
+    const workflows = await openWorkflows(database.client)
     onTestFinished(async () => {
       for (const each of [holder, workflows, database]) await each.close()
     })
@@ -30,8 +31,9 @@ describe.each([
       values ('report', 'uncommitted', 1, 1, 'ready', 0, '', 0, 'report', '')`)
 
     const ran = []
+    const cron = soon()
     for (const name of ['report', 'backup', 'survey'])
-      workflows.schedule(name, YEARLY, () => void ran.push(name), CATCH_UP)
+      workflows.schedule(name, cron, () => void ran.push(name))
     await expect.poll(() => workflows.problems.join()).toContain('the schedule "report" waits')
     await expect.poll(() => ran.toSorted()).toEqual(['backup', 'survey'])
 
