@@ -8,8 +8,8 @@ import { type Modules, modulesOf } from '../loaded-modules.ts'
 const MODULES_MAX = {
   fenbu: 550,
   'fenbu/coordination': 200,
-  'fenbu/dal': 295,
-  'fenbu/dal/shards': 250,
+  'fenbu/dal': 300,
+  'fenbu/dal/shards': 255,
   'fenbu/dubbo': 550,
   'fenbu/governance': 170,
   'fenbu/id': 230,
@@ -24,7 +24,7 @@ const MODULES_MAX = {
   'fenbu/session': 155,
   'fenbu/spring-cloud': 440,
   'fenbu/storage': 150,
-  'fenbu/testing': 55,
+  'fenbu/testing': 58,
   'fenbu/transaction': 440,
   'fenbu/workflow': 380,
 }

@@ -34,6 +34,12 @@ async function inHandler(app, work) {
     .catch(() => {})
 }
 
+/** The same for a consumer, which also reports the errors of fenbu that a provider would pass on to its caller. */
+async function inConsumer(app, work) {
+  await app.queue('work').consume(work, { retryDelaysMs: [] })
+  await app.queue('work').send(VALUE)
+}
+
 /** Each case resolves with the texts that the reports must have. */
 const CASES = {
   async 'a failed RPC handler'() {
@@ -49,7 +55,7 @@ const CASES = {
       .service(users)
       .get()
       .catch(() => {})
-    await inHandler(app, (user) => app.service(users).add(user))
+    await inConsumer(app, (user) => app.service(users).add(user))
     return ['the result does not match its schema: .email', 'invalid arguments for users.add']
   },
 
@@ -77,7 +83,7 @@ const CASES = {
 
   async 'a value of a data set that does not match its schema'() {
     const app = await openApp()
-    await inHandler(app, (user) => app.kv('users', { consistency: 'cp', schema: NUMERIC }).put('one', user))
+    await inConsumer(app, (user) => app.kv('users', { consistency: 'cp', schema: NUMERIC }).put('one', user))
     return ['does not match the schema: email']
   },
 
@@ -100,7 +106,7 @@ const CASES = {
     const { client, url } = await openShop('driver', 'postgres')
     const transactions = await closing(connectTransactions({ log: url, databases: { client } }))
     const pay = transactions.step('pay', { action: fail, cancel() {} })
-    await inHandler(await openApp(), (user) => transactions.run((tx) => tx.call(pay, user)))
+    await inConsumer(await openApp(), (user) => transactions.run((tx) => tx.call(pay, user)))
     return ['refused']
   },
 
