@@ -62,7 +62,7 @@ export class Runtime {
     const onReleased = this.#onReleased.bind(this)
     this.worker = new Worker(client, store, {
       ...settings,
-      ownStore: connection?.store,
+      connection,
       spans: this.spans,
       isTesting,
       onReleased,

@@ -16,7 +16,7 @@ const INSTALL = ['install', '--no-audit', '--no-fund', '--ignore-scripts', '--le
 const PEERS = ['pg', 'mysql2', 'ioredis', 'kysely', '@nestjs/common', '@nestjs/core', '@opentelemetry/api']
 /** The libraries that the tests load from `test/interop`. */
 const OTHERS = [
-  ...['@prisma/client', '@prisma/adapter-pg', '@prisma/adapter-mariadb'],
+  ...['@prisma/client', '@prisma/adapter-pg', '@prisma/adapter-mariadb', 'mariadb'],
   ...['drizzle-orm', 'postgres', 'typeorm', 'knex', 'sequelize', 'libsql', 'pg-query-stream'],
   ...['express', 'express-session', 'passport', 'fastify', '@fastify/cookie', '@fastify/session'],
   'fastify-session-11.2@npm:@fastify/session',
@@ -35,7 +35,7 @@ const SUITES = [
   ['platform/async-context/user-code.long', '.'],
   ['nestjs/conventions.long', '.'],
   ['transaction/kafka-topic', 'suppresses tracing'],
-  ['workflow/leases.interop', 'overtakes'],
+  ['workflow/leases.interop', 'fills the pool|through the hooks'],
   ['session/frameworks.interop', '^(express|(with )?@fastify/session 11\\.2)'],
 ]
 

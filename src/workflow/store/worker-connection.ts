@@ -7,7 +7,7 @@ import {
   shown,
   shownError,
 } from '../../platform/base/index.ts'
-import { connectorOf, DedicatedConnection } from '../../platform/orm/internal.ts'
+import { connectorOf, DedicatedConnection, isReadOnlyError } from '../../platform/orm/internal.ts'
 import { reaching, sharesPool } from '../../platform/sql/internal.ts'
 import type { Settings, WorkflowsOptions } from '../options.ts'
 import { workflowTask } from '../tasks.ts'
@@ -21,6 +21,8 @@ export interface WorkerConnection {
   readonly problem: unknown
   /** Connects in the background, and again after each loss. */
   start(): void
+  /** Replaces the connection if it leads to a read-only server. */
+  check(): void
   close(): Promise<void>
 }
 
@@ -71,12 +73,14 @@ export async function deriveConnection(
   return {
     store: new RunStore(database),
     get problem() {
-      return connecting.problem
+      // The worker reports a read-only server itself.
+      return isReadOnlyError(dialect, connecting.problem) ? undefined : connecting.problem
     },
     start() {
       if (!isStarted) connecting.schedule(0)
       isStarted = true
     },
+    check: () => connecting.schedule(0),
     async close() {
       const stopped = connecting.stop()
       connection.close()
@@ -141,7 +145,7 @@ export async function openLeaseClient(
 
   // Its pool connects by itself, and the application closes it.
   const store = new RunStore(main.through(lease.local, turnMsOf(leaseMs)))
-  return { store, problem: undefined, start() {}, async close() {} }
+  return { store, problem: undefined, start() {}, check() {}, async close() {} }
 }
 
 function turnMsOf(leaseMs: number): number {

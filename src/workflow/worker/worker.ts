@@ -26,6 +26,7 @@ import { takePermits } from '../store/rates.ts'
 import type { Claimable, Due, RunStore } from '../store/run-store.ts'
 import { type RunRow, runOf } from '../store/table.ts'
 import { Turns } from '../store/turns.ts'
+import type { WorkerConnection } from '../store/worker-connection.ts'
 import { workflowTask } from '../tasks.ts'
 import type { AttemptTools } from './attempts.ts'
 import { Driver } from './driver.ts'
@@ -35,8 +36,7 @@ import { Steps } from './steps.ts'
 import { Transactions } from './transactions.ts'
 
 export interface WorkerOptions extends Settings {
-  /** The runs as the worker's own connection reaches them. */
-  readonly ownStore: RunStore | undefined
+  readonly connection: WorkerConnection | undefined
   readonly spans: Spans | undefined
   readonly isTesting: boolean
   /** Called when an execution has released its run and its slot. `thrown` is the value that its function has thrown. */
@@ -87,7 +87,7 @@ export class Worker {
       store,
       spans,
       leaseMs,
-      ownStore: options.ownStore,
+      ownStore: options.connection?.store,
       admissions: new Turns(),
       steps: new Steps(),
       transactions: new Transactions(client, store, leaseMs),
@@ -203,6 +203,7 @@ export class Worker {
   /** Claims due runs for the free slots. Resolves with the delay before the next poll. */
   async poll(signal: AbortSignal): Promise<number> {
     if (this.#canClaim && this.#writable.isDue) await this.#writable.run(this.#store.database.table, signal)
+    if (this.#writable.problem) this.#options.connection?.check()
 
     this.#delay.polled()
     const pollAtMs = this.#world.nowMs() + this.#delay.ms
