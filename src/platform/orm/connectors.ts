@@ -84,12 +84,18 @@ async function ofPrisma(adapter: PrismaAdapter | undefined): Promise<Connector |
   if (adapter?.adapterName !== '@prisma/adapter-mariadb') return undefined
 
   // With `disposeExternalPool`, the adapter gives its pool only to Prisma.
-  const opened = await adapter.connect().catch(() => undefined)
-  if (opened === undefined) return undefined
-  try {
-    return await mariaDbConnectorOf(opened.underlyingDriver())
-  } finally {
-    await opened.dispose()
+  const probe = await adapter.connect().catch(() => undefined)
+  if (probe === undefined) return undefined
+  await probe.dispose()
+
+  // Reading the settings needs a connection, whose failure must not stop the start.
+  let connector: Connector | undefined
+  return async (signal, onLost) => {
+    if (connector === undefined) {
+      const opened = await adapter.connect()
+      connector = await mariaDbConnectorOf(opened.underlyingDriver()).finally(() => opened.dispose())
+    }
+    return connector(signal, onLost)
   }
 }
 

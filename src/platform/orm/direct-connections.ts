@@ -7,7 +7,7 @@ import { loadPostgresJs, nodeUnrefTimers, postgresStatement } from '../engines/i
 import { PLAIN_ROWS } from './mysql2.ts'
 import type { Query } from './orm.ts'
 import { pgQuery } from './pg.ts'
-import { hasMethods } from './shape.ts'
+import { hasMethods, unsupported } from './shape.ts'
 import { mysqlRowsOf } from './write-result.ts'
 
 /**
@@ -96,7 +96,7 @@ export function mysqlConnectorOf(given: object): Connector | undefined {
 }
 
 /** A pool of `mariadb` shows its settings only in the connection that it passes to the event `acquire`. */
-export async function mariaDbConnectorOf(given: object): Promise<Connector | undefined> {
+export async function mariaDbConnectorOf(given: object): Promise<Connector> {
   const pool = given as MariaDbPool
   let sample: MariaDbCore | undefined
   const keep = (acquired: MariaDbCore): void => {
@@ -105,7 +105,12 @@ export async function mariaDbConnectorOf(given: object): Promise<Connector | und
   pool.on('acquire', keep)
   const lent = await pool.getConnection().finally(() => pool.off('acquire', keep))
   await lent.release()
-  if (sample?.opts === undefined) return undefined
+  if (sample?.opts === undefined)
+    throw unsupported(
+      'the driver of Prisma',
+      'a version of mariadb that hides its settings',
+      'add the option leaseClient',
+    )
 
   const { opts, constructor: Core } = sample
   const Connection = lent.constructor
