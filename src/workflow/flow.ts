@@ -33,6 +33,8 @@ export interface Flow<Client = unknown, Input = unknown> {
     work: (tx: TransactionOf<Client>) => Result | PromiseLike<Result>,
     options?: FlowTransactionOptions<Client, NoInfer<Result>>,
   ): Promise<Result>
+  /** Removes the run's deadline, as after a payment. Once this has resolved, the deadline no longer cancels the run. */
+  clearDeadline(): Promise<void>
   /** Waits for up to 100 years, without using memory or a connection. */
   sleep(name: string, durationMs: number): Promise<void>
   /** Waits for the next signal of this name, which may have arrived earlier, and returns its value. */
@@ -98,8 +100,9 @@ export interface AttemptOptions {
     /** Delay before the second attempt. It doubles up to ten minutes, and jitter shortens it by up to half. Default 1,000. */
     readonly delayMs?: number
     /**
-     * With `fail`, the default, the operation fails after its last attempt. With `stuck`, the run is reported instead, nothing is
-     * compensated, and the operation is retried until it succeeds. An error that is not retried fails the operation in both cases.
+     * With `fail`, the operation fails after its last attempt. With `stuck`, the run is reported instead, nothing is compensated, and
+     * the operation is retried until it succeeds. An error that is not retried fails the operation in both cases. Default: `stuck` if
+     * a failure would undo earlier work, through a compensation or an `onAbort` of the run or of an ancestor, and otherwise `fail`.
      */
     readonly exhausted?: 'fail' | 'stuck'
   }

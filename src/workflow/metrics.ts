@@ -45,6 +45,15 @@ export class WorkflowMetrics {
         })),
       },
       {
+        name: 'fenbu_workflow_parked_runs',
+        help: 'Runs in the database that wait for the limit perKey or perSecond.',
+        type: 'gauge',
+        samples: monitor.parked.map(({ name, version, limit, runs }) => ({
+          labels: { workflow: name, version: String(version), limit },
+          value: runs,
+        })),
+      },
+      {
         name: 'fenbu_workflow_problems',
         help: 'Entries in the problems of workflows.',
         type: 'gauge',

@@ -11,8 +11,14 @@ import {
   unreadSignals,
 } from './core/index.ts'
 import type { WorkflowDatabase } from './store/database.ts'
-import { findUnattended } from './store/rates.ts'
-import { countProblems, examplesOf, type ProblemGroup } from './store/reports.ts'
+import {
+  countParked,
+  countProblems,
+  examplesOf,
+  lackOf,
+  type ParkedGroup,
+  type ProblemGroup,
+} from './store/reports.ts'
 import { healthOf } from './store/schedules.ts'
 import { type RunRow, runOf } from './store/table.ts'
 import { workflowTask } from './tasks.ts'
@@ -34,6 +40,7 @@ const VERBS = {
 /** Checks once a minute for runs that need attention, including those of workflows that this process does not define. */
 export class Monitor {
   groups: readonly ProblemGroup[] = []
+  parked: readonly ParkedGroup[] = []
   problems: readonly string[] = []
   /** By schedule: the latest tick that is known to have completed. */
   readonly lastSuccessMs: Map<string, number> = new Map()
@@ -79,8 +86,15 @@ export class Monitor {
       if (kind !== 'failed') this.#logIfNew(group, lines)
     }
 
-    for (const { name, version } of await findUnattended(this.#database, signal)) {
-      const problem = `no throttled run of ${shown(name)} has begun for a minute, although perSecond permits it: check that a running process defines its version ${version}, and has a free slot`
+    const parked = await countParked(this.#database, signal)
+    for (const group of parked) {
+      const { name, version, limit } = group
+      const lack = await lackOf(this.#database, group, signal)
+      if (lack === undefined) continue
+      const problem =
+        lack === 'worker'
+          ? `runs of ${shown(name)} wait for ${limit}, and no worker has attended to them for a minute: check that a running process defines its version ${version}`
+          : `no run of ${shown(name)} has begun for a minute, although perSecond permits it: check that a process with its version ${version} has a free slot`
       problems.push(problem)
       this.#logIfNew({ name, runs: 1 }, [problem])
     }
@@ -104,6 +118,7 @@ export class Monitor {
     if (number < this.#reportedCheck) return
     this.#reportedCheck = number
     this.groups = groups
+    this.parked = parked
     this.problems = problems
     this.#failedSchedules = failedSchedules
   }

@@ -12,6 +12,7 @@ import {
   checkName,
   concurrencyOf,
   drainTimeOf,
+  onAbortOf,
   perKeyOf,
   perSecondOf,
   resolveRetry,
@@ -53,7 +54,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
       const where = `workflows.define(${shown(name)})`
       checkName(where, name)
       checkFunction(where, 'run', run)
-      checkKnownOptions(where, options, ['version', 'retry', 'concurrency', 'perKey', 'perSecond'])
+      checkKnownOptions(where, options, ['version', 'retry', 'concurrency', 'perKey', 'perSecond', 'onAbort'])
 
       const version = versionOf(where, options)
       runtime.define(where, {
@@ -65,6 +66,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
         concurrency: concurrencyOf(where, options),
         perKey: perKeyOf(where, options),
         perSecond: perSecondOf(where, options),
+        onAbort: onAbortOf(where, options),
       })
       return workflowOf(runtime, name, version)
     },

@@ -145,12 +145,11 @@ export class WorkflowOperator {
   async report(key: RunKey, signal: AbortSignal): Promise<RunReport> {
     const row = await this.#row(key, signal)
     const run = runOf(row)
-    const hasParentCompleted = await new RunStore(this.#database).hasParentCompleted(run, signal)
-    const report = reportOf(row, this.#nowMs, hasParentCompleted)
+    const lineage = await new RunStore(this.#database).lineageOf(run, signal)
+    const report = reportOf(row, this.#nowMs, lineage)
 
-    const { place } = run.record
-    if (place === undefined || report.waitsFor !== 'perKey') return report
-    return { ...report, holders: await holderIdsOf(this.#database, run.name, place, signal) }
+    if (run.key === undefined) return report
+    return { ...report, holders: await holderIdsOf(this.#database, run.name, run.key, signal) }
   }
 
   retry(key: RunKey, signal: AbortSignal): Promise<RunState> {

@@ -1,3 +1,4 @@
+import { isDate } from 'node:util/types'
 import {
   checkFunction,
   checkKnownOptions,
@@ -7,8 +8,9 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
+import type { TransactionOf } from '../platform/orm/internal.ts'
 import { KEY_BYTES_MAX, LOCAL_OPTIONS } from '../platform/sql/internal.ts'
-import { OVERDUE_MS } from './core/index.ts'
+import { type EffectOperation, OVERDUE_MS } from './core/index.ts'
 import type { AttemptOptions } from './flow.ts'
 
 /** Options of `openWorkflows`. Times are in milliseconds. */
@@ -50,10 +52,10 @@ export interface HandleOptions {
 }
 
 /** Options of `define`. */
-export interface DefineOptions<Input = unknown> {
+export interface DefineOptions<Input = unknown, Client = unknown> {
   /** A run keeps the version that started it. Define a new one beside the old to insert, remove or rename operations. Default 1. */
   readonly version?: number
-  /** The defaults of the option `retry` for all of its steps and transactions. `{ exhausted: 'stuck' }` is recommended. */
+  /** The defaults of the option `retry` for all of its steps and transactions. */
   readonly retry?: NonNullable<AttemptOptions['retry']>
   /** Most runs of this version that each process executes at once. Waiting runs do not count. Default: only the limit of the process. */
   readonly concurrency?: number
@@ -64,18 +66,23 @@ export interface DefineOptions<Input = unknown> {
    * Default: no limit.
    */
   readonly perSecond?: number | undefined
+  /**
+   * Undoes the work of the transaction that has started a run, such as holding a seat. It commits exactly once, after the
+   * compensations, if the run fails or is cancelled, also before its first operation. It is retried until it succeeds. Default: none.
+   */
+  readonly onAbort?: ((input: Input, tx: TransactionOf<Client>) => unknown) | undefined
 }
 
 /** The option `perKey` of `define`. */
 export interface PerKeyOptions<Input> {
-  /** Returns the key of a run: an integer, or a text of 1 to 800 bytes. A worker calls it with the input, before the function. */
+  /** Returns the key of a run: an integer, or a text of 1 to 800 bytes. Workers call it with the input, also several times for one run. */
   readonly key: (input: Input) => string | number | bigint
   /** Most runs of one key that are in progress, from 1 to 1,000. A run that sleeps, waits or is stuck counts too. */
   readonly limit: number
 }
 
 /** Options of `schedule`. */
-export interface ScheduleOptions extends Omit<DefineOptions, 'perKey' | 'perSecond'> {
+export interface ScheduleOptions extends Omit<DefineOptions, 'perKey' | 'perSecond' | 'onAbort'> {
   /**
    * Time after which a running job is told to stop through `flow.signal`, and its tick fails with `WORKFLOW_TIMEOUT`, in milliseconds.
    * A running step ends first. The time begins anew after a crash, a sleep, a wait or the delay of a retry.
@@ -97,9 +104,9 @@ export type Settings = Required<
   Omit<WorkflowsOptions, 'createTables' | 'schema' | 'sessionSettings' | 'leaseClient'>
 >
 
-export type Retry = Required<NonNullable<AttemptOptions['retry']>>
+export type Retry = Pick<EffectOperation, 'attempts' | 'delayMs' | 'exhausted'>
 
-const RETRY_DEFAULTS: Retry = { attempts: 5, delayMs: 1_000, exhausted: 'fail' }
+const RETRY_DEFAULTS: Retry = { attempts: 5, delayMs: 1_000, exhausted: undefined }
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 export const RETENTION_MS: number = 7 * DAY_MS
@@ -108,7 +115,7 @@ export const DURATION_MS_MAX: number = 36_525 * DAY_MS
 /** Escaped, the name of a step is part of its key in a barrier. */
 const NAME_BYTES_MAX = 200
 const VERSION_MAX = 2 ** 31 - 1
-/** A run that asks for a place reads all holders of its key. */
+/** An admission reads all holders of a key. */
 const PLACES_MAX = 1_000
 const PER_SECOND_MIN = 0.001
 const PER_SECOND_MAX = 100_000
@@ -181,17 +188,20 @@ export function resolveRetry(
   return {
     attempts: wholeNumberOption(where, 'retry.attempts', retry.attempts, defaults.attempts, 1),
     delayMs: wholeNumberOption(where, 'retry.delayMs', retry.delayMs, defaults.delayMs, 0, DURATION_MS_MAX),
-    exhausted: oneOfOption(where, 'retry.exhausted', retry.exhausted, defaults.exhausted, ['fail', 'stuck']),
+    exhausted:
+      retry.exhausted === undefined
+        ? defaults.exhausted
+        : oneOfOption<'fail' | 'stuck'>(where, 'retry.exhausted', retry.exhausted, 'fail', ['fail', 'stuck']),
   }
 }
 
-export function concurrencyOf(where: string, { concurrency }: DefineOptions<never>): number {
+export function concurrencyOf(where: string, { concurrency }: Pick<DefineOptions, 'concurrency'>): number {
   return wholeNumberOption(where, 'concurrency', concurrency, Number.POSITIVE_INFINITY, 1)
 }
 
 export function perKeyOf(
   where: string,
-  { perKey }: DefineOptions<never>,
+  { perKey }: Pick<DefineOptions<never>, 'perKey'>,
 ): PerKeyOptions<unknown> | undefined {
   if (perKey === undefined) return undefined
   checkKnownOptions(`${where}: perKey`, perKey, ['key', 'limit'])
@@ -203,18 +213,41 @@ export function perKeyOf(
   return { key: perKey.key as PerKeyOptions<unknown>['key'], limit }
 }
 
-export function perSecondOf(where: string, { perSecond }: DefineOptions<never>): number | undefined {
+export function perSecondOf(
+  where: string,
+  { perSecond }: Pick<DefineOptions, 'perSecond'>,
+): number | undefined {
   if (perSecond === undefined) return undefined
   if (typeof perSecond === 'number' && perSecond >= PER_SECOND_MIN && perSecond <= PER_SECOND_MAX)
     return perSecond
   throw invalidOption(where, 'perSecond', perSecond, `a number from ${PER_SECOND_MIN} to ${PER_SECOND_MAX}`)
 }
 
+export function onAbortOf(
+  where: string,
+  { onAbort }: { readonly onAbort?: unknown },
+): ((input: unknown, tx: object) => unknown) | undefined {
+  if (onAbort !== undefined) checkFunction(where, 'onAbort', onAbort)
+  return onAbort as ((input: unknown, tx: object) => unknown) | undefined
+}
+
+/** A number is refused, because a duration would be taken for a time in 1970. */
+export function deadlineOf(where: string, deadline: unknown): number | undefined {
+  if (deadline === undefined) return undefined
+  if (isDate(deadline) && deadline.getTime() >= 0) return deadline.getTime()
+  throw invalidOption(
+    where,
+    'deadline',
+    isDate(deadline) ? (deadline.toJSON() ?? 'Invalid Date') : deadline,
+    'a Date from 1970 on',
+  )
+}
+
 export function drainTimeOf(where: string, options: WorkflowsOptions | undefined, defaultMs: number): number {
   return wholeNumberOption(where, 'drainTimeoutMs', options?.drainTimeoutMs, defaultMs, 0, TIMER_MS_MAX)
 }
 
-export function versionOf(where: string, { version }: DefineOptions<never>): number {
+export function versionOf(where: string, { version }: HandleOptions): number {
   return wholeNumberOption(where, 'version', version, 1, 1, VERSION_MAX)
 }
 

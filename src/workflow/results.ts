@@ -103,7 +103,10 @@ function resultOf(run: Run): unknown {
   if (outcome?.type === 'completed') return decode(outcome.value)
   if (outcome?.type === 'failed') throw errorOf(outcome.error)
   if (outcome?.type === 'cancelled')
-    throw workflowError('WORKFLOW_CANCELLED', `${runLabel(run)} was cancelled`)
+    throw workflowError(
+      'WORKFLOW_CANCELLED',
+      `${runLabel(run)} was cancelled${outcome.isExpired ? ' at its deadline' : ''}`,
+    )
   throw workflowError(
     'WORKFLOW_SKIPPED',
     `${runLabel(run)} was skipped, because an earlier tick was unfinished`,

@@ -3,6 +3,7 @@ import { isFenbuError, shown, shownError } from '../platform/base/index.ts'
 import {
   FAILURE_REPORT_MS,
   isOverdue,
+  type Lineage,
   labelOf,
   pendingChildren,
   type Run,
@@ -47,7 +48,7 @@ export interface RunSummary extends Pick<RunStatus, 'name' | 'id' | 'version'> {
 
 /** The work that `fenbu workflow resolve` would record as done by hand. */
 export interface RepairReport {
-  readonly type: 'step' | 'compensation' | 'signals'
+  readonly type: 'step' | 'compensation' | 'signals' | 'onAbort'
   /** Differs from the key of every other repair, also of a later run with the same id. */
   readonly key: string
   /** A clause such as `the step "reserve" was undone by hand`. */
@@ -55,13 +56,13 @@ export interface RepairReport {
 }
 
 /** Throws `WORKFLOW_RECORD_UNREADABLE`. */
-export function reportOf(row: RunRow, nowMs: number, hasParentCompleted = false): RunReport {
+export function reportOf(row: RunRow, nowMs: number, lineage?: Lineage): RunReport {
   const run = runOf(row)
   try {
     return {
       ...statusOf(run, nowMs),
       attention: attentionOf(run, nowMs),
-      actions: actionsOf(run, nowMs, hasParentCompleted),
+      actions: actionsOf(run, nowMs, lineage),
     }
   } catch (cause) {
     const text = `${runLabel(run)} has an invalid record (${shownError(cause)}): restore or delete its row in ${TABLE}`
@@ -107,6 +108,8 @@ export function repairReportOf(run: Run, nowMs: number): RepairReport | undefine
   const { type } = repair
   const uid = run.record.uid.slice(0, 8)
 
+  if (type === 'onAbort')
+    return { type, key: `${type}-${uid}`, text: 'the work of its onAbort, if it has one, was done by hand' }
   if (type === 'signals') {
     const unread = new Set(unreadSignals(run.record).map(({ name }) => shown(name)))
     const text = `each unread signal (${[...unread].join(', ')}) was handled by hand`
@@ -125,13 +128,13 @@ function attentionOf(run: Run, nowMs: number): ProblemKind | undefined {
   return isOverdue(run, nowMs) ? 'overdue' : undefined
 }
 
-function actionsOf(run: Run, nowMs: number, hasParentCompleted: boolean): readonly RunAction[] {
+function actionsOf(run: Run, nowMs: number, lineage?: Lineage): readonly RunAction[] {
   const { outcome, journal } = run.record
   const attention = attentionOf(run, nowMs)
   const hasRepair = repairOf(run, nowMs) !== undefined
   const actions: RunAction[] = []
   if (attention === 'stuck') actions.push({ type: 'retry' })
-  if (restartObstacleOf(run.record, hasParentCompleted) === undefined) actions.push({ type: 'restart' })
+  if (restartObstacleOf(run.record, nowMs, lineage) === undefined) actions.push({ type: 'restart' })
   if (hasRepair) actions.push({ type: 'resolve' })
 
   // A second cancellation finishes a run that no worker has claimed since the first, if there is nothing to compensate.

@@ -1,15 +1,16 @@
 // The methods `start` and `startAll`.
 import { randomUUID } from 'node:crypto'
+import { setImmediate } from 'node:timers/promises'
 import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
 import { type Run, runLabel, started, workflowError } from './core/index.ts'
-import { idOf } from './options.ts'
+import { deadlineOf, idOf } from './options.ts'
 import type { Runtime } from './runtime.ts'
 import { type Query, request } from './store/database.ts'
-import { insertBatch, insertWithin } from './store/starts.ts'
+import { insertBatch, insertWithin, reserveSeqs } from './store/starts.ts'
 import { batchesOf } from './store/table.ts'
 import { encode, isEqual } from './values.ts'
 import { checkNotInTransaction } from './worker/transactions.ts'
-import type { Workflow } from './workflows.ts'
+import type { StartOptions, Workflow } from './workflows.ts'
 
 const PAIRS = 'an array or another iterable of pairs [id, input]'
 
@@ -21,15 +22,19 @@ export function startsOf<Input, Client>(
   const { database, clock } = store
 
   /** Returns the function that creates the runs of one call, which all have the same time and trace. */
-  function runMaker(where: string): (id: unknown, value: unknown) => Run {
+  function runMaker(where: string, options: StartOptions<Client>): (id: unknown, value: unknown) => Run {
+    checkKnownOptions(where, options, ['tx', 'deadline'])
+    const deadlineMs = deadlineOf(where, options.deadline)
+    const onAbort = worker.onAbortOf({ name, version })
     const { retentionMs } = settings
     const trace = spans?.current()
     const nowMs = clock.nowMs()
     return (id, value) => {
       const key = { name, id: idOf(where, id) }
       const input = encode(`the input of ${runLabel(key)}`, value)
-      return worker.prepared(
-        started({ name, id: key.id, version, retentionMs, trace, input, uid: randomUUID() }, nowMs),
+      return started(
+        { name, id: key.id, version, retentionMs, trace, input, deadlineMs, onAbort, uid: randomUUID() },
+        nowMs,
       )
     }
   }
@@ -44,35 +49,55 @@ export function startsOf<Input, Client>(
     return undefined
   }
 
-  /** Returns the function that inserts a batch. Outside of a transaction, each batch commits by itself and has its own time limit. */
-  async function batchInserter(
+  /**
+   * Inserts the runs of a call, and passes `check` each batch of stored ones, which include all whose ids were taken. Calls with common ids lock
+   * them in the same order. Only InnoDB can still deadlock, when a duplicate rolls a statement back.
+   */
+  async function insertAll(
     where: string,
+    runs: readonly Run[],
     tx: unknown,
-  ): Promise<(runs: readonly Run[]) => Promise<readonly Run[]>> {
+    check: (stored: readonly Run[]) => void,
+  ): Promise<void> {
+    const numbered = (first: number): readonly Run[] =>
+      runs.map((run, index) => ({ ...run, seq: first + index }))
+
     if (tx !== undefined) {
       const { query } = await database.local.within(where, tx)
-      return async (runs) => {
-        const stored = await insertBatch(database, query, runs, (run) => insertWithin(database, query, run))
+      if (runs.length === 0) return
+      for (const batch of batchesOf(byId(numbered(await reserveSeqs(database, query, runs.length))))) {
+        check(await insertBatch(database, query, batch, (run) => insertWithin(database, query, run)))
         worker.expectCommit()
-        return stored
       }
+      return
     }
 
     checkNotInTransaction(where, store)
-    return (runs) =>
-      request(where, async (signal) => {
-        const query: Query = (text, values = []) => database.query(text, values, signal)
-        const stored = await insertBatch(database, query, runs, (run) => insertAlone(run, signal))
-        if (runs[0]) worker.noteDue(runs[0])
-        return stored
-      })
+    if (runs.length === 0) return
+    const queryUntil =
+      (signal: AbortSignal): Query =>
+      (text, values = []) =>
+        database.query(text, values, signal)
+    const first = await request(where, (signal) => reserveSeqs(database, queryUntil(signal), runs.length))
+
+    // Each batch commits by itself and has its own time limit. Workers may begin it at once, so the batches keep the given order.
+    for (const batch of batchesOf(numbered(first))) {
+      check(
+        await request(where, (signal) =>
+          insertBatch(database, queryUntil(signal), byId(batch), (run) => insertAlone(run, signal)),
+        ),
+      )
+      if (batch[0]) worker.noteDue(batch[0])
+
+      // A synchronous driver would otherwise block the event loop, and with it all runs, until the last batch.
+      if (database.dialect === 'sqlite' && batch.at(-1)?.id !== runs.at(-1)?.id) await setImmediate()
+    }
   }
 
   return {
     async start(id, value, options = {}) {
       const where = `${name}.start`
-      checkKnownOptions(where, options, ['tx'])
-      const run = runMaker(where)(id, value)
+      const run = runMaker(where, options)(id, value)
 
       let existing: Run | undefined
       if (options.tx === undefined) {
@@ -91,18 +116,14 @@ export function startsOf<Input, Client>(
 
     async startAll(pairs, options = {}) {
       const where = `${name}.startAll`
-      checkKnownOptions(where, options, ['tx'])
-      const runs = runsById(where, pairs, runMaker(where))
-      const insert = await batchInserter(where, options.tx)
-
-      // Calls with common ids lock them in the same order. Only InnoDB can still deadlock, when a duplicate rolls a statement back.
-      const ordered = [...runs.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
+      const runs = runsById(where, pairs, runMaker(where, options))
       const reused: Run[] = []
-      for (const batch of batchesOf(ordered))
-        for (const stored of await insert(batch)) {
+      await insertAll(where, [...runs.values()], options.tx, (batch) => {
+        for (const stored of batch) {
           const run = runs.get(stored.id)
           if (run && !isRepeat(run, stored)) reused.push(run)
         }
+      })
 
       const [first] = reused
       if (first === undefined) return
@@ -134,6 +155,10 @@ function runsById(
     runs.set(run.id, run)
   }
   return runs
+}
+
+function byId(runs: readonly Run[]): readonly Run[] {
+  return runs.toSorted((a, b) => (a.id < b.id ? -1 : 1))
 }
 
 function isRepeat(run: Run, { record }: Run): boolean {

@@ -1,9 +1,8 @@
 import {
-  awaitedLimitOf,
   childKeys,
   type Entry,
+  hasExpired,
   isOverdue,
-  isParked,
   NEVER_MS,
   type Run,
   type StoredError,
@@ -39,8 +38,14 @@ export interface RunStatus {
   readonly isOverdue: boolean
   /** The option for which a queued run waits. Such a run is never overdue. */
   readonly waitsFor?: 'perKey' | 'perSecond'
-  /** Its key of `perKey`, from its first claim until its end. */
+  /** Its key of `perKey`, from its admission until its end. */
   readonly key?: string
+  /** Its deadline, unless `clearDeadline` has removed it. */
+  readonly deadline?: Date
+  /** True if its deadline has cancelled the run. */
+  readonly isExpired?: true
+  /** Absent without the option `onAbort`. `resolved` means that an operator has done that work by hand. */
+  readonly onAbort?: 'declared' | 'done' | 'resolved'
   /** The run that has started this one with `flow.call` or `flow.all`. */
   readonly parent?: { readonly name: string; readonly id: string }
   /** Number of calls of `continueWith`, if there was one. The input, the operations and the signals are those since the last. */
@@ -60,7 +65,7 @@ export interface RunStatus {
 
 /** One operation of a run. That of a run that was cancelled or has timed out may have stayed `running` or `waiting`. */
 export interface OperationStatus {
-  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all'
+  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all' | 'clearDeadline'
   readonly name: string
   /** `result-lost`: the step has committed behind a barrier without a stored result, and is compensated and repeated. */
   readonly state: 'running' | 'waiting' | 'result-lost' | 'completed' | 'failed' | 'timed-out'
@@ -107,10 +112,11 @@ export interface RunError {
 
 export function statusOf(run: Run, nowMs: number): RunStatus {
   const { name, id, version, dueMs, record } = run
-  const { outcome, problem, endedMs, continued } = record
+  const { outcome, problem, endedMs, continued, deadlineMs, onAbort } = record
   const parent = record.parent ?? record.formerParent
   const unread = new Set(unreadSignals(record))
-  const waitsFor = isParked(run) ? awaitedLimitOf(record) : undefined
+  const waitsFor = run.waitsFor === 'worker' ? undefined : run.waitsFor
+  const key = run.key ?? record.place?.key
   return {
     name,
     id,
@@ -118,7 +124,10 @@ export function statusOf(run: Run, nowMs: number): RunStatus {
     state: runStateOf(run, nowMs),
     isOverdue: isOverdue(run, nowMs),
     ...(waitsFor && { waitsFor }),
-    ...(record.place && { key: record.place.key }),
+    ...(key !== undefined && { key }),
+    ...(deadlineMs !== undefined && { deadline: new Date(deadlineMs) }),
+    ...(hasExpired(record) && { isExpired: true }),
+    ...(onAbort && onAbort !== 'unknown' && { onAbort }),
     ...(parent && { parent: { name: parent.name, id: parent.id } }),
     ...(continued && { continuations: continued.count }),
     input: decode(record.input),

@@ -47,6 +47,9 @@ async function advance(runtime: Runtime, ms: number): Promise<void> {
     for (let nowMs = startMs; nowMs <= startMs + ms; nowMs = await runWhatIsDue(runtime, startMs + ms))
       store.clock.pauseAt(nowMs)
     store.clock.pauseAt(startMs + ms)
+
+    // A worker's periodic checks have no due time of their own, or they would run for each few seconds of a skipped year.
+    await runWhatIsDue(runtime, startMs + ms)
   } finally {
     store.clock.resume()
   }
@@ -62,11 +65,11 @@ async function runWhatIsDue({ store, worker, scheduler }: Runtime, endMs: number
   for (;;) {
     await worker.idle()
     const { executions } = worker
-    const [due] = await request('advance', (signal) => worker.findDue(endMs, signal))
+    const workMs = await request('advance', (signal) => worker.nextWorkMs(endMs, signal))
 
     // The worker's own poll may have claimed a run meanwhile.
     if (!worker.isIdle || worker.executions !== executions) continue
-    const nextMs = Math.min(due?.dueMs ?? Number.POSITIVE_INFINITY, scheduler.nextTickMs)
+    const nextMs = Math.min(workMs, scheduler.nextTickMs)
     if (nextMs > store.clock.nowMs()) return nextMs
 
     await request('advance', async (signal) => {

@@ -14,7 +14,7 @@ export interface Workflows<Client = unknown> extends AsyncClosable {
   define<Input = void, Result = void>(
     name: string,
     run: (flow: Flow<Client, NoInfer<Input>>, input: Input) => Result | PromiseLike<Result>,
-    options?: DefineOptions<NoInfer<Input>>,
+    options?: DefineOptions<NoInfer<Input>, Client>,
   ): Workflow<Input, Result, Client>
   /**
    * Starts one run for each tick of a cron expression, however many processes have this schedule. The expression has five fields, or
@@ -78,7 +78,7 @@ export interface Workflow<Input, Result = void, Client = unknown> extends Workfl
    */
   start(id: RunId, input: Input, options?: StartOptions<Client>): Promise<void>
   /**
-   * Like `start` for each pair of an id and an input, with few statements. If a pair is invalid, it stores none. If an id exists
+   * Like `start` for each pair of an id and an input, in their order and with few statements. If a pair is invalid, it stores none. If an id exists
    * with another input, it stores the other runs, and then fails with `WORKFLOW_ID_REUSED`. After any failure it is safe to repeat.
    */
   startAll(runs: Iterable<readonly [id: RunId, input: Input]>, options?: StartOptions<Client>): Promise<void>
@@ -88,6 +88,11 @@ export interface Workflow<Input, Result = void, Client = unknown> extends Workfl
 export interface StartOptions<Client> {
   /** An open transaction of the client. The run exists if and only if it commits. */
   readonly tx?: TransactionOf<Client> | undefined
+  /**
+   * The time at which the run is cancelled and compensated, by the database's clock, unless it has an outcome by then or has called
+   * `flow.clearDeadline`. A repeated start does not change it. Default: none.
+   */
+  readonly deadline?: Date | undefined
 }
 
 /** The runs of a workflow or a schedule. After `WORKFLOW_UNAVAILABLE`, each call is safe to repeat. */
@@ -112,7 +117,7 @@ export interface WorkflowRuns<Result> {
   cancel(id: RunId): Promise<void>
   /**
    * Continues a failed run at its failed operation, with fresh attempts and the same step keys and signals. Fails with
-   * `WORKFLOW_NOT_RESTARTABLE` if the run has not failed or has compensated anything, and with `WORKFLOW_NOT_FOUND`.
+   * `WORKFLOW_NOT_RESTARTABLE` if the run has not failed, has compensated a completed operation or is past its deadline, and with `WORKFLOW_NOT_FOUND`.
    * A child can be restarted once its parent has completed, whose result does not change.
    */
   restart(id: RunId): Promise<void>

@@ -2,6 +2,7 @@ import type { Mutant } from './mutant.ts'
 
 const CORE = 'src/workflow/core'
 const STORE = 'src/workflow/store'
+const WORKER = 'src/workflow/worker'
 const FAULTS = 'test/workflow/faults'
 const SIMULATED = { tests: [`${FAULTS}/core.sim.long.test.ts`], title: 'each effect remains once' }
 const REPEATS = [`${FAULTS}/repeated-steps.test.ts`]
@@ -16,28 +17,78 @@ const PER_KEY = ['test/workflow/per-key.test.ts']
 export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     id: 'workflow does not pass a freed place on',
-    file: `${STORE}/run-store.ts`,
-    find: 'if (write.freed) await',
-    replace: 'if (false) await',
-    why: 'The parked runs of a key would never begin.',
+    file: `${WORKER}/worker.ts`,
+    find: 'if (!released?.record.place) this',
+    replace: 'if (false) this',
+    why: 'Each parked run would wait for the sweep.',
     tests: PER_KEY,
     title: 'each kind of end passes it',
   },
   {
-    id: 'workflow keeps a place beyond a lowered limit',
+    id: 'workflow gives a place beyond the limit',
     file: `${CORE}/parking.ts`,
-    find: '(index < limit || journal.length > 0 || continued)',
-    replace: 'true',
-    why: 'A key with a backlog would keep its old limit.',
+    find: 'taken.length + free.length < limit',
+    replace: 'index <= limit',
+    why: 'A key would exceed its limit.',
+    ...SIMULATED,
+  },
+  {
+    id: 'workflow does not sweep parked runs',
+    file: `${WORKER}/admission.ts`,
+    find: 'if (taken.length >= this.#limit) continue',
+    replace: 'if (taken.length >= 0) continue',
+    why: 'After a crash, the parked runs of a key would never begin.',
     tests: PER_KEY,
-    title: 'a deploy that lowers',
+    title: 'the sweep gives a place',
+  },
+  {
+    id: 'workflow gives a place past a run that it has not parked',
+    file: `${WORKER}/admission.ts`,
+    find: ' && !missedHashes.has(hash)',
+    replace: '',
+    why: 'A signal would cost a run its position.',
+    tests: RACES,
+    title: 'signalled while it is being parked',
+  },
+  {
+    id: 'workflow keeps a cleared deadline',
+    file: `${CORE}/deadline.ts`,
+    find: 'deadlineMs: undefined',
+    replace: 'deadlineMs: run.record.deadlineMs',
+    why: 'A paid order would be cancelled.',
+    ...SIMULATED,
+  },
+  {
+    id: 'workflow ends a cancelled run without its onAbort',
+    file: `${CORE}/changes.ts`,
+    find: ' && !owesOnAbort(record)',
+    replace: '',
+    why: 'The seat of a parked run would stay held.',
+    ...SIMULATED,
+  },
+  {
+    id: 'workflow undoes a run after an outage by default',
+    file: `${CORE}/effects.ts`,
+    find: 'hasWorkToUndo(run.record, this.#index)',
+    replace: 'false',
+    why: 'A typo in the last step would refund every order.',
+    ...SIMULATED,
   },
   {
     id: 'workflow keeps the permits of an outage',
     file: `${CORE}/pacing.ts`,
-    find: ', nowMs - SLACK_MS)',
-    replace: ')',
+    find: 'dueMs > nowMs - SECOND_MS ?',
+    replace: 'pace ?',
     why: 'A burst would follow an outage.',
+    tests: ['test/workflow/per-second.test.ts'],
+    title: 'after an outage, only one permit',
+  },
+  {
+    id: 'workflow adds late permits to those of a full second',
+    file: `${CORE}/pacing.ts`,
+    find: 'Math.min(wanted, due, room)',
+    replace: 'Math.min(wanted, due)',
+    why: 'A second would have more runs than the limit.',
     tests: ['test/workflow/per-second.test.ts'],
     title: 'no second has more permits',
   },

@@ -69,6 +69,28 @@ export function workflows({ common, core, rxjs, fenbuNest, serverUrl }) {
       })
     },
 
+    async 'cancels a run at its deadline, and gives onAbort its input'() {
+      const released = []
+      class Tickets {
+        constructor(workflows) {
+          const options = {
+            perKey: { key: () => 'show', limit: 1 },
+            onAbort: (seat) => void released.push(seat),
+          }
+          this.purchase = workflows.define('purchase', (flow) => flow.waitFor('paid'), options)
+        }
+      }
+      InjectWorkflows()(Tickets, undefined, 0)
+
+      await withWorkflows({ providers: [Tickets] }, async ({ nest }) => {
+        const { purchase } = nest.get(Tickets)
+        await purchase.start(1, 'A1')
+        await purchase.start(2, 'A2', { deadline: new Date(Date.now() + 100) })
+        await assert.rejects(purchase.result(2), { code: 'WORKFLOW_CANCELLED' })
+        assert.deepEqual(released, ['A2'])
+      })
+    },
+
     async 'gives a scheduled method its flow and tick, and subscribes to its Observable'() {
       const events = new EventEmitter()
       const sent = once(events, 'sent')

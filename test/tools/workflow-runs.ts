@@ -69,7 +69,7 @@ export async function openFailures(dialect: string) {
   const notify = workflows.define('notify', async (flow) => {
     if (flow.id === 'declined') throw Declined('sold out')
     if (flow.id === 'refunded') await flow.step('charge', () => {}, { compensate() {} })
-    await flow.step('mail', mail, { retry: { attempts: 1 } })
+    await flow.step('mail', mail, { retry: { attempts: 1, exhausted: 'fail' } })
   })
   const report = workflows.schedule('report', '0 0 29 2 *', mail, { version: 2, catchUpMs: 0 })
   for (const id of ['A-1', 'A-2', 'refunded', 'declined'])

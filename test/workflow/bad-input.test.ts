@@ -91,7 +91,7 @@ it('a damaged row and a row of a later format affect no other run', async () => 
   const starter = (await open(db, { concurrency: 0 })).define('order', job)
   for (const id of [1, 2, 3]) await starter.start(id)
   db.exec(
-    `update fenbu_workflow set record = '{' where id = '1'; update fenbu_workflow set format = 4, queue = '4 1 order' where id = '2'`,
+    `update fenbu_workflow set record = '{' where id = '1'; update fenbu_workflow set format = 5, queue = '5 1 order' where id = '2'`,
   )
 
   const order = (await open(db)).define('order', () => 'done')

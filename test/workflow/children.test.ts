@@ -61,13 +61,27 @@ it('a cancellation reaches grandchildren, and a parent compensates only after it
 })
 
 it('a child without a definition is reported, and can be cancelled or defined later', async () => {
-  const { workflows, parent, child, ids } = await family(undefined, (flow, child) =>
+  const { db, workflows, parent, child, ids } = await family(undefined, (flow, child) =>
     flow.all('work', child, [1, 2]),
   )
   await parent.start(2)
   await workflows.advance(0)
   await parent.cancel(2)
   await workflows.advance(2 * MINUTE_MS)
+
+  // Only a definition could tell whether the children have an onAbort. The operator's clock has not skipped the minutes.
+  db.exec(`update fenbu_workflow set due_ms = due_ms - ${2 * MINUTE_MS} where name = 'child'`)
+  const operator = await WorkflowOperator.open(db, undefined)
+  for (const id of (await parent.status(2)).operations[0].children.ids) {
+    const key = { name: 'child', id }
+    await operator.resolve(
+      key,
+      (await operator.previewResolve(key, undefined, signal)).key,
+      undefined,
+      signal,
+    )
+  }
+  await workflows.advance(0)
   expect((await parent.status(2)).state).toBe('cancelled')
   expect(workflows.problems).toEqual(Array(2).fill(expect.stringContaining('of "child" is overdue')))
 
@@ -255,7 +269,7 @@ it.each([
 ])('a parent that rethrows %s from flow.all fails and compensates', async (_, error, reported) => {
   const compensate = vi.fn()
   const { workflows, parent } = await family(
-    (flow) => flow.step('book', () => Promise.reject(error), { retry: { attempts: 1 } }),
+    (flow) => flow.step('book', () => Promise.reject(error), { retry: { attempts: 1, exhausted: 'fail' } }),
     async (flow, child) => {
       await flow.step('charge', () => {}, { compensate })
       throw (await flow.all('book', child, [1]))[0].error
@@ -292,4 +306,58 @@ it('a failed child is restarted only by its id, once its parent has completed, a
 
   await workflows.advance(2 * HOUR_MS)
   expect(await child.status(ids[0])).toBeUndefined()
+})
+
+it.each(['call', 'all'])('an outage in a child of flow.%s does not undo an ancestor', async (kind) => {
+  recordWarnings()
+  const workflows = await open()
+  const [send, refund] = [vi.fn().mockRejectedValue(new Error('down')), vi.fn()]
+  const mail = workflows.define('mail', (flow) => flow.step('send', () => send()))
+  const ship = workflows.define('ship', (flow) => flow[kind]('mail', mail, kind === 'all' ? [1] : 1))
+  const order = workflows.define('order', async (flow) => {
+    await flow.step('charge', () => {}, { compensate: refund })
+    await flow.call('ship', ship)
+  })
+  await order.start(1)
+  await workflows.advance(MINUTE_MS)
+  expect(workflows.problems).toEqual([
+    expect.stringMatching(/of "mail" is stuck: WORKFLOW_RETRIES_EXHAUSTED/),
+  ])
+
+  send.mockResolvedValue('sent')
+  await workflows.advance(HOUR_MS)
+  expect([(await order.status(1)).state, refund.mock.calls]).toEqual(['completed', []])
+})
+
+it.each([
+  ['completed', 'succeeded'],
+  ['waiting', 'succeeded'],
+  ['failed', 'WORKFLOW_NOT_RESTARTABLE'],
+  ['cancelled', 'WORKFLOW_NOT_RESTARTABLE'],
+])('below an ancestor that is %s, the restart of a child ends as %s', async (state, code) => {
+  recordWarnings()
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  let id = ''
+  const leaf = workflows.define('leaf', (flow) => {
+    id = flow.id
+    throw new Error('down')
+  })
+  const batch = workflows.define('batch', async (flow) => void (await flow.all('leaves', leaf, [1])))
+  const middle = workflows.define('middle', (flow) => flow.call('batch', batch))
+  const top = workflows.define('top', async (flow) => {
+    await flow.call('middle', middle)
+    if ((await flow.waitFor('end')) === 'failed') throw Declined('no')
+  })
+  await top.start(1)
+  await workflows.advance(0)
+
+  // The first restart replaces the child's list of its ancestors by its parent alone.
+  await leaf.restart(id)
+  if (state === 'cancelled') await top.cancel(1)
+  else if (state !== 'waiting') await top.signal(1, 'end', state)
+  await workflows.advance(0)
+
+  const { actions } = await (await WorkflowOperator.open(db, undefined)).report({ name: 'leaf', id }, signal)
+  expect([actions.length, await codeOf(leaf.restart(id))]).toEqual([code === 'succeeded' ? 1 : 0, code])
 })

@@ -157,6 +157,44 @@ export function itRunsWorkflows(name: string, dialect: string): void {
     expect([begun.slice(4), await sync.status(7), workflows.problems]).toEqual([['5'], undefined, []])
   })
 
+  it('begins the runs of a key in the order of their starts, also those of startAll in a transaction', async () => {
+    const { workflows, transaction } = await openWithShop()
+    const begun = []
+    const sync = workflows.handle('sync')
+    const pairs = (from, count) =>
+      Array.from({ length: count }, (_, index) => [from - index, TEXTS[index % 2 ? 3 : 4]])
+    await sync.startAll(pairs(900, 130))
+    await transaction((tx) => sync.startAll(pairs(700, 130), { tx }))
+    await transaction(async (tx) => {
+      for (const [id, key] of pairs(500, 4)) await sync.start(id, key, { tx })
+    })
+
+    const perKey = { key: (text) => text, limit: 200 }
+    workflows.define('sync', ({ id }) => void begun.push(Number(id)), { perKey })
+    await workflows.advance(0)
+    const ids = [...pairs(900, 130), ...pairs(700, 130), ...pairs(500, 4)].map(([id]) => id)
+    const byKey = (list) => list.toSorted((a, b) => (a % 2) - (b % 2))
+    expect(byKey(begun)).toEqual(byKey(ids))
+  })
+
+  it('undoes the starting transaction once at the deadline, unless the run has cleared it', async () => {
+    const { workflows, transaction, insert, ids } = await openWithShop()
+    async function run(flow) {
+      await flow.waitFor('paid')
+      await flow.clearDeadline()
+      await flow.sleep('delivery', DAY_MS)
+    }
+    const options = { perKey: { key: (id) => id % 2, limit: 1 }, onAbort: (id, tx) => insert(tx, -id) }
+    const purchase = workflows.define('purchase', run, options)
+    const deadline = new Date(Date.now() + HOUR_MS)
+    for (const id of [1, 2, 3])
+      await transaction((tx) => insert(tx, id).then(() => purchase.start(id, id, { tx, deadline })))
+    await purchase.signal(1, 'paid', true)
+
+    await workflows.advance(2 * HOUR_MS)
+    expect([await ids(), (await purchase.status(1)).state]).toEqual([[-3, -2, 1, 2, 3], 'waiting'])
+  })
+
   it('keeps ids, names and large values as they are', async () => {
     const { workflows } = await openWithShop()
     const echo = workflows.define(TEXTS.join(''), async (flow, text) => {

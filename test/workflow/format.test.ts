@@ -2,7 +2,16 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { defineAlbum } from './fixtures/album.mjs'
 import { orderWith } from './fixtures/order.mjs'
-import { codeOf, MINUTE_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
+import { definePurchase } from './fixtures/purchase.mjs'
+import { codeOf, HOUR_MS, MINUTE_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
+
+/** Inserts the rows of a fixture that has only the columns of the first version of the table. */
+function insertRows(db, file) {
+  const columns =
+    'name, id, version, format, state, outcome, queue, due_ms, owner, stamp, takeovers, mutex, record'
+  const text = readFileSync(new URL(`fixtures/${file}`, import.meta.url), 'utf8')
+  db.exec(text.replaceAll('fenbu_workflow values', `fenbu_workflow (${columns}) values`))
+}
 
 it('runs of format 1 continue with their results, their step keys and their closed signals', async () => {
   recordWarnings()
@@ -45,7 +54,7 @@ it('failures of version 2 are reported unless they were declared, and their runs
   const db = memoryDatabase()
   const workflows = await open(db)
   await workflows.advance(Date.parse('2090-01-01') - Date.now())
-  db.exec(readFileSync(new URL('fixtures/failures-2.sql', import.meta.url), 'utf8'))
+  insertRows(db, 'failures-2.sql')
 
   const mail = workflows.define('mail', (flow) => flow.step('send', () => 'sent'))
   await workflows.advance(5 * MINUTE_MS)
@@ -58,7 +67,7 @@ it('failures of version 2 are reported unless they were declared, and their runs
 it('a stored failure keeps all its causes for the operator, and the first for the caller', async () => {
   const db = memoryDatabase()
   const workflows = await open(db)
-  db.exec(readFileSync(new URL('fixtures/failures-3.sql', import.meta.url), 'utf8'))
+  insertRows(db, 'failures-3.sql')
 
   const mail = workflows.define('mail', (flow) => flow.step('send', () => 'sent'))
   expect((await mail.status('deep')).error.causes).toBe('Error: fetch failed; caused by Error: refused')
@@ -72,7 +81,7 @@ it('runs of format 2 continue with their children, their first input and their s
   const db = memoryDatabase()
   const workflows = await open(db)
   await workflows.advance(Date.parse('2090-01-01') - Date.now())
-  db.exec(readFileSync(new URL('fixtures/runs-2.sql', import.meta.url), 'utf8'))
+  insertRows(db, 'runs-2.sql')
 
   const { album, resize } = defineAlbum(workflows)
   await album.start(1)
@@ -88,7 +97,7 @@ it('a stored child and a stored tick that have failed after a restart can be res
   const db = memoryDatabase()
   const workflows = await open(db)
   await workflows.advance(Date.parse('2090-01-01') - Date.now())
-  db.exec(readFileSync(new URL('fixtures/restarts-3.sql', import.meta.url), 'utf8'))
+  insertRows(db, 'restarts-3.sql')
 
   const parents = []
   for (const { name, id } of db.prepare('select name, id from fenbu_workflow order by name').all()) {
@@ -105,7 +114,7 @@ it('runs of format 3 keep their places and their order, and the row of the rate 
   const db = memoryDatabase()
   const workflows = await open(db)
   await workflows.advance(Date.parse('2090-01-01') - Date.now())
-  db.exec(readFileSync(new URL('fixtures/runs-3.sql', import.meta.url), 'utf8'))
+  insertRows(db, 'runs-3.sql')
 
   const limits = { perKey: { key: (account) => account, limit: 1 }, perSecond: 0.001 }
   const sync = workflows.define('sync', (flow) => flow.waitFor('end'), limits)
@@ -116,4 +125,23 @@ it('runs of format 3 keep their places and their order, and the row of the rate 
   await sync.signal('a1', 'end', true)
   await workflows.advance(20 * MINUTE_MS)
   expect(await waits()).toEqual([undefined, 'perSecond', undefined])
+})
+
+it('runs of format 4 keep their deadlines, their onAbort and their order', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  await workflows.advance(Date.parse('2090-01-01') - Date.now())
+  db.exec(readFileSync(new URL('fixtures/runs-4.sql', import.meta.url), 'utf8'))
+
+  const released = []
+  const purchase = definePurchase(workflows, released)
+  await workflows.advance(MINUTE_MS)
+  await purchase.signal('paid', 'shipped', true)
+  await workflows.advance(MINUTE_MS)
+  const waits = await Promise.all(['z', 'y'].map(async (id) => (await purchase.status(id)).waitsFor))
+  expect([waits, released]).toEqual([[undefined, 'perKey'], []])
+
+  await workflows.advance(HOUR_MS)
+  expect([(await purchase.status('paid')).state, released.toSorted()]).toEqual(['completed', ['y', 'z']])
+  expect(await codeOf(purchase.restart('declined'))).toBe('WORKFLOW_NOT_RESTARTABLE')
 })

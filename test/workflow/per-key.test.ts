@@ -1,10 +1,20 @@
 import { once } from 'node:events'
 import { expect, it, vi } from 'vitest'
 import { WorkflowOperator } from '../../src/workflow/internal.ts'
-import { codeOf, DAY_MS, Declined, HOUR_MS, latch, memoryDatabase, open, recordWarnings } from './setup.ts'
+import {
+  codeOf,
+  DAY_MS,
+  Declined,
+  HOUR_MS,
+  latch,
+  MINUTE_MS,
+  memoryDatabase,
+  open,
+  recordWarnings,
+} from './setup.ts'
 
 /** The key is the first letter of the id. A run notes its beginning, and ends as its signal says. */
-function defineSync(workflows, limit, begun = []) {
+function defineSync(workflows, limit, begun = [], key = (id) => id[0]) {
   const sync = workflows.define(
     'sync',
     async (flow) => {
@@ -13,7 +23,7 @@ function defineSync(workflows, limit, begun = []) {
       if (end === 'fail') throw Declined('refused')
       if (end === 'bug') null.field
     },
-    limit && { perKey: { key: (id) => id[0], limit } },
+    limit && { perKey: { key, limit } },
   )
 
   /** Gives each run its own start time. */
@@ -174,7 +184,7 @@ it('a run has format 3 only until its end', async () => {
   const { start, end } = defineSync(workflows, 1)
   await start('a1', 'a2')
   await end('a1')
-  const rows = db.prepare('select format from fenbu_workflow order by id').all()
+  const rows = db.prepare('select format from fenbu_workflow where length(name) > 0 order by id').all()
   expect(rows.map(({ format }) => format)).toEqual([1, 3])
 })
 
@@ -215,4 +225,110 @@ it.each([
 
   await sync.result('next')
   expect([states, await codeOf(sync.result('first'))]).toEqual([['compensating'], 'WORKFLOW_CANCELLED'])
+})
+
+it('a deploy that removes the limit frees the parked runs while the holder keeps waiting', async () => {
+  const db = memoryDatabase()
+  const before = await open(db)
+  await defineSync(before, 1).start('a3', 'a2', 'a1')
+  await before.close()
+
+  const after = await open(db, { concurrency: 1 })
+  const { begun } = defineSync(after, undefined)
+  await after.advance(MINUTE_MS)
+  expect(begun).toEqual(['a2', 'a1'])
+})
+
+it.each([
+  ['divides a key', (id) => id, 300],
+  ['joins the keys', () => 'all', 1],
+])('a changed key function that %s applies to the runs that have not begun', async (_, key, count) => {
+  const db = memoryDatabase()
+  const before = await open(db)
+  const ids = Array.from({ length: 302 }, (_, index) => `${'ab'[index % 2]}${999 - index}`)
+  await defineSync(before, 1).sync.startAll(ids.map((id) => [id, id]))
+  await before.advance(0)
+  await before.close()
+
+  const after = await open(db)
+  const { begun, end } = defineSync(after, 1, [], key)
+  await after.advance(MINUTE_MS)
+  expect(begun).toEqual(ids.slice(2, 2 + count))
+  for (const id of ids.slice(0, 4)) await end(id)
+  expect(begun.slice(0, 3)).toEqual(ids.slice(2, 5))
+})
+
+it('a lowered limit counts the places beyond it', async () => {
+  const db = memoryDatabase()
+  const before = await open(db)
+  await defineSync(before, 2).start('a1', 'a2', 'a3')
+  await before.close()
+
+  const after = await open(db)
+  const { begun, end } = defineSync(after, 1)
+  await after.advance(MINUTE_MS)
+  await end('a1')
+  expect(begun).toEqual([])
+  await end('a2')
+  expect(begun).toEqual(['a3'])
+})
+
+it('the sweep gives a place that no worker has passed on to the first parked run', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  const { sync, begun } = defineSync(workflows, 1, [], (id) => id.slice(1))
+  const keys = Array.from({ length: 150 }, (_, key) => key)
+  await sync.startAll([...'acb'].flatMap((run) => keys.map((key) => [run + key, run + key])))
+  await workflows.advance(0)
+
+  db.exec(`delete from fenbu_workflow where mutex is not null`)
+  for (let second = 0; second < 8; second++) await workflows.advance(1_000)
+  expect(begun.slice(keys.length).toSorted()).toEqual(keys.map((key) => `c${key}`).toSorted())
+})
+
+it('an import is parked in batches, and holds up neither its first jobs nor another key', async () => {
+  const db = memoryDatabase()
+  const ids = Array.from({ length: 3_000 }, (_, index) => `${'abc'[index % 3]}${9_999 - index}`)
+  const workflows = await open(db)
+  await workflows.handle('sync').startAll([...ids, 'z'].map((id) => [id, id]))
+
+  const prepare = vi.spyOn(db, 'prepare')
+  const { begun } = defineSync(workflows, 2)
+  await workflows.advance(0)
+  expect(begun).toEqual([...ids.slice(0, 6), 'z'])
+  expect(prepare.mock.calls.length).toBeLessThan(300)
+})
+
+it('runs with long inputs keep their order', async () => {
+  const workflows = await open()
+  const begun = []
+  const perKey = { key: ({ key }) => key, limit: 1 }
+  const sync = workflows.define('sync', ({ id }) => void begun.push(Number(id)), { perKey })
+  const ids = Array.from({ length: 60 }, (_, index) => 200 - index)
+  await sync.startAll(ids.map((id) => [id, { key: 'a', text: 'x'.repeat(id % 4 ? 200_000 : 1) }]))
+  await workflows.advance(0)
+  expect(begun).toEqual(ids)
+})
+
+it('metrics count the parked runs, and they are reported only while no worker has their version', async () => {
+  recordWarnings()
+  const db = memoryDatabase()
+  const worker = await open(db)
+  await defineSync(worker, 1).start('a1', 'a2', 'a3')
+  await worker.define('sms', () => {}, { perSecond: 0.001 }).startAll([[1], [2]])
+  await worker.advance(5 * MINUTE_MS)
+  expect(worker.problems).toEqual([])
+  expect(worker.metrics().find(({ name }) => name === 'fenbu_workflow_parked_runs').samples).toEqual([
+    { labels: { workflow: 'sms', version: '1', limit: 'perSecond' }, value: 1 },
+    { labels: { workflow: 'sync', version: '1', limit: 'perKey' }, value: 2 },
+  ])
+  await worker.close()
+
+  const observer = await open(db)
+  await observer.advance(10 * MINUTE_MS)
+  expect(observer.problems).toEqual(
+    ['"sms" wait for perSecond', '"sync" wait for perKey'].map((text) =>
+      expect.stringContaining(`${text}, and no worker`),
+    ),
+  )
 })

@@ -16,11 +16,11 @@ it('no second has more permits than the limit, whenever workers ask for them', (
   const property = fc.property(fc.integer({ min: 1, max: 2_000 }), requests, (perSecond, asked) => {
     const given = []
     let nowMs = 0
-    let lastMs: number | undefined
+    let pace: ReturnType<typeof permitsAt> | undefined
     for (const [delayMs, wanted] of asked) {
       nowMs += delayMs
-      const permits = permitsAt(nowMs, lastMs, perSecond, wanted)
-      if (permits.count > 0) lastMs = permits.lastMs
+      const permits = permitsAt(nowMs, pace, perSecond, wanted, 0)
+      if (permits.count > 0) pace = permits
       given.push({ nowMs, count: permits.count })
 
       const recent = given.filter((each) => each.nowMs > nowMs - 1_000)
@@ -31,7 +31,27 @@ it('no second has more permits than the limit, whenever workers ask for them', (
 })
 
 it('a clock that has stepped back does not stop the permits', () => {
-  expect(permitsAt(0, HOUR_MS, 1, 5).count).toBe(1)
+  expect(permitsAt(0, { lastMs: HOUR_MS, recent: [[HOUR_MS, 1]] }, 1, 5, 0).count).toBe(1)
+})
+
+it.each([5, 20, 100])('a worker that needs 150 ms for each claim reaches %i runs a second', (perSecond) => {
+  let pace: ReturnType<typeof permitsAt> | undefined
+  let count = 0
+  for (let nowMs = 0; nowMs < MINUTE_MS; ) {
+    const permits = permitsAt(nowMs, pace, perSecond, 32, 0)
+    if (permits.count > 0) pace = permits
+    count += permits.count
+    nowMs = Math.max(nowMs + 150, permits.nextMs)
+  }
+  expect(count / 60).toBeGreaterThan(0.9 * perSecond)
+})
+
+it('after an outage, only one permit is due', () => {
+  expect(permitsAt(HOUR_MS, { lastMs: 0, recent: [[0, 1]] }, 10, 16, 0).count).toBe(1)
+})
+
+it('the permits of a pause without waiting runs are lost', () => {
+  expect(permitsAt(800, { lastMs: 0, recent: [[0, 1]] }, 10, 16, 800).count).toBe(1)
 })
 
 it('runs begin evenly in the order of their start, and are not overdue while they wait', async () => {
@@ -54,16 +74,14 @@ it('runs begin evenly in the order of their start, and are not overdue while the
 it('an outage of all workers is reported, and no burst follows it', async () => {
   recordWarnings()
   const db = memoryDatabase()
-  const before = await open(db, { concurrency: 0 })
+  const before = await open(db)
   await defineSms(before, { perSecond: 5 }).sms.startAll(pairs(50))
-  await before.advance(HOUR_MS)
-  expect(before.problems).toEqual([
-    expect.stringContaining('no throttled run of "sms" has begun for a minute'),
-  ])
+  await before.advance(0)
   await before.close()
 
   const after = await open(db)
   await after.advance(HOUR_MS)
+  expect(after.problems).toEqual([expect.stringContaining('wait for perSecond, and no worker has attended')])
   const { begun } = defineSms(after, { perSecond: 0.1 })
   await after.advance(MINUTE_MS)
   expect([begun.length, after.problems]).toEqual([6, []])

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { defineError } from '../../src/rpc/index.ts'
 import {
   codeOf,
@@ -89,10 +89,11 @@ describe('restart', () => {
     ])
   })
 
-  it('refuses a run that has not failed, or has compensated anything', async () => {
+  it('refuses a run that has not failed, or has compensated its step after a declared error', async () => {
     const workflows = await open()
     const order = workflows.define('order', async (flow) => {
-      if (flow.id === 'compensated') await flow.step('charge', typo, { compensate() {} })
+      if (flow.id === 'compensated')
+        await flow.step('charge', () => Promise.reject(Declined('no')), { compensate() {} })
       if (flow.id !== 'completed') await flow.waitFor('paid')
     })
     const ids = ['compensated', 'completed', 'cancelled', 'unfinished']
@@ -106,6 +107,65 @@ describe('restart', () => {
         message: expect.stringMatching(`because .*${id}`),
       })
     expect(await codeOf(order.restart('unknown'))).toBe('WORKFLOW_NOT_FOUND')
+  })
+})
+
+describe('without the option exhausted', () => {
+  const compensate = () => {}
+
+  it.each([
+    ['a compensated step', 'stuck', (flow) => flow.step('charge', () => {}, { compensate })],
+    ['a compensated transaction', 'stuck', (flow) => flow.transaction('charge', () => {}, { compensate })],
+    ['a start with onAbort', 'stuck', () => {}, { onAbort() {} }],
+    ['a step without a compensation', 'failed', (flow) => flow.step('charge', () => {})],
+    [
+      'a failed step that was compensated',
+      'failed',
+      (flow) => flow.step('charge', typo, { compensate }).catch(() => {}),
+    ],
+  ])(
+    'a step that uses up its attempts after %s makes the run %s, and it can continue',
+    async (_, state, first, options) => {
+      recordLog()
+      const workflows = await open()
+      const ship = vi.fn(typo)
+      const run = async (flow) => {
+        await first(flow)
+        return flow.step('ship', () => ship())
+      }
+      const order = workflows.define('order', run, options)
+      await order.start(1)
+      await workflows.advance(MINUTE_MS)
+      expect((await order.status(1)).state).toBe(state)
+
+      ship.mockReturnValue('shipped')
+      if (state === 'failed') await order.restart(1)
+      await workflows.advance(HOUR_MS)
+      expect(await order.result(1)).toBe('shipped')
+    },
+  )
+
+  it('a first step fails and is compensated, and a restart repeats it with a new key, unless it follows a signal', async () => {
+    recordLog()
+    const workflows = await open()
+    const [keys, undone, charge] = [new Set(), [], vi.fn(typo)]
+    const order = workflows.define('order', async (flow) => {
+      if (flow.id === 'paid') await flow.waitFor('paid')
+      const action = ({ metadata }) => keys.add(metadata['fenbu-step']) && charge()
+      return flow.step('charge', action, { compensate: () => undone.push(flow.id) })
+    })
+    await order.startAll([['first'], ['paid']])
+    await order.signal('paid', 'paid', true)
+    await workflows.advance(MINUTE_MS)
+
+    charge.mockReturnValue('charged')
+    await order.restart('first')
+    expect(await codeOf(order.restart('paid'))).toBe('WORKFLOW_NOT_RESTARTABLE')
+    expect([await order.result('first'), keys.size, undone.toSorted()]).toEqual([
+      'charged',
+      3,
+      ['first', 'paid'],
+    ])
   })
 })
 

@@ -4,10 +4,12 @@ import { cancelled, started } from '../../src/workflow/core/index.ts'
 import { WorkflowOperator } from '../../src/workflow/internal.ts'
 import { Monitor } from '../../src/workflow/monitor.ts'
 import { WorkflowDatabase } from '../../src/workflow/store/database.ts'
-import { tryPlace } from '../../src/workflow/store/places.ts'
+import { expireRuns } from '../../src/workflow/store/deadlines.ts'
+import { queueOf } from '../../src/workflow/store/queues.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
-import { changingColumnsOf, queueOf } from '../../src/workflow/store/table.ts'
+import { changingColumnsOf } from '../../src/workflow/store/table.ts'
 import { encode } from '../../src/workflow/values.ts'
+import { Admission } from '../../src/workflow/worker/admission.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
 import { closing } from '../platform/orm/databases.ts'
 import { openDatabase } from './faults/databases.ts'
@@ -43,9 +45,15 @@ const STATISTICS = {
 function backlogOf(nowMs) {
   const digits = `(${Array.from({ length: 10 }, (_, digit) => `select ${digit} as digit`).join(' union all ')})`
   const number = `concat(e.digit, '.', a.digit, b.digit, c.digit, d.digit)`
-  const insert = (name, count, dueMs, record = {}) => {
+  const insert = (name, count, dueMs, record = {}, fields = {}) => {
     const run = started({ name, id: '', version: 1, uid: 'uid', retentionMs: 1, input: encode('', 1) }, nowMs)
-    const columns = changingColumnsOf({ ...run, dueMs, record: { ...run.record, ...record } })
+    const columns = changingColumnsOf({
+      ...run,
+      seq: undefined,
+      ...fields,
+      dueMs,
+      record: { ...run.record, ...record },
+    })
     const values = Object.values(columns).map((value) =>
       typeof value === 'string' ? `'${value}'` : (value ?? 'null'),
     )
@@ -60,11 +68,13 @@ function backlogOf(nowMs) {
   })
   return [
     insert('mail', 3_000, nowMs + HOUR_MS),
-    insert('asleep', 3_000, nowMs + DAY_MS),
+    insert('asleep', 3_000, nowMs + DAY_MS, { deadlineMs: nowMs + DAY_MS }),
     insert('expired', 15_000, nowMs - DAY_MS, completed),
     insert('old', 1_000, nowMs + DAY_MS, failed(nowMs - DAY_MS)),
     insert('report', 3_000, nowMs + DAY_MS, { ...completed, overlap: 'skip' }),
-    insert('sync', 3_000, nowMs - DAY_MS, { place: { key: 'acme', limit: 1 } }),
+    insert('sync', 3_000, nowMs, {}, { seq: 1, key: 'acme', waitsFor: 'perKey' }),
+    insert('import', 3_000, nowMs, {}, { seq: 1 }),
+    insert('sms', 3_000, nowMs, {}, { seq: 1, waitsFor: 'worker' }),
     insert('failed', 1, nowMs + HOUR_MS, failed(nowMs)),
     insert('overdue', 1, nowMs - HOUR_MS),
     insert('stuck', 1, nowMs + DAY_MS, { problem: { code: 'WORKFLOW_TOO_LARGE', message: '', count: 1 } }),
@@ -106,14 +116,21 @@ it.each([
   const store = new RunStore(database)
   const operator = await WorkflowOperator.open(client, undefined)
   const monitor = await closing(new Monitor(database, () => ['report']))
+  const sourceOf = (name, takes, kind = 1) => ({
+    name,
+    version: 1,
+    takes,
+    queue: queueOf({ name, version: 1 }, kind),
+  })
   const queues = ['mail', 'asleep', 'unused'].map((name) => queueOf({ name, version: 1 }, 1))
 
-  await within(200, () => monitor.check(signal))
+  // The metrics count the parked runs.
+  await within(3 * 3_000 + 200, () => monitor.check(signal))
   expect(monitor.problems).toHaveLength(3)
   expect(await within(200, () => operator.schedules(signal))).toHaveLength(1)
   expect(await within(100, () => operator.list({}, 10, signal))).toHaveLength(10)
   expect(await within(200, () => operator.list({ workflow: 'failed' }, 10, signal))).toHaveLength(1)
-  expect(await within(3 * 9_000, () => operator.counts(signal))).toHaveLength(5)
+  expect(await within(3 * 15_000, () => operator.counts(signal))).toHaveLength(7)
   expect(await within(8_000, () => operator.search({ state: 'cancelled' }, 10, signal))).toEqual({
     runs: [],
     isPartial: true,
@@ -128,9 +145,14 @@ it.each([
 
   for (const expiredByMs of [undefined, nowMs]) {
     const claimable = { dueByMs: nowMs + HOUR_MS, expiredByMs, except: expiredByMs ? keys : [] }
-    expect(await within(100, () => store.findDue(queues, claimable, signal))).toHaveLength(1)
-    expect(await within(300, () => store.claim(queues[0], claimable, 16, DAY_MS, signal))).toHaveLength(16)
-    expect(await within(300, () => store.claim(queues[1], claimable, 16, DAY_MS, signal))).toEqual([])
+    expect((await within(100, () => store.findWork(queues, claimable, signal))).due).toHaveLength(1)
+    expect(
+      await within(400, () => store.claim(sourceOf('mail', 'due'), claimable, 16, DAY_MS, signal)),
+    ).toHaveLength(16)
+    for (const source of [sourceOf('asleep', 'due'), sourceOf('import', 'admitted')])
+      expect(await within(400, () => store.claim(source, claimable, 16, DAY_MS, signal))).toEqual([])
+    const waiting = sourceOf('sms', 'waiting', 'admitted')
+    expect(await within(400, () => store.claim(waiting, claimable, 16, DAY_MS, signal))).toHaveLength(16)
   }
   expect(await within(100, () => store.findFinished(keys, signal))).toHaveLength(10)
   await within(20, () => store.change(keys[0], cancelled, signal))
@@ -143,16 +165,21 @@ it.each([
     true,
   )
 
-  // The first run finds the place free, and gives it to the earliest parked one. The end of that passes it on.
-  const added = started({ name: 'sync', id: 'new', version: 1, uid: 'new', retentionMs: 1, input: '' }, nowMs)
-  await store.insert(added, signal)
-  const placed = await within(60, () => tryPlace(database, added, { key: 'acme', limit: 1 }, signal))
-  expect(placed.record.place.index).toBeUndefined()
-  const holderId = async () =>
-    String((await query(`select id from fenbu_workflow where mutex like 'place %'`))[0].id)
-  const holder = { name: 'sync', id: await holderId() }
-  await within(40, () => store.change(holder, (found) => cancelled(found, nowMs + HOUR_MS), signal))
-  expect(await holderId()).not.toBe(holder.id)
+  expect(await within(20, () => expireRuns(database, signal))).toEqual([])
+
+  // The sweep finds the free place of the parked runs. The admission of the new ones takes one batch.
+  for (const [name, kind] of [
+    ['sync', 'keyed'],
+    ['import', 1],
+  ]) {
+    const admission = new Admission(database, name)
+    admission.define({ name, version: 1, perKey: { key: () => 'acme', limit: 1 } })
+    const found = new Set([queueOf({ name, version: 1 }, kind)])
+    expect(await within(1_500, () => admission.advance(found, found, signal))).toMatchObject({
+      hasAdmitted: true,
+    })
+  }
+  expect(await query(`select id from fenbu_workflow where mutex like 'place %'`)).toHaveLength(2)
 
   expect(await within(10 * 1_000, () => store.removeExpired(signal))).toBe(true)
 })

@@ -138,7 +138,7 @@ it('a backlog of signals does not take the space of a result', async () => {
 })
 
 it.each([
-  ['an unfinished call', false, {}, (flow) => flow.call('book', { name: 'undefined', version: 1 })],
+  ['an unfinished call', false, {}, (flow) => flow.call('book', { name: 'waiting', version: 1 })],
   ['a completed call', true, {}, (flow) => flow.call('book', { name: 'child', version: 1 })],
   ['a step', true, { key: 1 }, (flow) => flow.step('book', () => {})],
   ['a wait', false, { key: 1 }, () => {}],
@@ -150,6 +150,7 @@ it.each([
     await flow.waitFor('never')
   })
   workflows.define('child', () => {})
+  workflows.define('waiting', (flow) => flow.waitFor('never'))
   await order.signal(1, 'paid', 5, options)
   await workflows.advance(0)
   await order.cancel(1)

@@ -24,16 +24,30 @@ export function startOrder(
   const { connections, host } = caller
   const id = String(request)
   const input = JSON.stringify(order.script)
+  const { deadlineAfterMs } = order
+  const deadlineMs = deadlineAfterMs === undefined ? undefined : connections.nowMs() + deadlineAfterMs
   const due = started(
-    { name: 'order', id, version: 1, uid: connections.token(), input, retentionMs: 1 },
+    {
+      name: 'order',
+      id,
+      version: 1,
+      uid: connections.token(),
+      input,
+      retentionMs: 1,
+      deadlineMs,
+      onAbort: 'unknown',
+    },
     connections.nowMs(),
   )
-  const run = execute ? { ...due, owner: connections.token(), dueMs: due.dueMs + LEASE_MS } : due
+  const isClaimed = execute !== undefined && order.script.key === undefined
+  const run = isClaimed
+    ? { ...due, seq: undefined, owner: connections.token(), dueMs: due.dueMs + LEASE_MS }
+    : due
 
   connections.query({ type: 'insert', run }, (rows) => {
     if (rows === undefined) return startOrder(caller, request, order, execute)
-    if (rows.length > 0) execute?.(run)
-    else caller.simulation.saw('repeated start')
+    if (rows.length === 0) caller.simulation.saw('repeated start')
+    else if (isClaimed) execute(run)
 
     host.answer(request, 'executed')
     for (const { type, afterMs } of order.changes)

@@ -1,6 +1,17 @@
 import { unreachable } from '../../../src/platform/base/index.ts'
-import { parentToWake, type Run, type Write, woken } from '../../../src/workflow/core/index.ts'
+import {
+  expired,
+  freePlaces,
+  NOT_WAITING,
+  nextLimitOf,
+  parentToWake,
+  placed,
+  type Run,
+  type Write,
+  woken,
+} from '../../../src/workflow/core/index.ts'
 import type { Host, ModelNode, Run as Simulation } from '../../simulator/index.ts'
+import { LIMITS, scriptOf } from './script.ts'
 import type { Statement } from './statements.ts'
 import { LEASE_MS, type WorkflowTypes } from './workflow-types.ts'
 
@@ -13,6 +24,7 @@ export class DatabaseNode implements ModelNode<WorkflowTypes> {
   /** The statements that any incarnation has received. A connection delivers no duplicates. */
   readonly #received: WeakSet<Statement>
   #writes = 0
+  #lastSeq = 0
 
   constructor(
     host: Host<WorkflowTypes>,
@@ -71,10 +83,46 @@ export class DatabaseNode implements ModelNode<WorkflowTypes> {
     return changed === parent ? [] : [{ ...changed, stamp }]
   }
 
+  #numbered(run: Run): Run {
+    return run.seq === 0 ? { ...run, seq: this.#nextSeq() } : run
+  }
+
+  #nextSeq(): number {
+    this.#lastSeq = Math.max(this.#lastSeq + 1, Math.floor(this.#simulation.nowMs * 1_000))
+    return this.#lastSeq
+  }
+
+  /** The rows that an admission changes. `nowMs` is the worker's estimate. */
+  #admitted(nowMs: number): readonly Run[] {
+    const rows = new Map<string, Run>()
+    for (const row of this.#runs.values()) {
+      const run = expired(row, nowMs)
+      const isNew = run.seq !== undefined && run.waitsFor === undefined && isKeyed(run)
+      if (run !== row) this.#simulation.saw('expired by another worker')
+      if (!isNew) rows.set(run.id, run)
+      else if (nextLimitOf(run.record, LIMITS) === undefined) rows.set(run.id, { ...run, ...NOT_WAITING })
+      else rows.set(run.id, { ...run, waitsFor: 'perKey', key: scriptOf(run).key })
+    }
+
+    const { limit } = LIMITS.perKey
+    const parked = [...rows.values()].filter(({ key }) => key !== undefined)
+    for (const run of parked.sort((a, b) => Number(a.seq) - Number(b.seq))) {
+      const { key = '' } = run
+      const taken = [...rows.values()].flatMap(({ record: { place } }) =>
+        place?.key === key ? place.index : [],
+      )
+      const [index] = freePlaces(taken, limit)
+      if (index === undefined) continue
+      if (this.#runs.get(run.id)?.waitsFor === 'perKey') this.#simulation.saw('parked run placed')
+      rows.set(run.id, placed(run, { key, limit, index }, LIMITS, this.#nextSeq(), nowMs))
+    }
+    return [...rows.values()].filter((row) => row !== this.#runs.get(row.id))
+  }
+
   #rowsOf(statement: Statement, nowMs: number): readonly Run[] {
     switch (statement.type) {
       case 'insert':
-        return this.#runs.has(statement.run.id) ? [] : [statement.run]
+        return this.#runs.has(statement.run.id) ? [] : [this.#numbered(statement.run)]
       case 'replace':
         return this.#runs.get(statement.run.id)?.stamp === statement.expected
           ? [statement.run, ...this.#relativesOf(statement, nowMs)]
@@ -83,12 +131,16 @@ export class DatabaseNode implements ModelNode<WorkflowTypes> {
         const row = this.#runs.get(statement.id)
         return row ? [row] : []
       }
+      case 'admit':
+        return this.#admitted(statement.nowMs).map((row) => ({ ...row, stamp: statement.token }))
       case 'claim':
         return [...this.#runs.values()]
           .filter(({ dueMs, record }) => dueMs <= statement.dueByMs && record.endedMs === undefined)
+          .filter((row) => row.waitsFor === 'worker' || row.seq === undefined || !isKeyed(row))
           .filter((row) => !this.#isInGrace(row, statement.expiredByMs))
           .map((row) => ({
             ...row,
+            ...NOT_WAITING,
             owner: statement.token,
             stamp: statement.token,
             dueMs: nowMs + LEASE_MS,
@@ -98,4 +150,8 @@ export class DatabaseNode implements ModelNode<WorkflowTypes> {
         return unreachable(statement)
     }
   }
+}
+
+function isKeyed({ record }: Run): boolean {
+  return record.input.includes('"key":')
 }

@@ -126,6 +126,7 @@ export class Driver {
     const { ledger } = this.#worker
     if (operation && 'scripts' in operation)
       ledger.families.settled(this.#uid, this.#settlements.length - 1, settlement)
+    if (operation?.kind === 'clearDeadline') ledger.observed(this.#id, 'deadline cleared')
     if (operation?.kind !== 'wait') return
 
     if (operation.name === EVENT && 'value' in settlement && settlement.value)

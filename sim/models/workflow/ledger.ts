@@ -1,14 +1,26 @@
 import { assert } from '../../../src/platform/base/index.ts'
-import { type Entry, type Run, stateOf } from '../../../src/workflow/core/index.ts'
+import {
+  type Entry,
+  hasExpired,
+  ON_ABORT_INDEX,
+  pendingDeadlineOf,
+  type Run,
+  stateOf,
+} from '../../../src/workflow/core/index.ts'
 import type { Run as Simulation } from '../../simulator/index.ts'
 import { EventLedger } from './event-ledger.ts'
 import { FamilyLedger } from './family-ledger.ts'
+import { KeyLedger } from './key-ledger.ts'
 import { type Script, SIGNAL, scriptOf } from './script.ts'
 import type { Effect } from './statements.ts'
 import type { ChangeType } from './workflow-types.ts'
 
 /** An answer that a caller or the workflow function has received. */
-type Observation = `${ChangeType} ${'stored' | 'unchanged' | 'too late'}` | 'wait returned' | 'wait timed out'
+type Observation =
+  | `${ChangeType} ${'stored' | 'unchanged' | 'too late'}`
+  | 'wait returned'
+  | 'wait timed out'
+  | 'deadline cleared'
 
 interface RunHistory {
   row: Run
@@ -18,12 +30,15 @@ interface RunHistory {
   readonly observed: Set<Observation>
   /** The indexes of the operations that an operator has undone by hand. */
   readonly resolved: Set<number>
+  /** Number of commits of `onAbort`. */
+  aborts: number
 }
 
 /** Checks the invariants against the committed effects and the answers, not against the journal's account of them. */
 export class Ledger {
   readonly families: FamilyLedger
   readonly events: EventLedger
+  readonly keys: KeyLedger
   readonly #simulation: Pick<Simulation, 'saw' | 'violated'>
   readonly #histories = new Map<string, RunHistory>()
   /** The stamps of the writes that restart a run. */
@@ -32,6 +47,7 @@ export class Ledger {
   constructor(simulation: Pick<Simulation, 'saw' | 'violated'>) {
     this.#simulation = simulation
     this.families = new FamilyLedger(simulation)
+    this.keys = new KeyLedger(simulation)
     this.events = new EventLedger(simulation)
   }
 
@@ -39,6 +55,8 @@ export class Ledger {
   get isSettled(): boolean {
     return [...this.#histories.values()].every((history) => {
       const { id, record } = history.row
+      if (pendingDeadlineOf(record) !== undefined) return false
+      if (this.keys.isBlocked(history.row)) return true
       const children = this.families.unfinishedOf(id)
       if (children.length === 0) return isSettled(history)
       return !record.outcome || children.every((child) => child.record.outcome !== undefined)
@@ -56,6 +74,7 @@ export class Ledger {
       remaining: [],
       observed: new Set(),
       resolved: new Set(),
+      aborts: 0,
     }
     const before = history.row.record
     const { outcome, journal, problem, endedMs } = row.record
@@ -69,6 +88,7 @@ export class Ledger {
       history.resolved.clear()
     }
     this.families.stored(row)
+    if (history.script.key !== undefined) this.keys.stored(row, history.script.key)
     this.events.stored(row, history.script, hasContinued)
     for (const [index, { compensation }] of journal.entries())
       if (compensation === 'resolved') history.resolved.add(index)
@@ -78,11 +98,25 @@ export class Ledger {
       this.#violated('only the restart of a failed run changes an outcome', history)
     if (!outcome && journal.some((entry, index) => hasFailedInsteadOfStuck(entry, history.script, index)))
       this.#violated('an operation that chooses to become stuck fails only with a final error', history)
+    if (!outcome && journal.some((entry, index) => hasUndoneByDefault(entry, history, index)))
+      this.#violated('by default, used-up attempts undo no earlier work', history)
+    if (hasExpired(row.record) && !before.outcome) {
+      if (before.deadlineMs === undefined) this.#violated('only a run with a deadline expires', history)
+      if (row.record.revision > before.revision) this.#simulation.saw('expired by its owner')
+    }
     if (before.outcome && journal.slice(before.journal.length).some(({ state }) => state === 'running'))
       this.#violated('no operation begins after the outcome', history)
     this.#check(history)
 
     if (problem) this.#simulation.saw(problem.code)
+    const last = history.script.operations[journal.length - 1]
+    if (
+      problem?.code === 'WORKFLOW_RETRIES_EXHAUSTED' &&
+      last &&
+      'attempts' in last &&
+      last.exhausted === undefined
+    )
+      this.#simulation.saw('stuck by default')
     if (endedMs !== undefined) this.#simulation.saw(`run ${outcome?.type}`)
     if (stateOf(row.record) === 'unread') this.#simulation.saw('signal unread')
     if (journal.at(-1)?.state === 'result-lost') this.#simulation.saw('result lost')
@@ -94,7 +128,11 @@ export class Ledger {
     const { remaining, resolved } = history
     const latest = remaining.findLast(({ index }) => isReversible(history, index))
 
-    if (effect.operation === 'cancel') {
+    if (effect.index === ON_ABORT_INDEX) {
+      history.aborts++
+      this.#simulation.saw('onAbort committed')
+      if (latest) this.#violated('onAbort follows the compensations', history)
+    } else if (effect.operation === 'cancel') {
       this.families.checkJoined(effect.id)
       if (!remaining.some(({ token }) => token === effect.token))
         this.#violated('an effect is undone once', history)
@@ -127,8 +165,16 @@ export class Ledger {
       this.#violated('no wait returns a refused signal', history)
     if (isAccepted('cancel') && outcome?.type !== 'cancelled')
       this.#violated('an accepted cancellation is the outcome', history)
+    if (observed.has('deadline cleared') && hasExpired(row.record))
+      this.#violated('a cleared deadline cancels no run', history)
+    const isAborted =
+      history.script.hasOnAbort && (outcome?.type === 'failed' || outcome?.type === 'cancelled')
+    if (history.aborts > (isAborted ? 1 : 0))
+      this.#violated('onAbort commits once, and only for a failed or cancelled run', history)
     if (endedMs === undefined) return
 
+    if (isAborted && history.aborts === 0)
+      this.#violated('a failed or cancelled run ends only after its onAbort', history)
     if (isAccepted('signal') && !observed.has('wait returned') && stateOf(row.record) !== 'unread')
       this.#violated('an unread signal is reported', history)
     this.#checkEffects(history, outcome?.type === 'completed' ? JSON.parse(outcome.value) : [])
@@ -178,6 +224,20 @@ function hasFailedInsteadOfStuck({ state }: Entry, { operations }: Script, index
   const operation = operations[index]
   if (state !== 'failed' || operation === undefined || !('exhausted' in operation)) return false
   return operation.exhausted === 'stuck' && operation.fault !== 'refused'
+}
+
+function hasUndoneByDefault(
+  { state }: Entry,
+  { script, remaining, row }: RunHistory,
+  index: number,
+): boolean {
+  const operation = script.operations[index]
+  if (state !== 'failed' || operation === undefined || !('attempts' in operation)) return false
+  if (operation.exhausted !== undefined || operation.fault === 'refused') return false
+
+  const isUndoable = (effect: Effect): boolean =>
+    effect.index < index && row.record.journal[effect.index]?.compensation === 'declared'
+  return script.hasOnAbort === true || remaining.some(isUndoable)
 }
 
 function isSettled({ row, script }: RunHistory): boolean {

@@ -12,6 +12,9 @@ import { below, chance, pick, type RandomSource } from '../../simulator/index.ts
 export const SIGNAL = 'paid'
 /** The name of the signals with a key. The value of each is its key. */
 export const EVENT = 'event'
+const CLEARING: Extract<Operation, { kind: 'clearDeadline' }> = { kind: 'clearDeadline', name: 'deadline' }
+/** The limits of the definitions whose scripts have a key. */
+export const LIMITS: { readonly perKey: { readonly limit: number } } = { perKey: { limit: 2 } }
 const OPERATIONS_MAX = 5
 const CHILDREN_MAX = 4
 const DEPTH_MAX = 2
@@ -23,6 +26,10 @@ export interface Script {
   readonly next?: Script
   /** Number of events that the run has received before its last continuation. */
   readonly received?: number
+  /** True if the definition has `onAbort`. The continuations of a script have the same value, and the same `key`. */
+  readonly hasOnAbort?: boolean
+  /** The key of `perKey`, if the definition has that option. */
+  readonly key?: string | undefined
 }
 
 interface ScriptedChildren {
@@ -30,7 +37,7 @@ interface ScriptedChildren {
   readonly scripts: readonly Script[]
 }
 
-export type ScriptedOperation = (EffectOperation | WaitOperation | ScriptedChildren) & {
+export type ScriptedOperation = (EffectOperation | WaitOperation | ScriptedChildren | typeof CLEARING) & {
   /** True if the function continues after a failure of the operation. */
   readonly isCaught?: boolean
   /** A fault of every attempt. A step that `crashes` ends its execution once the service has committed. */
@@ -43,7 +50,7 @@ export function scriptOf({ record }: Run): Script {
 
 /** The request that follows these settlements. The result lists the value of each operation, or null. */
 export function nextRequest(script: Script, settlements: readonly Settlement[]): Request {
-  const { operations, throws, next } = script
+  const { operations, throws, next, hasOnAbort, key } = script
   const last = settlements.at(-1)
   if (last && 'error' in last && !operations[settlements.length - 1]?.isCaught)
     return { type: 'threw', error: last.error, isBug: false }
@@ -51,7 +58,7 @@ export function nextRequest(script: Script, settlements: readonly Settlement[]):
   const operation = operations[settlements.length]
   if (operation) return { type: 'operation', operation: operationOf(operation) }
   if (next) {
-    const input = JSON.stringify({ ...next, received: eventsReceived(script, settlements) })
+    const input = JSON.stringify({ ...next, hasOnAbort, key, received: eventsReceived(script, settlements) })
     return { type: 'operation', operation: { kind: 'continuation', name: 'order', version: 1, input } }
   }
   if (throws) return { type: 'threw', error: { name: 'Error', message: 'declined' }, isBug: false }
@@ -73,7 +80,11 @@ export function randomScript(random: RandomSource, timeoutMs: number, hasCrashin
     const wait = { kind: 'wait', name: EVENT, durationMs: 40, keepOpen: true } as const
     script = { operations: [wait, ...operations, wait], throws: false, next: script }
   }
-  return script
+  return {
+    ...script,
+    hasOnAbort: chance(random, 0.3),
+    key: chance(random, 0.25) ? pick(random, ['a', 'b']) : undefined,
+  }
 }
 
 function operationOf(scripted: ScriptedOperation): Operation {
@@ -108,6 +119,8 @@ function randomPart(
       return { kind, scripts, isCaught: chance(random, 0.3) }
     }
 
+    if (depth === 0 && chance(random, 0.05)) return CLEARING
+
     // Names repeat on purpose, so that only the number distinguishes the keys of two steps.
     const kind = pick(random, ['step', 'step', 'step', 'transaction', 'transaction', 'sleep'] as const)
     if (kind === 'sleep') return { kind, name: kind, durationMs: below(random, 50), keepOpen: false }
@@ -116,7 +129,7 @@ function randomPart(
       name: kind,
       attempts: pick(random, [1, 3, 5]),
       delayMs: pick(random, [0, 10]),
-      exhausted: chance(random, 0.25) ? 'stuck' : 'fail',
+      exhausted: pick(random, ['stuck', 'fail', 'fail', undefined] as const),
       timeoutMs,
       hasCompensation: chance(random, compensatedShare),
       isGuarded: kind === 'step',
@@ -125,5 +138,5 @@ function randomPart(
       fault: chance(random, 0.1) ? pick(random, faults) : undefined,
     }
   })
-  return { operations, throws: chance(random, 0.25) }
+  return { operations, throws: chance(random, 0.25), hasOnAbort: depth > 0 && chance(random, 0.2) }
 }

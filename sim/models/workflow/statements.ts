@@ -6,6 +6,7 @@ export interface Effect {
   readonly id: string
   /** The `uid` of the run, which a continuation replaces. */
   readonly uid: string
+  /** It is `ON_ABORT_INDEX` for `onAbort`. */
   readonly index: number
   readonly operation: 'action' | 'cancel'
   /** Identifies the work of an action, which returns it as its result. A compensation names the work that it undoes. */
@@ -25,6 +26,8 @@ export type Statement =
       readonly dueByMs: number
       readonly expiredByMs: number | undefined
     }
+  /** Cancels the runs whose deadlines have passed, parks new runs with a key, and gives the free places. */
+  | { readonly type: 'admit'; readonly token: string; readonly nowMs: number }
   | { readonly type: 'read'; readonly id: string }
   | ({ readonly type: 'replace'; readonly effect?: Effect } & Write)
 

@@ -1,9 +1,17 @@
-import { type Run, TakeoverGrace, type WorkerWorld } from '../../../src/workflow/core/index.ts'
+import {
+  nextLimitOf,
+  type Run,
+  readmitted,
+  TakeoverGrace,
+  type WorkerWorld,
+  withOnAbort,
+} from '../../../src/workflow/core/index.ts'
 import { between, chance, type ModelNode } from '../../simulator/index.ts'
 import { startOrder } from './caller.ts'
 import { Driver } from './driver.ts'
 import type { Process } from './process.ts'
-import { LEASE_MS, type WorkflowTypes } from './workflow-types.ts'
+import { LIMITS, scriptOf } from './script.ts'
+import { LEASE_MS, TIMEOUT_MS, type WorkflowTypes } from './workflow-types.ts'
 
 /** A process that starts, claims and executes runs. After a graceful stop, a new worker takes its place while it drains. */
 export class WorkerNode implements ModelNode<WorkflowTypes> {
@@ -22,6 +30,7 @@ export class WorkerNode implements ModelNode<WorkflowTypes> {
     const execute = this.#executor()
     const dueByMs = connections.nowMs()
     const expiredByMs = this.#grace.expiredByMs(dueByMs)
+    connections.query({ type: 'admit', token: connections.token(), nowMs: dueByMs }, () => {})
     connections.query({ type: 'claim', token: connections.token(), dueByMs, expiredByMs }, (rows) => {
       if (rows) this.#grace.answered(connections.nowMs())
       rows?.forEach(execute)
@@ -45,7 +54,19 @@ export class WorkerNode implements ModelNode<WorkflowTypes> {
   /** A claim belongs to the worker that has sent it, even if that is stopping when the reply arrives. */
   #executor(): (claimed: Run) => void {
     const world = this.#world
-    return (claimed) => new Driver(this.#process, claimed, world).advance()
+    return (claimed) => {
+      const { key, hasOnAbort = false } = scriptOf(claimed)
+      if (key !== undefined && nextLimitOf(claimed.record, LIMITS)) this.#readmit(claimed)
+      else new Driver(this.#process, withOnAbort(claimed, hasOnAbort), world).advance()
+    }
+  }
+
+  /** If this write is lost, the lease expires. */
+  #readmit(claimed: Run): void {
+    const { connections, simulation } = this.#process
+    const run = { ...readmitted(claimed, claimed.record, connections.nowMs()), stamp: connections.token() }
+    simulation.saw('run readmitted')
+    connections.query({ type: 'replace', run, expected: claimed.stamp }, () => {})
   }
 
   #newWorld(): WorkerWorld {
@@ -53,6 +74,8 @@ export class WorkerNode implements ModelNode<WorkflowTypes> {
     return {
       workerId: connections.token(),
       leaseMs: LEASE_MS,
+      onAbortMs: TIMEOUT_MS,
+      onAbortOf: () => 'unknown',
       isStopping: false,
       isTesting: false,
       requeueAtMs() {

@@ -37,6 +37,7 @@ export function workflowCluster(run: Run<WorkflowTypes>): Cluster<WorkflowTypes>
           ledger.stored(row)
           coverage.stored(row)
         }
+        ledger.keys.check()
       })
     },
     start(host, disk) {

@@ -15,10 +15,18 @@ const CHANGES = [
   { type: 'restart', share: 0.5, withinMs: [400, 1_000] },
 ] as const
 const STOP_SHARE = 0.1
+const DEADLINE_SHARE = 0.2
 const SHARES = {
   'run completed': 0.9,
   'run failed': 0.9,
   'run cancelled': 0.8,
+  'expired by its owner': 0.2,
+  'expired by another worker': 0.5,
+  'deadline cleared': 0.1,
+  'onAbort committed': 0.8,
+  'stuck by default': 0.05,
+  'parked run placed': 0.2,
+  'run readmitted': 0.02,
   'repeated start': 0.3,
   'wait returned': 0.8,
   'wait timed out': 0.8,
@@ -51,14 +59,14 @@ const SHARES = {
 
 export const workflowModel: Model<WorkflowTypes> = {
   name: 'workflow',
-  about: 'workflows on two workers, with guarded steps, transactions, children, signals and cancellations',
+  about: 'workflows on two workers, with guarded steps, transactions, children, signals, deadlines and keys',
   nodes: [4],
   tickMs: 25,
   timeoutMs: 200,
   chaosMs: CHAOS_MS,
   // Ten takeovers, whose leases double, must fit in.
   recoveryMs: 30_000,
-  messageTypes: ['insert', 'claim', 'read', 'replace', 'reply', 'call', 'answer'],
+  messageTypes: ['insert', 'claim', 'admit', 'read', 'replace', 'reply', 'call', 'answer'],
   counters: [...Object.keys(SHARES), ...WRITE_COUNTERS],
   quota: { eventsPerRun: 4_000, shares: SHARES },
   probe: { script: { operations: [], throws: false }, changes: [] },
@@ -75,7 +83,10 @@ export const workflowModel: Model<WorkflowTypes> = {
       type,
       afterMs: below(random, pick<number>(random, withinMs)),
     }))
-    return { script: randomScript(random, TIMEOUT_MS, hasCrashingSteps), changes }
+    const deadlineAfterMs = chance(random, DEADLINE_SHARE)
+      ? below(random, pick(random, [50, 300, 2_000]))
+      : undefined
+    return { script: randomScript(random, TIMEOUT_MS, hasCrashingSteps), changes, deadlineAfterMs }
   },
   begin: workflowCluster,
 }

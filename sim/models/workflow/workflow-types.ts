@@ -31,6 +31,8 @@ export interface WorkflowTypes extends ModelTypes {
 /** The start of a run, and the calls that follow it. */
 export interface Order {
   readonly script: Script
+  /** The time from the start to the deadline. */
+  readonly deadlineAfterMs?: number | undefined
   readonly changes: readonly { readonly type: ChangeType; readonly afterMs: number }[]
 }
 

@@ -7,6 +7,7 @@ export { lacksPrivilege, rethrowXaRecoverError } from './privileges.ts'
 export { PRIVILEGES, type Privilege } from './tables/catalog.ts'
 export { DDL, LOCK_WAIT_S, MYSQL_LOCK_SETTINGS } from './tables/ddl.ts'
 export {
+  type AddedIndex,
   checkSchemaName,
   indexed,
   inEachDialect,

@@ -609,7 +609,7 @@ export interface RunDetail extends RunRow {
 export interface RunOperation {
   /** From 1. */
   readonly position: number
-  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all'
+  readonly kind: 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all' | 'clearDeadline'
   readonly name: string
   readonly state: 'running' | 'waiting' | 'result-lost' | 'completed' | 'failed' | 'timed-out'
   readonly failures: number

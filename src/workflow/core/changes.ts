@@ -13,8 +13,11 @@ import {
   isSignalClosed,
   isWaitFor,
   knownSignals,
+  NOT_WAITING,
   nextCompensation,
+  owesOnAbort,
   pendingChildren,
+  pendingDeadlineOf,
   type Run,
   type RunKey,
   type RunRecord,
@@ -24,13 +27,23 @@ import {
 } from './run.ts'
 
 export type RunStart = Pick<Run, 'name' | 'id' | 'version'> &
-  Pick<RunRecord, 'uid' | 'input' | 'retentionMs' | 'trace' | 'overlap' | 'parent'>
+  Pick<RunRecord, 'uid' | 'input' | 'retentionMs' | 'trace' | 'overlap' | 'parent' | 'deadlineMs' | 'onAbort'>
 
 /** Creates the row of a run that is due now. */
 export function started({ name, id, version, ...given }: RunStart, nowMs: number): Run {
   // On Node 20, properties after a spread take longer than all the rest of a start.
   const record = Object.assign(given, { revision: 0, startedMs: nowMs, journal: [], signals: [] })
-  const run = { name, id, version, dueMs: nowMs, owner: undefined, stamp: given.uid, takeovers: 0, record }
+  const run = {
+    name,
+    id,
+    version,
+    dueMs: nowMs,
+    owner: undefined,
+    stamp: given.uid,
+    takeovers: 0,
+    seq: 0,
+    record,
+  }
   return withinLimits(run, 'its input')
 }
 
@@ -54,6 +67,11 @@ export function signalled(run: Run, signal: Signal, isEqual: (a: Encoded, b: Enc
     const reason = outcome ? `its outcome is already "${outcome.type}"` : 'its wait has timed out'
     throw workflowError('WORKFLOW_TOO_LATE', `${runLabel(run)} will never read ${what}, because ${reason}`)
   }
+  if (signal.sentMs >= (run.record.deadlineMs ?? Number.POSITIVE_INFINITY))
+    throw workflowError(
+      'WORKFLOW_TOO_LATE',
+      `${runLabel(run)} will never read ${what}, because its deadline has passed`,
+    )
 
   const accepted = withinLimits({ ...run, record: { ...run.record, signals: [...signals, signal] } }, what)
   if (signal.key !== undefined) withinLimits(accepted, what, backlogExcessOf)
@@ -75,19 +93,33 @@ export function cancelled(run: Run, nowMs: number): Run {
   if (endedMs !== undefined) return run
 
   // The definition of an overdue or parked run may have been removed, and then no worker would ever finish it.
-  const record: RunRecord = { ...run.record, outcome: { type: 'cancelled' } }
-  const isUnattended = isOverdue(run, nowMs) || isParked(run)
+  const record: RunRecord = { ...run.record, outcome: outcome ?? { type: 'cancelled' } }
+  const isUnattended = isOverdue(run, nowMs) || (isParked(run) && !record.place)
   if (isUnattended && hasNothingToUndo(record)) return finished({ ...run, record }, nowMs)
 
   if (outcome) return run
   return run.owner === undefined ? dueNow({ ...run, record }, nowMs) : { ...run, record }
 }
 
-/** Passes a parent's cancellation on. A child that has nothing to undo ends at once, even if no process defines it. */
+/** Passes a parent's cancellation on. */
 export function cancelledByParent(child: Run, nowMs: number): Run {
-  if (child.record.outcome) return child
-  const run = cancelled(child, nowMs)
-  return run.owner === undefined && hasNothingToUndo(run.record) ? finished(run, nowMs) : run
+  return child.record.outcome ? child : endedIfIdle(cancelled(child, nowMs), nowMs)
+}
+
+/** Cancels a run whose deadline has passed. */
+export function expired(run: Run, nowMs: number): Run {
+  if (nowMs < (pendingDeadlineOf(run.record) ?? Number.POSITIVE_INFINITY)) return run
+  const ended: Run = { ...run, record: { ...run.record, outcome: { type: 'cancelled', isExpired: true } } }
+  return run.owner === undefined ? endedIfIdle(dueNow(ended, nowMs), nowMs) : ended
+}
+
+/**
+ * A cancelled run that has nothing to undo ends at once, even if no process defines it. One with a place is left to a worker,
+ * which then gives the place to the next run.
+ */
+function endedIfIdle(run: Run, nowMs: number): Run {
+  const isIdle = run.owner === undefined && !run.record.place && hasNothingToUndo(run.record)
+  return isIdle ? finished(run, nowMs) : run
 }
 
 /** Makes the end of an unfinished child wake its parent. */
@@ -110,12 +142,19 @@ export function retried(run: Run, nowMs: number): Run {
   return dueNow(run, nowMs)
 }
 
+/** The runs above a child, as its restart needs to know them. */
+export interface Lineage {
+  readonly hasParentCompleted: boolean
+  /** A more distant ancestor that has failed or was cancelled. */
+  readonly aborted?: RunKey | undefined
+}
+
 /**
- * Continues a failed run. Its failed operation keeps its key, because one of its attempts may have taken
- * effect. A child is refused without `hasParentCompleted`.
+ * Continues a failed run. Its failed operation keeps its key unless it was compensated, because one of its attempts may have
+ * taken effect. A child is refused without its `lineage`.
  */
-export function restarted(run: Run, nowMs: number, hasParentCompleted = false): Run {
-  const obstacle = restartObstacleOf(run.record, hasParentCompleted)
+export function restarted(run: Run, nowMs: number, lineage?: Lineage): Run {
+  const obstacle = restartObstacleOf(run.record, nowMs, lineage)
   if (obstacle !== undefined) throw notRestartable(run, obstacle)
 
   const { parent, overlap } = run.record
@@ -129,33 +168,53 @@ export function restarted(run: Run, nowMs: number, hasParentCompleted = false): 
   const last = record.journal.at(-1)
   if (last?.state !== 'failed') return { ...run, dueMs: nowMs, record }
 
-  const reopened: Entry = { ...last, state: 'waiting', failures: undefined, endedMs: undefined }
+  const state = last.compensation === 'done' ? 'result-lost' : 'waiting'
+  const reopened: Entry = { ...last, state, failures: undefined, endedMs: undefined }
   return { ...run, dueMs: nowMs, record: withEntry(record, record.journal.length - 1, reopened) }
 }
 
 /** The reason why a run cannot be restarted, as a clause. Undefined if it can. */
-export function restartObstacleOf(
-  { outcome, endedMs, journal, areSignalsResolved, parent, formerParent }: RunRecord,
-  hasParentCompleted: boolean,
-): string | undefined {
+export function restartObstacleOf(record: RunRecord, nowMs: number, lineage?: Lineage): string | undefined {
+  const { outcome, endedMs, journal, areSignalsResolved, parent, formerParent, onAbort, deadlineMs } = record
   if (outcome === undefined) return 'it is unfinished'
   if (outcome.type !== 'failed') return `its outcome is "${outcome.type}"`
   if (endedMs === undefined) return 'it is being compensated'
 
   // A parent that has not completed may undo its own work because of the failure, or has done so.
   const starter = parent ?? formerParent
-  if (starter && !hasParentCompleted)
+  if (starter && !lineage?.hasParentCompleted)
     return `it is a child of ${runLabel(starter)}: restart it by its id once that run has completed, or else start a run with another id`
+  if (lineage?.aborted)
+    return `its ancestor, ${runLabel(lineage.aborted)}, has failed or was cancelled: start a run with another id`
   const last = journal.at(-1)
   if (last?.children && last.state === 'failed')
     return `the child of ${labelOf(last)} has failed, which is final: start a run with another id`
 
   // The function would continue as if the undone work, or the refunded payment, were still in effect.
-  const undone = journal.find(({ compensation }) => compensation === 'done' || compensation === 'resolved')
+  const undone = journal.find(isUndoneForGood)
   if (undone) return `${labelOf(undone)} was compensated: start a run with another id`
+  if (onAbort === 'done' || onAbort === 'resolved') return 'its onAbort has run: start a run with another id'
+  if (deadlineMs !== undefined && deadlineMs <= nowMs)
+    return 'its deadline has passed: start a run with another id'
   return areSignalsResolved
     ? 'its unread signals were handled by hand: start a run with another id'
     : undefined
+}
+
+/**
+ * A step that has used up its attempts was compensated only because one of them may have taken effect, so it can be repeated.
+ * After a signal, its compensation may also have returned what the sender has given, such as a payment.
+ */
+function isUndoneForGood(
+  { compensation, state, error }: Entry,
+  index: number,
+  journal: readonly Entry[],
+): boolean {
+  if (compensation !== 'done') return compensation === 'resolved'
+  const followsSignal = journal
+    .slice(0, index)
+    .some((entry) => entry.kind === 'wait' && entry.state === 'completed')
+  return state !== 'failed' || error?.isDeclared !== false || followsSignal
 }
 
 export function notRestartable(key: RunKey, reason: string): Error {
@@ -166,6 +225,7 @@ export function notRestartable(key: RunKey, reason: string): Error {
 export type Repair =
   | { readonly type: 'compensation' | 'step'; readonly index: number; readonly entry: Entry }
   | { readonly type: 'signals' }
+  | { readonly type: 'onAbort' }
 
 /** Undefined if the run has nothing that an operator could resolve. */
 export function repairOf(run: Run, nowMs: number): Repair | undefined {
@@ -184,6 +244,7 @@ export function repairOf(run: Run, nowMs: number): Repair | undefined {
   const index = nextCompensation(record)
   const entry = record.journal[index]
   if (entry) return { type: 'compensation', index, entry }
+  if (owesOnAbort(record)) return { type: 'onAbort' }
 
   const isStepOpen = last?.kind === 'step' && (last.state === 'running' || last.state === 'waiting')
   if (state !== 'stuck' || record.outcome || !isStepOpen) return undefined
@@ -203,6 +264,8 @@ export function resolved(run: Run, value: Encoded | undefined, nowMs: number): R
     throw refusal(run, 'resolved with a result', 'it is not stuck at a step')
   if (repair.type === 'signals') return { ...run, record: { ...run.record, areSignalsResolved: true } }
   checkNotLeased(run, 'resolved', nowMs)
+  if (repair.type === 'onAbort')
+    return finished({ ...run, record: { ...run.record, onAbort: 'resolved' } }, nowMs)
 
   const { index, entry } = repair
   if (repair.type === 'step') {
@@ -223,7 +286,7 @@ export function resolved(run: Run, value: Encoded | undefined, nowMs: number): R
   }
 
   const record = withEntry(run.record, index, { ...entry, compensation: 'resolved' })
-  const isUndone = record.outcome !== undefined && nextCompensation(record) < 0
+  const isUndone = record.outcome !== undefined && hasNothingToUndo(record)
   return isUndone ? finished({ ...run, record }, nowMs) : dueNow({ ...run, record }, nowMs)
 }
 
@@ -233,12 +296,13 @@ export function runLabel({ name, id }: RunKey): string {
 }
 
 function hasNothingToUndo(record: RunRecord): boolean {
-  return nextCompensation(record) < 0 && !pendingChildren(record)
+  return nextCompensation(record) < 0 && !pendingChildren(record) && !owesOnAbort(record)
 }
 
 function dueNow(run: Run, nowMs: number): Run {
   const record = { ...run.record, problem: undefined }
-  return { ...run, owner: undefined, takeovers: 0, dueMs: Math.min(run.dueMs, nowMs), record }
+  const dueMs = isParked(run) ? nowMs : Math.min(run.dueMs, nowMs)
+  return { ...run, ...NOT_WAITING, owner: undefined, takeovers: 0, dueMs, record }
 }
 
 function checkNotLeased(run: Run, verb: string, nowMs: number): void {

@@ -12,6 +12,7 @@ import {
   childKey,
   childKeys,
   type Entry,
+  hasWorkToUndo,
   pendingChildren,
   type Run,
   type RunKey,
@@ -64,14 +65,17 @@ function* tryStart(run: OwnedRun, index: number, operation: ChildrenOperation): 
 
   const { retentionMs, trace } = run.record
   const ancestors = ancestorsOf(run.record)
+  const onAbort = world.onAbortOf(operation.workflow)
+  const inherited = hasWorkToUndo(run.record, index) && ({ hasWorkToUndo: true } as const)
   const runs = inputs.map((input, position) => {
     const parent = {
       ...run.key,
       isWaiting: position === count - 1,
       ...(ancestors.length > 0 && { ancestors }),
+      ...inherited,
     }
     const key = childKey(children, position)
-    return started({ ...key, version, uid: world.token(), input, retentionMs, trace, parent }, nowMs)
+    return started({ ...key, version, uid: world.token(), input, retentionMs, trace, parent, onAbort }, nowMs)
   })
   yield* run.trySuspend(withEntry(run.record, index, entry), nowMs + RECHECK_MS, { type: 'insert', runs })
 }

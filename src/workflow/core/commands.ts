@@ -1,7 +1,6 @@
 // The interface between the core and its driver. The core is a generator: it yields one command at a time, and the driver passes
 // the reply to `next`. The driver of the product runs SQL and the application's functions; the simulator has its own.
-import type { HeldPlace } from './parking.ts'
-import type { Defect, Encoded, Run, RunKey, StoredError, StoredOutcome } from './run.ts'
+import type { Defect, Encoded, Run, RunKey, RunRecord, StoredError, StoredOutcome } from './run.ts'
 
 /** A part of an execution, which ends with a `Result`. */
 export type Procedure<Result> = Generator<Command, Result, unknown>
@@ -41,14 +40,13 @@ export type Command =
   | { readonly type: 'stop'; readonly released: Run | undefined }
 
 /**
- * Replaces the row by `run` if its stamp is still `expected`. The same transaction then passes the freed place on, changes the
- * children, and wakes `parentToWake`.
+ * Replaces the row by `run` if its stamp is still `expected`. The same transaction then changes the children, and wakes
+ * `parentToWake`.
  */
 export interface Write {
   readonly run: Run
   readonly expected: string
   readonly children?: ChildrenWrite | undefined
-  readonly freed?: HeldPlace | undefined
 }
 
 export type ChildrenWrite =
@@ -62,6 +60,9 @@ export interface Progress {
   /** Takes a value for the next write, unless it returns a defect. */
   report(value: Encoded): Defect | undefined
 }
+
+/** The `index` with which the transaction `onAbort` of the definition is called. */
+export const ON_ABORT_INDEX = -1
 
 export interface Call {
   /** The position of the operation among those that the function has requested. */
@@ -97,15 +98,20 @@ interface Interruption {
   readonly type: 'interrupted'
 }
 
-export type Operation = EffectOperation | WaitOperation | ChildrenOperation | Continuation
+export type Operation = EffectOperation | WaitOperation | ChildrenOperation | Continuation | DeadlineClearing
+
+interface DeadlineClearing {
+  readonly kind: 'clearDeadline'
+  readonly name: string
+}
 
 export interface EffectOperation {
   readonly kind: 'step' | 'transaction'
   readonly name: string
   readonly attempts: number
   readonly delayMs: number
-  /** The consequence of the last failed attempt, unless its error is `final`. */
-  readonly exhausted: 'fail' | 'stuck'
+  /** The consequence of the last failed attempt, unless its error is `final`. Undefined: stuck if the run has work to undo. */
+  readonly exhausted: 'fail' | 'stuck' | undefined
   readonly timeoutMs: number
   readonly hasCompensation: boolean
   /** True if the operation may rely on a barrier, whose rows expire. */
@@ -155,6 +161,8 @@ export type FailureReason = 'transient' | 'final' | 'duplicate' | 'conflict'
 export interface WorkerWorld {
   readonly workerId: string
   readonly leaseMs: number
+  /** Time limit of each attempt of `onAbort`, in ms. */
+  readonly onAbortMs: number
   /** True once the worker is closing. It then releases a run instead of beginning its next effect. */
   readonly isStopping: boolean
   /** For `fenbu/testing`: replay after every operation, and run each step twice. */
@@ -164,6 +172,8 @@ export interface WorkerWorld {
    * and that many `operations`. Undefined if it keeps the slot.
    */
   requeueAtMs(run: Run, heldMs: number, operations: number): number | undefined
+  /** The field `onAbort` of a new run of that version. */
+  onAbortOf(workflow: Pick<Run, 'name' | 'version'>): RunRecord['onAbort']
   /** The database's time, as a whole number. */
   nowMs(): number
   /** Returns a token that no process has used. */

@@ -5,7 +5,15 @@ import { labelOf, newEntry, reasonOf } from './entries.ts'
 import { errorRoomAfter, fitted } from './error-limit.ts'
 import { excessOf } from './limits.ts'
 import { BACKOFF_MS_MAX, type OwnedRun } from './owned-run.ts'
-import { type Defect, type Encoded, type Entry, needsCompensation, type Run, withEntry } from './run.ts'
+import {
+  type Defect,
+  type Encoded,
+  type Entry,
+  hasWorkToUndo,
+  needsCompensation,
+  type Run,
+  withEntry,
+} from './run.ts'
 
 /** A barrier keeps its rows for 30 days. After that it would run a repeat again, and skip a compensation as empty. */
 const GUARDED_DAYS_MAX = 29
@@ -13,9 +21,9 @@ const DAY_MS = 86_400_000
 /** Interval at which a step's progress is stored, and an interruptible one looks for a cancellation, in ms. */
 const HEARTBEAT_MS = 1_000
 /** Conflicts with other transactions after which a transaction's attempt counts as failed. */
-const CONFLICTS_MAX = 20
-const CONFLICT_BACKOFF_MS = 5
-const CONFLICT_BACKOFF_MS_MAX = 500
+export const CONFLICTS_MAX = 20
+export const CONFLICT_BACKOFF_MS = 5
+export const CONFLICT_BACKOFF_MS_MAX = 500
 /** Most workers that a problem lists. */
 const WORKERS_MAX = 100
 
@@ -177,7 +185,8 @@ export class Effect {
     const errorRoom = errorRoomAfter(run.record.journal.slice(0, this.#index))
     const entry = { ...this.#entry, error: fitted(error, errorRoom), failures }
     const state = isResultLost ? 'result-lost' : 'waiting'
-    const becomesStuck = exhausted === 'stuck' && reason !== 'final' && !run.record.outcome
+    const isKept = exhausted === undefined ? hasWorkToUndo(run.record, this.#index) : exhausted === 'stuck'
+    const becomesStuck = isKept && reason !== 'final' && !run.record.outcome
     if (becomesStuck && failures >= attempts) {
       // This is no progress, so the backoff of the stuck run grows with each further attempt.
       run.amend(this.#index, { ...entry, state })

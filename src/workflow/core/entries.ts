@@ -20,6 +20,7 @@ export function* newEntry(
 
 /** Names an operation in a message. */
 export function labelOf({ kind, name }: Pick<Operation, 'kind' | 'name'>): string {
+  if (kind === 'clearDeadline') return 'the call of clearDeadline'
   return `the ${kind === 'all' ? 'parallel call' : kind} ${shown(name)}`
 }
 

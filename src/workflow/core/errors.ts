@@ -40,7 +40,8 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   },
   WORKFLOW_TOO_LATE: {
     outcome: 'not-executed',
-    meaning: 'The wait for the signal has timed out, or the outcome of the run was already decided.',
+    meaning:
+      'The wait for the signal has timed out, the deadline of the run has passed, or the outcome of the run was already decided.',
     remedy:
       'The run will never see the signal or the cancellation. Undo its cause, for example by refunding the payment.',
   },
@@ -52,7 +53,8 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   },
   WORKFLOW_CANCELLED: {
     outcome: 'executed',
-    meaning: 'The run has no result, because it was cancelled. Its compensations have run.',
+    meaning:
+      'The run has no result, because it was cancelled or its deadline has passed. Its compensations have run.',
     remedy: 'Start a run with another id to do the work again.',
   },
   WORKFLOW_SKIPPED: {
@@ -87,7 +89,7 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_NOT_RESTARTABLE: {
     outcome: 'not-executed',
     meaning:
-      'The run has not failed, a part of it was undone, its parent has not completed, it has failed through flow.call, or another tick of its schedule is unfinished.',
+      'The run has not failed, a part of it or an ancestor was undone, its deadline has passed, its parent has not completed, it has failed through flow.call, or another tick of its schedule is unfinished.',
     remedy:
       'Start a run with another id to repeat undone work. Restart a tick when the other one has ended. Use retry for a stuck run.',
   },
@@ -149,13 +151,13 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_RETRIES_EXHAUSTED: {
     outcome: 'unknown',
     meaning:
-      'A run is stuck, because an operation whose retry.exhausted is stuck has used up its attempts. It is retried with a backoff of up to ten minutes.',
+      'A run is stuck, because an operation has used up its attempts, and its failure would undo earlier work or its retry.exhausted is stuck. It is retried with a backoff of up to ten minutes.',
     remedy: 'Remove the cause, and the run continues. Cancel the run to have it compensated instead.',
   },
   WORKFLOW_COMPENSATION_FAILED: {
     outcome: 'unknown',
     meaning:
-      'A run is stuck, because a compensation has failed. It is retried with a backoff of up to ten minutes.',
+      'A run is stuck, because a compensation or onAbort has failed. It is retried with a backoff of up to ten minutes.',
     remedy:
       'Remove the cause. If the compensation can never succeed, undo the step by hand, and run fenbu workflow resolve.',
   },

@@ -2,12 +2,21 @@ import { shown } from '../../platform/base/index.ts'
 import { joinChildren, performChildren } from './children.ts'
 import type { Operation, Procedure, Request, Settlement } from './commands.ts'
 import { performContinuation } from './continuation.ts'
+import { clearDeadline } from './deadline.ts'
 import { Effect } from './effects.ts'
 import { labelOf, reasonOf } from './entries.ts'
 import { RENEWALS_PER_LEASE } from './leases.ts'
 import { excessOf } from './limits.ts'
+import { performOnAbort } from './on-abort.ts'
 import type { OwnedRun } from './owned-run.ts'
-import { type Defect, mayHaveEffect, needsCompensation, type RunRecord } from './run.ts'
+import {
+  type Defect,
+  hasExpired,
+  mayHaveEffect,
+  needsCompensation,
+  owesOnAbort,
+  type RunRecord,
+} from './run.ts'
 import { performWait } from './waits.ts'
 
 /** Takeovers without progress at which a run becomes stuck. */
@@ -25,6 +34,8 @@ export function* execute(run: OwnedRun): Procedure<never> {
     yield* run.markStuck({ code: 'WORKFLOW_CRASH_LOOP', message })
   }
   if (run.world.isStopping) yield* run.release()
+  const hadOutcome = run.record.outcome !== undefined
+  yield* run.storeDueOutcome()
   yield* run.inheritCancellation()
 
   // After a takeover the lease gets its backoff before any code of the application runs. A late claim may have expired already.
@@ -34,7 +45,12 @@ export function* execute(run: OwnedRun): Procedure<never> {
 
   // A run that completes has stopped in here, so what follows undoes a failed or cancelled one.
   const effects = yield* runFunction(run)
+
+  // The deadline has aborted `flow.signal`, which a compensation may read. The next execution has a new one.
+  if (!hadOutcome && hasExpired(run.record) && run.record.journal.some(needsCompensation))
+    yield* run.release()
   for (const effect of effects.toReversed()) yield* effect.compensate()
+  yield* performOnAbort(run)
   for (;;) yield* run.tryFinish(run.record)
 }
 
@@ -79,6 +95,8 @@ function* perform(
     case 'call':
     case 'all':
       return yield* performChildren(run, index, operation)
+    case 'clearDeadline':
+      return yield* clearDeadline(run, index, operation.name)
     case 'continuation':
       return yield* performContinuation(run, operation)
     case 'step':
@@ -159,7 +177,7 @@ function* storeOutcome(run: OwnedRun, request: Request): Procedure<void> {
   while (request.type === 'threw' && !run.record.outcome) {
     const outcome = { type: 'failed', error: request.error } as const
     const record = { ...run.record, outcome, problem: undefined }
-    if (record.journal.some(needsCompensation)) yield* run.tryStore(record)
+    if (record.journal.some(needsCompensation) || owesOnAbort(record)) yield* run.tryStore(record)
     else yield* run.tryFinish(record)
   }
 }

@@ -1,5 +1,7 @@
 export {
   cancelled,
+  expired,
+  type Lineage,
   notRestartable,
   repairOf,
   resolved,
@@ -28,42 +30,35 @@ export type {
   WorkerWorld,
   Write,
 } from './commands.ts'
+export { ON_ABORT_INDEX } from './commands.ts'
 export { labelOf, reasonOf } from './entries.ts'
 export { WORKFLOW_ERRORS, type WorkflowErrorCode, workflowError } from './errors.ts'
 export { execute } from './execution.ts'
 export { retryDelayMsMax, TakeoverGrace } from './leases.ts'
 export { bytesOf } from './limits.ts'
+export { withOnAbort } from './on-abort.ts'
 export { OwnedRun } from './owned-run.ts'
-export { permitsAt } from './pacing.ts'
+export { type Grant, permitsAt } from './pacing.ts'
+export { freePlaces, hasBegun, isMisplaced, type Limits, nextLimitOf, placed, readmitted } from './parking.ts'
 export {
-  type HeldPlace,
-  hasBegun,
-  heldPlaceOf,
-  keptIndexOf,
-  needsPlace,
-  parked,
-  placeFreedBy,
-  throttled,
-  unparked,
-  unthrottled,
-  withPlace,
-} from './parking.ts'
-export {
-  awaitedLimitOf,
   childKeys,
   type Defect,
   type Encoded,
   type Entry,
   FAILURE_REPORT_MS,
   formatOf,
+  hasExpired,
   hasFailedUnexpectedly,
   isOverdue,
   isParked,
   mutexOf,
   NEVER_MS,
+  NOT_WAITING,
   OVERDUE_MS,
+  type Place,
   parentToWake,
   pendingChildren,
+  pendingDeadlineOf,
   RECORD_FORMATS,
   type Run,
   type RunKey,

@@ -1,15 +1,16 @@
 import { AssertionError, backoffMs } from '../../platform/base/index.ts'
 import type { ChildrenWrite, Procedure, WorkerWorld, Write } from './commands.ts'
 import { RENEWALS_PER_LEASE, retryDelayMsMax } from './leases.ts'
-import { placeFreedBy } from './parking.ts'
 import {
   ancestorsOf,
   type Defect,
   type Entry,
   finished,
   NEVER_MS,
+  pendingDeadlineOf,
   type Run,
   type RunKey,
+  type RunOutcome,
   type RunRecord,
   type StoredError,
   withEntry,
@@ -64,13 +65,11 @@ export class OwnedRun {
     return this.#run.dueMs
   }
 
-  /** Time until the lease must be renewed. The upper bound matters after the database's clock has stepped back. */
+  /** Time until the lease must be renewed, or until the deadline. The upper bound matters after the database's clock has stepped back. */
   get renewalDelayMs(): number {
-    if (this.#mustFail) return 0
-    return Math.min(
-      this.world.leaseMs / RENEWALS_PER_LEASE,
-      Math.max(0, this.#renewalMs - this.world.nowMs()),
-    )
+    if (this.#dueOutcome) return 0
+    const untilMs = Math.min(this.#renewalMs, pendingDeadlineOf(this.record) ?? NEVER_MS)
+    return Math.min(this.world.leaseMs / RENEWALS_PER_LEASE, Math.max(0, untilMs - this.world.nowMs()))
   }
 
   /** Number of times that this execution has found the row changed by another process. */
@@ -102,13 +101,13 @@ export class OwnedRun {
   /** Waits for the work that was started last, and renews the lease meanwhile. Undefined after each renewal. */
   *awaitOrRenew<Reply>(): Procedure<Reply | undefined> {
     const reply = (yield { type: 'await', timeoutMs: this.renewalDelayMs }) as Reply | undefined
-    yield* reply === undefined ? this.heartbeat() : this.#storeTimeout()
+    yield* reply === undefined ? this.heartbeat() : this.storeDueOutcome()
     return reply
   }
 
   /** Renews the lease while the application's code runs, and finds a cancellation of this run or of an ancestor. */
   *heartbeat(): Procedure<void> {
-    yield* this.#mustFail ? this.#storeTimeout() : this.renew()
+    yield* this.#dueOutcome ? this.storeDueOutcome() : this.renew()
     yield* this.inheritCancellation()
   }
 
@@ -133,8 +132,8 @@ export class OwnedRun {
 
   /** Like `tryStore`, before an effect. True if the effect may begin. */
   *tryAnnounce(record: RunRecord, busyMs: number): Procedure<boolean> {
-    if (this.#mustFail) {
-      yield* this.#storeTimeout()
+    if (this.#dueOutcome) {
+      yield* this.storeDueOutcome()
       return false
     }
 
@@ -146,7 +145,7 @@ export class OwnedRun {
     const isStored = yield* this.tryStore(record, busyMs)
 
     // If this process has stalled since the write, another worker may have taken the run over.
-    return isStored && this.world.nowMs() < this.leaseEndMs && !this.#mustFail
+    return isStored && this.world.nowMs() < this.leaseEndMs && !this.#dueOutcome
   }
 
   /** The write that stores a record within the application's transaction. Pass it to `committed` if that commits. */
@@ -170,7 +169,7 @@ export class OwnedRun {
 
   /** Releases the run until `dueMs`. */
   *trySuspend(record: RunRecord, dueMs: number, children?: ChildrenWrite): Procedure<void> {
-    if (this.#mustFail) return yield* this.#storeTimeout()
+    if (this.#dueOutcome) return yield* this.storeDueOutcome()
     yield* this.#tryWrite({ ...progressed(this.#run, record), owner: undefined, dueMs }, children)
   }
 
@@ -186,7 +185,7 @@ export class OwnedRun {
 
   /** Releases the run, which any worker may continue at once. An earlier `dueMs` puts it ahead of others. */
   *release(dueMs: number = this.world.nowMs()): Procedure<never> {
-    yield* this.#storeTimeout()
+    yield* this.storeDueOutcome()
     for (;;) yield* this.#tryWrite({ ...this.#run, owner: undefined, dueMs })
   }
 
@@ -201,7 +200,7 @@ export class OwnedRun {
         ? { dueMs: NEVER_MS }
         : { dueMs: this.world.nowMs() + delayMs, takeovers: 0 }
 
-    yield* this.#storeTimeout()
+    yield* this.storeDueOutcome()
     while (this.record.outcome?.type === outcome?.type)
       yield* this.#tryWrite({ ...this.#run, ...retry, owner: undefined, record: { ...this.record, problem } })
 
@@ -217,14 +216,18 @@ export class OwnedRun {
     return Math.ceil(backoffMs(initialMs, maxMs, doublings, this.world.jitter()))
   }
 
-  get #mustFail(): boolean {
-    return this.#timeout !== undefined && !this.record.outcome
+  /** Stores the timeout of a scheduled job, or the cancellation by the deadline, if either is due. */
+  *storeDueOutcome(): Procedure<void> {
+    for (let outcome = this.#dueOutcome; outcome; outcome = this.#dueOutcome)
+      yield* this.tryStore({ ...this.record, outcome, problem: undefined })
   }
 
-  *#storeTimeout(): Procedure<void> {
-    const error = this.#timeout
-    while (error && !this.record.outcome)
-      yield* this.tryStore({ ...this.record, outcome: { type: 'failed', error }, problem: undefined })
+  get #dueOutcome(): RunOutcome | undefined {
+    if (this.#timeout && !this.record.outcome) return { type: 'failed', error: this.#timeout }
+    const deadlineMs = pendingDeadlineOf(this.record)
+    return deadlineMs !== undefined && deadlineMs <= this.world.nowMs()
+      ? { type: 'cancelled', isExpired: true }
+      : undefined
   }
 
   #leased(run: Run, busyMs: number): Run {
@@ -242,8 +245,7 @@ export class OwnedRun {
 
   #stamped(run: Run, children?: ChildrenWrite): Write {
     const record = { ...run.record, revision: this.record.revision + 1 }
-    const freed = placeFreedBy(this.record, record)
-    return { run: { ...run, stamp: this.world.token(), record }, expected: this.#run.stamp, children, freed }
+    return { run: { ...run, stamp: this.world.token(), record }, expected: this.#run.stamp, children }
   }
 
   *#tryWrite(changed: Run, children?: ChildrenWrite): Procedure<boolean> {

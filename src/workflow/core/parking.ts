@@ -1,46 +1,22 @@
-// The changes of a run for the options `perKey` and `perSecond`. The worker makes them between its claim and the execution.
-import type { Place, Run, RunRecord } from './run.ts'
+// The rules of the options `perKey` and `perSecond`. A worker admits the runs of such a definition before it claims them.
+import { NOT_WAITING, type Place, type Run, type RunRecord } from './run.ts'
 
-/** A place that a run has, or has just left. */
-export type HeldPlace = Place & { readonly index: number }
-
-export function heldPlaceOf({ place }: RunRecord): HeldPlace | undefined {
-  return place?.index === undefined ? undefined : { ...place, index: place.index }
+/** The limits of a definition. */
+export interface Limits {
+  readonly perKey?: { readonly limit: number } | undefined
+  readonly perSecond?: number | undefined
 }
 
-/** The place that must pass to a parked run in the transaction that changes `before` into `after`. */
-export function placeFreedBy(before: RunRecord, after: RunRecord): HeldPlace | undefined {
-  return after.place === undefined ? heldPlaceOf(before) : undefined
-}
+/** The limit that a run must pass next, unless it has just been claimed with a permit. Undefined if it may be executed. */
+export function nextLimitOf(
+  record: RunRecord,
+  { perKey, perSecond }: Limits,
+): 'perKey' | 'perSecond' | undefined {
+  if (record.outcome) return undefined
 
-/** False if a claimed run may be executed as it is. `limit` is that of its definition. */
-export function needsPlace(record: RunRecord, limit: number): boolean {
   // The column `mutex` of such a tick is in use, and admits only one run anyway.
-  if (record.outcome || record.overlap === 'skip') return false
-  return record.place?.limit !== limit || keptIndexOf(record, limit) === undefined
-}
-
-/** After a deploy has lowered the limit, a run keeps a place beyond it only if it has begun an operation. */
-export function keptIndexOf({ place, journal, continued }: RunRecord, limit: number): number | undefined {
-  const index = place?.index
-  return index !== undefined && (index < limit || journal.length > 0 || continued) ? index : undefined
-}
-
-/** Undefined takes the place away. */
-export function withPlace(run: Run, place: HeldPlace | undefined): Run {
-  return { ...run, record: { ...run.record, place } }
-}
-
-/** Releases a claimed run until another one passes its place on. */
-export function parked(run: Run, key: string, limit: number): Run {
-  const record = { ...run.record, place: { key, limit }, isThrottled: undefined, problem: undefined }
-  return { ...run, owner: undefined, dueMs: record.startedMs, record }
-}
-
-/** Gives a parked run a place. It queues behind the due runs, so that a key with a backlog does not delay the others. */
-export function unparked(run: Run, index: number, nowMs: number): Run {
-  const { place } = run.record
-  return { ...withPlace(run, place && { ...place, index }), dueMs: nowMs }
+  if (perKey && !record.place && record.overlap !== 'skip') return 'perKey'
+  return perSecond !== undefined && !hasBegun(record) ? 'perSecond' : undefined
 }
 
 /** False if the function has not run yet. A plain job stores nothing before its end, so after a crash or a defect it begins again. */
@@ -48,13 +24,34 @@ export function hasBegun({ journal, continued, outcome }: RunRecord): boolean {
   return journal.length > 0 || continued !== undefined || outcome !== undefined
 }
 
-/** Releases a run to the queue from which workers claim only as many runs as `perSecond` permits. */
-export function throttled(run: Run, nowMs: number): Run {
-  const record: RunRecord = { ...run.record, isThrottled: true }
-  return { ...run, owner: undefined, dueMs: nowMs, record }
+/**
+ * The places that a key can give, in ascending order. `taken` may include some beyond a limit that a deploy has lowered, and
+ * those count too.
+ */
+export function freePlaces(taken: readonly number[], limit: number): readonly number[] {
+  const used = new Set(taken)
+  const free: number[] = []
+  for (let index = 0; taken.length + free.length < limit; index++) if (!used.has(index)) free.push(index)
+  return free
 }
 
-/** The run as its execution sees it, after a claim from that queue. The owner's first write stores this. */
-export function unthrottled(run: Run): Run {
-  return run.record.isThrottled ? { ...run, record: { ...run.record, isThrottled: undefined } } : run
+/** Gives a parked run a place. With its new `seq` it queues behind the admitted runs, so a key with a backlog delays no other. */
+export function placed(run: Run, place: Omit<Place, 'seq'>, limits: Limits, seq: number, nowMs: number): Run {
+  const record = { ...run.record, place: { ...place, seq: run.seq } }
+  const due = { ...run, ...NOT_WAITING, dueMs: nowMs, record }
+  if (hasBegun(record)) return due
+  return { ...due, seq, waitsFor: limits.perSecond === undefined ? 'worker' : 'perSecond' }
+}
+
+/** True if a deploy has changed the key of a waiting run, or has taken its place away. */
+export function isMisplaced(run: Run, key: string | undefined, limit: number): boolean {
+  const { place } = run.record
+  if (run.waitsFor === 'perKey') return run.key !== key
+  return place === undefined || place.key !== key || place.index >= limit
+}
+
+/** Releases a run so that it is admitted again, in the position of its start. */
+export function readmitted(run: Run, record: RunRecord, nowMs: number): Run {
+  const seq = run.record.place?.seq ?? run.seq ?? record.startedMs * 1_000
+  return { ...run, ...NOT_WAITING, seq, owner: undefined, dueMs: nowMs, record }
 }

@@ -1,7 +1,7 @@
 // The stored form of a run: one row of `fenbu_workflow`. All times are in ms since 1970, by the database's clock.
 
 /** The versions of `RunRecord`. A process claims only rows with a format that it knows. */
-export const RECORD_FORMATS: readonly number[] = [1, 2, 3]
+export const RECORD_FORMATS: readonly number[] = [1, 2, 3, 4]
 /** The due time of a run that only a signal, a cancellation or an operator can wake. */
 export const NEVER_MS: number = Number.MAX_SAFE_INTEGER
 /** Time after its due time from which a run is reported as overdue, in ms. */
@@ -10,6 +10,13 @@ export const OVERDUE_MS = 60_000
 export const FAILURE_REPORT_MS = 3_600_000
 /** Most ancestors that a child checks, so that its row does not grow with the depth of a recursion. */
 const ANCESTORS_MAX = 32
+
+/** The fields of a run that waits neither for its admission nor for a limit. */
+export const NOT_WAITING: Pick<Run, 'seq' | 'waitsFor' | 'key'> = {
+  seq: undefined,
+  waitsFor: undefined,
+  key: undefined,
+}
 
 /** A value of the application, as MessagePack in base64. The core never decodes it. */
 export type Encoded = string
@@ -30,6 +37,12 @@ export interface Run extends RunKey {
   readonly stamp: string
   /** Number of claims after an expired lease since the run last made progress. */
   readonly takeovers: number
+  /** Orders a run from its start until its first claim, or while it waits for a limit. With 0, its insert assigns the number. */
+  readonly seq?: number | undefined
+  /** Set from the admission of a run whose definition has a limit until its claim. */
+  readonly waitsFor?: 'perKey' | 'perSecond' | 'worker' | undefined
+  /** The key for whose places it waits. */
+  readonly key?: string | undefined
   readonly record: RunRecord
 }
 
@@ -62,19 +75,26 @@ export interface RunRecord {
   /** True for a tick that was restarted or triggered for a given time, and so need not be the latest. */
   readonly isOutOfOrder?: true | undefined
   readonly continued?: Continued | undefined
-  /** Set from the first claim of a run whose definition has `perKey` until its end. */
+  /** Set from the moment at which `perKey` admits the run until its end. */
   readonly place?: Place | undefined
-  /** True while the run waits for the `perSecond` of its definition. */
-  readonly isThrottled?: true | undefined
+  /** The time at which the run is cancelled, unless it has an outcome by then. `clearDeadline` removes it. */
+  readonly deadlineMs?: number | undefined
+  /**
+   * Absent if the definition has no `onAbort`. It is `unknown` until a process with the definition has seen the run, and
+   * `resolved` if an operator has done that work by hand.
+   */
+  readonly onAbort?: 'unknown' | 'declared' | 'done' | 'resolved' | undefined
 }
 
 /** One of the `limit` places that the runs of a workflow with the same key share. */
 export interface Place {
   readonly key: string
-  /** The limit of the worker that has last checked the place. */
+  /** The limit of the worker that has given the place. */
   readonly limit: number
-  /** Counts from 0. Undefined while the run is parked. */
-  readonly index?: number | undefined
+  /** Counts from 0. */
+  readonly index: number
+  /** The `seq` with which the run has waited. It needs that again if a deploy changes its key. */
+  readonly seq?: number | undefined
 }
 
 /** The run that has started a child run. */
@@ -83,6 +103,8 @@ export interface Parent extends RunKey {
   readonly isWaiting: boolean
   /** The parent's own ancestors, the nearest first. */
   readonly ancestors?: readonly RunKey[]
+  /** True if the parent or one of its ancestors has something that its failure would undo. */
+  readonly hasWorkToUndo?: true
 }
 
 /** The part of its history that a run keeps after `continueWith`. */
@@ -96,7 +118,7 @@ export interface Continued {
 
 export type RememberedSignal = Pick<Signal, 'name' | 'key'> & { readonly value?: Encoded }
 
-export type OperationKind = 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all'
+export type OperationKind = 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all' | 'clearDeadline'
 
 /**
  * - `running`: an attempt is announced, and may have taken effect.
@@ -170,7 +192,8 @@ export interface StoredError {
 export type RunOutcome =
   | { readonly type: 'completed'; readonly value: Encoded }
   | { readonly type: 'failed'; readonly error: StoredError }
-  | { readonly type: 'cancelled' }
+  /** `isExpired`: its deadline has cancelled the run. */
+  | { readonly type: 'cancelled'; readonly isExpired?: true }
   | { readonly type: 'skipped' }
 
 export type ProblemCode =
@@ -202,8 +225,20 @@ export type RowState = 'live' | 'stuck' | 'done' | 'unread'
 
 /** A run has a later format only while it uses a feature that a reader of an earlier one would execute wrongly. */
 export function formatOf(record: RunRecord): number {
-  if (record.place || record.isThrottled) return 3
+  if (needsFormat4(record)) return 4
+  if (record.place) return 3
   return needsFormat2(record) ? 2 : 1
+}
+
+/** Of the finished runs, only a failed one can be executed again. */
+function needsFormat4(record: RunRecord): boolean {
+  const { onAbort, outcome, endedMs } = record
+  if (endedMs !== undefined && outcome?.type !== 'failed') return false
+  return hasUsedDeadline(record) || (onAbort !== undefined && onAbort !== 'unknown')
+}
+
+function hasUsedDeadline({ deadlineMs, journal }: RunRecord): boolean {
+  return deadlineMs !== undefined || journal.some(({ kind }) => kind === 'clearDeadline')
 }
 
 function needsFormat2({ parent, continued, journal, signals }: RunRecord): boolean {
@@ -211,16 +246,35 @@ function needsFormat2({ parent, continued, journal, signals }: RunRecord): boole
   return Boolean(parent || continued) || hasChildren || signals.some(({ key }) => key !== undefined)
 }
 
-/** The limit for which an unfinished run waits. A cancelled run waits for none. */
-export function awaitedLimitOf(record: RunRecord): 'perKey' | 'perSecond' | undefined {
-  if (record.outcome) return undefined
-  if (record.isThrottled) return 'perSecond'
-  return record.place && record.place.index === undefined ? 'perKey' : undefined
+/** True if the run waits for a limit, and not for a worker. */
+export function isParked({ waitsFor }: Run): boolean {
+  return waitsFor === 'perKey' || waitsFor === 'perSecond'
 }
 
-/** True if the run waits for a limit, and not for a worker. Its due time only orders it among the others that do. */
-export function isParked({ owner, record }: Run): boolean {
-  return owner === undefined && awaitedLimitOf(record) !== undefined
+/** The time at which the run must be cancelled. A compensation that is owed or running defers it. */
+export function pendingDeadlineOf(record: RunRecord): number | undefined {
+  if (record.deadlineMs === undefined || record.outcome) return undefined
+  return nextCompensation(record) < 0 ? record.deadlineMs : undefined
+}
+
+/** True if its deadline has cancelled the run. */
+export function hasExpired({ outcome }: RunRecord): boolean {
+  return outcome?.type === 'cancelled' && outcome.isExpired === true
+}
+
+/** True if the run may not end before its `onAbort` has committed. */
+export function owesOnAbort({ onAbort, outcome }: RunRecord): boolean {
+  const isAborted = outcome?.type === 'failed' || outcome?.type === 'cancelled'
+  return isAborted && (onAbort === 'unknown' || onAbort === 'declared')
+}
+
+/** True if a failure of the operation at `index` would undo earlier work of the run or of an ancestor. */
+export function hasWorkToUndo({ journal, onAbort, parent }: RunRecord, index: number): boolean {
+  return (
+    onAbort === 'declared' ||
+    Boolean(parent?.hasWorkToUndo) ||
+    journal.slice(0, index).some(needsCompensation)
+  )
 }
 
 export function stateOf(record: RunRecord): RowState {
@@ -270,12 +324,12 @@ function couldActOnWait(record: RunRecord, index: number): boolean {
   if (outcome === undefined) return true
 
   // A function that throws right after its wait has acted on the signal, as on a refusal.
-  const later = journal.slice(index + 1)
+  const later = journal.slice(index + 1).filter(({ kind }) => kind !== 'clearDeadline')
   const isUndone = outcome.type === 'cancelled' || (outcome.type === 'failed' && later.length > 0)
   if (!isUndone) return true
 
   // In format 1 a later sleep or wait also counts. The stored state of finished runs rests on that rule.
-  if (!needsFormat2(record))
+  if (!needsFormat2(record) && !hasUsedDeadline(record))
     return later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
   return later.some((entry) => mayHaveEffect(entry) || (entry.children && entry.state === 'completed'))
 }
@@ -349,8 +403,7 @@ export function finished(run: Run, nowMs: number): Run {
     endedMs: nowMs,
     problem: undefined,
     place: undefined,
-    isThrottled: undefined,
   }
   const dueMs = record.parent ? NEVER_MS : nowMs + record.retentionMs
-  return { ...run, owner: undefined, takeovers: 0, dueMs, record }
+  return { ...run, ...NOT_WAITING, owner: undefined, takeovers: 0, dueMs, record }
 }

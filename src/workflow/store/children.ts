@@ -6,12 +6,13 @@ import { RUN_SQL } from './dialects.ts'
 import { batchesOf, insertOf, Parameters, ROWS_MAX } from './table.ts'
 
 export async function writeChildren(
-  { table, dialect }: WorkflowDatabase,
+  database: WorkflowDatabase,
   query: Query,
   write: ChildrenWrite,
 ): Promise<void> {
+  const { table, dialect } = database
   if (write.type === 'insert') {
-    for (const runs of batchesOf(write.runs)) await query(...insertOf(table, runs))
+    for (const runs of batchesOf(write.runs)) await query(...insertOf(database, runs))
     return
   }
 

@@ -107,6 +107,11 @@ export class WorkflowDatabase {
     )
   }
 
+  /** `queryRange` as a `Query`. */
+  rangeQuery(signal: AbortSignal): Query {
+    return (text, values = []) => this.queryRange(text, values, signal)
+  }
+
   /** Like `query`, for at most one row that has `timeColumn`. It sets the clock. */
   async queryWithTime<Row>(
     text: string,

@@ -10,7 +10,15 @@ import { writeResultOf } from '../../platform/orm/internal.ts'
 import { UNLOCKED as MYSQL_UNLOCKED, TABLE_SQL } from '../../platform/sql/internal.ts'
 import type { RunKey, Write } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
-import { changingColumnsOf, Parameters, type RowUpdate, RUN_COLUMNS, type RunRow } from './table.ts'
+import {
+  changingColumnsOf,
+  INDEXES,
+  Parameters,
+  type RowUpdate,
+  RUN_COLUMNS,
+  type RunRow,
+  unindexed,
+} from './table.ts'
 
 export interface RunSql {
   /** Suffix of a query that locks its rows and skips locked ones. A standby refuses it. */
@@ -23,6 +31,10 @@ export interface RunSql {
   readonly lockedColumns: string
   /** The expression that joins numbers with spaces. */
   joined(numbers: readonly string[]): string
+  /** The hint that makes a statement use an index, or the primary key. PostgreSQL has none. */
+  using(index: string): string
+  /** The expression for the size of the column `record`, which need not read it. */
+  readonly recordBytes: string
   /** Most queues that one statement of a poll reads. Default: all. */
   readonly polledQueuesMax?: number
   /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
@@ -52,10 +64,16 @@ export interface ClaimSql {
   readonly isInQueue: string
   /** The further condition, apart from the due time. */
   readonly isClaimable: string
-  readonly dueByMs: number
+  /** The condition that is checked only for the first runs of the queue, because very many may fail it. */
+  readonly isEligible: string
+  /** True if the runs are taken in the order of the column `seq`, and not of their due times. */
+  readonly isBySeq: boolean
   readonly assignments: string
   readonly limit: number
 }
+
+/** The order of the runs of one queue in the index `order`. */
+export const BY_SEQ = 'priority_rank, seq, id'
 
 /** Number of further candidates, which replace those that other workers claim at the same time. */
 const SPARE_CANDIDATES = 64
@@ -69,6 +87,8 @@ const MYSQL: RunSql = {
   readToReplace: 'for update',
   lockedColumns: RUN_COLUMNS,
   joined: (numbers) => `concat_ws(' ', ${numbers})`,
+  using: (index) => `force index (${index})`,
+  recordBytes: 'length(record)',
   // The time of a statement grows faster than the number of its subqueries, above all on MariaDB.
   polledQueuesMax: 200,
   hasKey: hasPlainKey,
@@ -100,11 +120,14 @@ const MYSQL: RunSql = {
   },
 
   /** InnoDB locks every row and gap that a locking read scans. So a plain read finds the rows, which are then locked by key. */
-  async claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
-    const isDue = `${isInQueue} and ${isClaimable} and due_ms <= ${dueByMs}`
+  async claim(query, table, { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, limit }) {
+    const isDue = `${isInQueue} and ${isClaimable} and ${isEligible}`
     const { values } = parameters
     const primary = `${table} force index (primary)`
-    const earliest = `select name, id from ${table} where ${isDue} order by due_ms limit ${limit + SPARE_CANDIDATES}`
+    const [hint, order] = isBySeq ? [MYSQL.using(INDEXES.order.name), BY_SEQ] : ['', 'due_ms, id']
+    const count = limit + SPARE_CANDIDATES
+    const earliest = `select name, id from (select name, id, due_ms, priority_rank, seq from ${table} ${hint}
+  where ${isInQueue} and ${isClaimable} order by ${order} limit ${count}) as earliest where ${isEligible} order by ${order} limit ${count}`
     const candidates = [...(await query<RunKey>(earliest, values))]
 
     const locked: RunKey[] = []
@@ -128,16 +151,18 @@ const MYSQL: RunSql = {
  */
 const POSTGRES: RunSql = {
   ...withReturning(hasPostgresKey, postgresWritten),
+  using: () => '',
+  recordBytes: 'octet_length(record)',
   lockOrSkip: 'for update skip locked',
   lockedColumns: `${RUN_COLUMNS}, ${postgresWritten(OWN_IDLE_MS)}`,
 
   /** The planner cannot evaluate the inner limit. It then prefers the order of the index to sorting a queue that it believes short. */
-  claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
+  claim(query, table, { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, limit }) {
     const text = `update ${table} set ${assignments} where ctid = any (array(
   select locked.ctid
-  from (select ctid, stamp, due_ms from ${table} where ${isInQueue} and ${isClaimable} order by due_ms limit (select ${limit + SPARE_CANDIDATES})) as earliest,
+  from (select ctid, stamp, due_ms, seq from ${table} where ${isInQueue} and ${isClaimable} order by ${isBySeq ? BY_SEQ : 'due_ms'} limit (select ${limit + SPARE_CANDIDATES})) as earliest,
     lateral (select ctid from ${table} where ctid = earliest.ctid and stamp = earliest.stamp for update skip locked) as locked
-  where earliest.due_ms <= ${dueByMs} limit ${limit}
+  where ${isEligible} limit ${limit}
 )) returning ${RUN_COLUMNS}`
     return query(text, parameters.values)
   },
@@ -152,14 +177,19 @@ const POSTGRES: RunSql = {
 
 const SQLITE: RunSql = {
   ...withReturning(hasPlainKey, () => 'stamp'),
+  using: (index) => (index === 'primary' ? '' : `indexed by ${index}`),
+  recordBytes: 'length(record)',
   lockOrSkip: '',
   removeExpired,
 
   /** With the statistics of a nearly empty table, `rowid in (…)` would scan the table, and so would this range without `unlikely`. */
-  claim(query, table, { parameters, isInQueue, isClaimable, dueByMs, assignments, limit }) {
-    const earliest = `select due_ms, id from ${table} where ${isInQueue} and ${isClaimable} and due_ms <= ${dueByMs} order by due_ms, id limit ${limit}`
-    const last = `select due_ms, id from (${earliest}) order by due_ms desc, id desc limit 1`
-    const text = `update ${table} set ${assignments} where unlikely(${isInQueue}) and ${isClaimable} and (due_ms, id) <= (${last}) returning ${RUN_COLUMNS}`
+  claim(query, table, { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, limit }) {
+    const [hint, order] = isBySeq ? [SQLITE.using(INDEXES.order.name), BY_SEQ] : ['', 'due_ms, id']
+    const first = `select due_ms, priority_rank, seq, id from ${table} ${hint} where ${isInQueue} and ${isClaimable} order by ${order} limit ${limit + SPARE_CANDIDATES}`
+    const earliest = `select ${order} from (${first}) where ${isEligible} order by ${order} limit ${limit}`
+    const last = `select ${order} from (${earliest}) order by ${order.replaceAll(',', ' desc,')} desc limit 1`
+    const isInRange = `${isBySeq ? isInQueue : `unlikely(${isInQueue})`} and (${order}) <= (${last})`
+    const text = `update ${table} ${hint} set ${assignments} where ${isInRange} and ${isClaimable} and ${unindexed(isEligible)} returning ${RUN_COLUMNS}`
     return query(text, parameters.values)
   },
 }
@@ -174,7 +204,7 @@ export const RUN_SQL: Readonly<Record<SqlDialect, RunSql>> = {
 function withReturning(
   hasKey: RunSql['hasKey'],
   written: (commitMs?: number) => string,
-): Omit<RunSql, 'lockOrSkip' | 'claim' | 'removeExpired'> {
+): Omit<RunSql, 'using' | 'recordBytes' | 'lockOrSkip' | 'claim' | 'removeExpired'> {
   return {
     hasKey,
     joined: (numbers) => numbers.join(` || ' ' || `),

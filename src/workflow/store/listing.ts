@@ -4,7 +4,7 @@ import { OVERDUE_MS, type RunKey } from '../core/index.ts'
 import type { RunState } from '../status.ts'
 import type { WorkflowDatabase } from './database.ts'
 import { RUN_SQL } from './dialects.ts'
-import { hasProblemSql, type ProblemKind } from './reports.ts'
+import { byStateHint, hasProblemSql, type ProblemKind } from './reports.ts'
 import { hasFailedSinceSql, keyOf, Parameters, RUN_COLUMNS, type RunRow, unindexed } from './table.ts'
 
 export interface RunFilter {
@@ -41,13 +41,8 @@ export async function countUnfinished(
   const countOf = (kind: ProblemKind): string =>
     `count(case when ${hasProblemSql(kind, nowMs)} then 1 end) as ${kind}`
 
-  // Without the hint, MariaDB scans the whole table when a tenth of the runs are unfinished. It names an index after its first column.
-  // SQLite does so with the statistics of a nearly empty table.
-  const hint = { postgres: '', mysql: 'force index (state)', sqlite: `indexed by ${database.table}_index` }[
-    database.dialect
-  ]
   const text = `select name, version, count(*) as unfinished, ${countOf('stuck')}, ${countOf('overdue')}
-from (select name, version, state, due_ms from ${database.table} ${hint} where state in ('live', 'parked', 'stuck') order by state, due_ms) as unfinished_runs
+from (select name, version, state, due_ms from ${database.table} ${byStateHint(database)} where state in ('live', 'parked', 'stuck') order by state, due_ms) as unfinished_runs
 group by name, version order by name, version`
 
   const rows = await database.queryRange<VersionCount>(text, [], signal)

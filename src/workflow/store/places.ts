@@ -1,173 +1,114 @@
-// The places of `perKey`. A run that has one holds a unique value of `mutex`, and the others of its key are parked in a queue of
-// their own. docs/internals/workflows.md explains why no parked run is left behind.
-import { randomUUID } from 'node:crypto'
-import { isFenbuError } from '../../platform/base/index.ts'
-import {
-  type HeldPlace,
-  keptIndexOf,
-  parked,
-  type Run,
-  type RunKey,
-  unparked,
-  type Write,
-  withPlace,
-} from '../core/index.ts'
+// The places of `perKey`. A run that has one holds a unique value of `mutex`, and the others of its key wait in the index `key`.
+import type { Place, RunKey } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
-import { byKey, RUN_SQL, replaceRun, runAlone } from './dialects.ts'
-import {
-  keyHashOf,
-  Parameters,
-  parkedQueueOf,
-  placeMutexOf,
-  RUN_COLUMNS,
-  type RunRow,
-  runOf,
-  unindexed,
-} from './table.ts'
+import { RUN_SQL } from './dialects.ts'
+import { IS_KEYED } from './queues.ts'
+import { INDEXES, keyHashOf, Parameters, placeMutexOf, unindexed } from './table.ts'
 
-/** A run that has a place or waits for one. */
-interface Member extends RunKey {
-  readonly mutex: string | null
-  readonly queue: string | null
+/** The highest index of a place, which is also the last as text. */
+const INDEX_MAX = 999
+/** Most keys that one statement looks up. */
+export const KEYS_MAX = 128
+
+interface Holder extends RunKey {
+  readonly mutex: string
 }
 
-const MEMBER_COLUMNS = 'name, id, mutex, queue'
+/** A run that waits for a place. */
+export interface Waiter extends RunKey {
+  readonly hash: string
+  readonly seq: number
+}
 
-/** Gives a place to the earliest parked run of its key. False if there is none. `query` belongs to a transaction. */
-export async function passPlaceOn(
+/** By the hash of each key: the indexes of its places that are taken. */
+export async function takenPlaces(
   database: WorkflowDatabase,
   query: Query,
-  name: string,
-  { key, index }: HeldPlace,
-): Promise<boolean> {
-  const queue = parkedQueueOf(keyHashOf(name, key))
-  const unreadable: RunKey[] = []
-
-  // MySQL would repeat the result of a plain read. A locking one also locks a gap, so it is used only after a conflict.
-  for (let suffix = ''; ; suffix = RUN_SQL[database.dialect].readToReplace) {
-    const parameters = new Parameters()
-    const isParked = `queue = ${parameters.of(queue)} and ${unindexed(`not ${parameters.isAnyOf(unreadable)}`)}`
-    const text = `select ${RUN_COLUMNS} from ${database.table} where ${isParked} order by due_ms, id limit 1 ${suffix}`
-    const [row] = await query<RunRow>(text, parameters.values)
-    if (row === undefined) return false
-
-    try {
-      const run = unparked(runOf(row), index, database.clock.nowMs())
-      if (await replaceRun(database, query, writeOf(run))) return true
-    } catch (error) {
-      // A damaged run must not keep the holder from ending.
-      if (!isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error
-      unreadable.push(row)
-    }
+  hashes: readonly string[],
+): Promise<ReadonlyMap<string, readonly number[]>> {
+  const taken = new Map(hashes.map((hash): [string, number[]] => [hash, []]))
+  for (const { mutex } of await holdersOf(database, query, hashes)) {
+    const [, hash = '', index] = mutex.split(' ')
+    taken.get(hash)?.push(Number(index))
   }
-}
-
-/**
- * Gives a claimed run a place of its key, or else parks it, and returns the row. Undefined if another process has changed one
- * of the rows first.
- */
-export async function tryPlace(
-  database: WorkflowDatabase,
-  run: Run,
-  { key, limit }: Omit<HeldPlace, 'index'>,
-  signal: AbortSignal,
-): Promise<Run | undefined> {
-  const hash = keyHashOf(run.name, key)
-  const mutexes = Array.from({ length: limit }, (_, index) => placeMutexOf(hash, index))
-  const { holders, lastParked } = await readMembers(database, hash, mutexes, signal)
-  const taken = new Set(holders.map(({ mutex }) => mutex))
-  const free = [...mutexes.keys()].filter((index) => !taken.has(placeMutexOf(hash, index)))
-
-  /** Runs a write that takes a place, which another process may take at the same time. */
-  async function unlessTaken(index: number, writing: Promise<boolean>): Promise<boolean | undefined> {
-    try {
-      return await writing
-    } catch (error) {
-      // Not every ORM passes on a duplicate key in a form that can be recognised.
-      if (isFenbuError(error)) throw error
-      const now = await readMembers(database, hash, [placeMutexOf(hash, index)], signal)
-      if (now.holders.length === 0) throw error
-      return undefined
-    }
-  }
-
-  // Places are free beside parked runs after a deploy has raised the limit, or if a holder was deleted by hand.
-  for (let [index] = free; lastParked && index !== undefined; [index] = free) {
-    const place = { key, limit, index }
-    const passing = database.transaction((query) => passPlaceOn(database, query, run.name, place), signal)
-    const isPassed = await unlessTaken(index, passing)
-    if (isPassed === undefined) return undefined
-    if (!isPassed) break
-    free.shift()
-  }
-
-  const index = keptIndexOf(run.record, limit) ?? free[0]
-  if (index !== undefined) {
-    const write = writeOf(withPlace(run, { key, limit, index }))
-    const writing = runAlone(database, 'replace', (query) => replaceRun(database, query, write), signal)
-    return (await unlessTaken(index, writing)) ? write.run : undefined
-  }
-
-  const write = writeOf(parked(run, key, limit))
-  const isParked = await parkBehind(database, lastParked ? [lastParked] : holders, write, signal)
-  return isParked ? write.run : undefined
+  return taken
 }
 
 /** The ids of the runs that have the places of a key. It needs only the privilege `select`. */
 export async function holderIdsOf(
   database: WorkflowDatabase,
   name: string,
-  { key, limit }: Omit<HeldPlace, 'index'>,
+  key: Place['key'],
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const parameters = new Parameters()
-  const hash = keyHashOf(name, key)
-  const mutexes = Array.from({ length: limit }, (_, index) => parameters.of(placeMutexOf(hash, index)))
-  const text = `select id from ${database.table} where mutex in (${mutexes})`
-  return (await database.query<RunKey>(text, parameters.values, signal)).map(({ id }) => id).sort()
+  const holders = await holdersOf(database, database.rangeQuery(signal), [keyHashOf(name, key)])
+  return holders.map(({ id }) => id).sort()
 }
 
-/** One statement reads both, so they belong to one snapshot. */
-async function readMembers(
+/** The first runs that wait for each key, in the order of their starts. `counts` has their number by the hash of the key. */
+export async function firstWaiters(
   database: WorkflowDatabase,
-  hash: string,
-  mutexes: readonly string[],
-  signal: AbortSignal,
-): Promise<{ readonly holders: readonly Member[]; readonly lastParked: Member | undefined }> {
-  const { table } = database
+  query: Query,
+  name: string,
+  counts: ReadonlyMap<string, number>,
+): Promise<readonly Waiter[]> {
   const parameters = new Parameters()
-  const holders = `select ${MEMBER_COLUMNS} from ${table} where mutex in (${mutexes.map((each) => parameters.of(each))})`
-  const last = `select ${MEMBER_COLUMNS} from ${table} where queue = ${parameters.of(parkedQueueOf(hash))} order by due_ms desc, id desc limit 1`
-  const text = `select ${MEMBER_COLUMNS} from (${holders} union all select * from (${last}) as last_parked) as members`
-
-  const members = await database.query<Member>(database.onPrimary(text), parameters.values, signal)
-  return {
-    holders: members.filter(({ mutex }) => mutex !== null),
-    lastParked: members.find(({ mutex }) => mutex === null),
-  }
+  const source = keyedSource(database, parameters.of(name))
+  const parts = [...counts].map(
+    ([hash, count]) =>
+      `select id, key_hash, seq from ${source} and key_hash = ${parameters.of(hash)} order by seq, id limit ${count}`,
+  )
+  const rows = await queryUnion<{ id: string; key_hash: string; seq: unknown }>(
+    query,
+    'id, key_hash, seq',
+    parts,
+    parameters,
+  )
+  return rows
+    .map(({ id, key_hash: hash, seq }) => ({ name, id, hash, seq: Number(seq) }))
+    .sort((a, b) => a.seq - b.seq)
 }
 
-/**
- * Stores a parked run while rows that stand before it are locked and unchanged. A holder that ends meanwhile either waits for
- * one of those locks, or passes its place to one of those runs.
- */
-function parkBehind(
+/** The hashes of the next keys that have waiting runs. It reads `KEYS_MAX` runs, and the next call skips the rest of their keys. */
+export async function awaitedKeysAfter(
   database: WorkflowDatabase,
-  before: readonly Member[],
-  write: Write,
+  name: string,
+  after: string,
   signal: AbortSignal,
-): Promise<boolean> {
-  const { source, values } = byKey(database, before)
-  const lock = `select ${MEMBER_COLUMNS} from ${source} limit ${before.length} ${RUN_SQL[database.dialect].lockOrSkip}`
-  const roles = new Map(before.map(({ id, mutex, queue }) => [id, mutex ?? queue]))
-
-  return database.transaction(async (query) => {
-    const locked = await query<Member>(lock, values)
-    const unchanged = locked.filter(({ id, mutex, queue }) => roles.get(id) === (mutex ?? queue))
-    return unchanged.length === before.length && replaceRun(database, query, write)
-  }, signal)
+): Promise<{ readonly hashes: readonly string[]; readonly isLast: boolean }> {
+  const text = `select key_hash from ${keyedSource(database, '$1')} and key_hash > $2 order by key_hash, seq, id limit ${KEYS_MAX}`
+  const rows = await database.queryRange<{ key_hash: string }>(text, [name, after], signal)
+  return { hashes: [...new Set(rows.map((row) => row.key_hash))], isLast: rows.length < KEYS_MAX }
 }
 
-function writeOf(changed: Run): Write {
-  return { run: { ...changed, stamp: randomUUID() }, expected: changed.stamp }
+/** Runs queries that each have their own order and limit as one statement. `columns` are those that each returns. */
+export async function queryUnion<Row>(
+  query: Query,
+  columns: string,
+  parts: readonly string[],
+  { values }: Parameters,
+): Promise<readonly Row[]> {
+  if (parts.length === 0) return []
+
+  // The limit overrides `sql_select_limit` of MySQL.
+  const selects = parts.map((part, index) => `select ${columns} from (${part}) as part${index}`)
+  return query<Row>(`${selects.join(' union all ')} limit 1000000`, values)
+}
+
+/** A process that does not know the column `key_hash` leaves it as it is, so the queue decides whether a run still waits. */
+function keyedSource({ dialect, table }: WorkflowDatabase, name: string): string {
+  return `${table} ${RUN_SQL[dialect].using(INDEXES.key.name)} where name = ${name} and key_hash is not null and ${unindexed(IS_KEYED)}`
+}
+
+function holdersOf(
+  { table }: WorkflowDatabase,
+  query: Query,
+  hashes: readonly string[],
+): Promise<readonly Holder[]> {
+  const parameters = new Parameters()
+  const parts = hashes.map((hash) => {
+    const isPlace = `mutex between ${parameters.of(placeMutexOf(hash, 0))} and ${parameters.of(placeMutexOf(hash, INDEX_MAX))}`
+    return `select name, id, mutex from ${table} where ${isPlace} order by mutex limit ${INDEX_MAX + 1}`
+  })
+  return queryUnion(query, 'name, id, mutex', parts, parameters)
 }

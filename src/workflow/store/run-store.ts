@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
 import {
+  type Lineage,
   NEVER_MS,
   notRestartable,
   parentToWake,
-  placeFreedBy,
+  RECORD_FORMATS,
   type Run,
   type RunKey,
   restarted,
@@ -17,18 +18,19 @@ import { warnOfReplayedFailures } from '../warnings.ts'
 import { writeChildren } from './children.ts'
 import type { DatabaseClock } from './clock.ts'
 import { backOff, type Query, type WorkflowDatabase } from './database.ts'
+import { firstDeadlineSql } from './deadlines.ts'
 import { byKey, RUN_SQL, type RunSql, replaceRun, runAlone } from './dialects.ts'
+import { hasEarlierQueuesSql } from './earlier-queues.ts'
 import { queryWithLockTimeout } from './lock-timeout.ts'
-import { passPlaceOn } from './places.ts'
+import { QUEUES_PER_DEFINITION, queueOf, type Version } from './queues.ts'
 import {
   insertOf,
   keyOf,
   Parameters,
-  QUEUES_PER_DEFINITION,
   RUN_COLUMNS,
   type RunRow,
+  readableRunOf,
   runOf,
-  THROTTLED,
   unindexed,
 } from './table.ts'
 import { Turns } from './turns.ts'
@@ -45,6 +47,22 @@ export interface Claimable {
 export interface Due {
   readonly queue: string
   readonly dueMs: number
+}
+
+/** The answer to a poll. */
+export interface Work {
+  /** The queues with claimable runs, the earliest first. */
+  readonly due: readonly Due[]
+  /** The earliest deadline of any run. */
+  readonly deadlineMs: number
+  readonly hasEarlierQueues: boolean
+}
+
+/** A queue of a version, and the runs that a claim takes from it. */
+export interface ClaimSource extends Version {
+  readonly queue: string
+  /** `due`: the earliest. `admitted`: the same, except for those that wait for their admission. `waiting`: the first by `seq`. */
+  readonly takes: 'due' | 'admitted' | 'waiting'
 }
 
 const FINISHED = ['done', 'unread'] as const
@@ -76,7 +94,7 @@ export class RunStore {
 
   /** False if the row no longer has the expected stamp. `commitMs` applies if further rows change with it. */
   replace(write: Write, signal: AbortSignal, commitMs?: number): Promise<boolean> {
-    if (!parentToWake(write.run.record) && !write.children && !write.freed)
+    if (!parentToWake(write.run.record) && !write.children)
       return runAlone(this.database, 'replace', (query) => this.replaceWithin(query, write), signal)
 
     return this.database.transaction(
@@ -145,21 +163,36 @@ export class RunStore {
   }
 
   /** Takes no lock and reads no record, because all children of a run ask for the same row. */
-  async hasAnyOutcome(
-    keys: readonly RunKey[],
-    type: 'cancelled' | 'completed',
-    signal: AbortSignal,
-  ): Promise<boolean> {
+  async isAnyCancelled(keys: readonly RunKey[], signal: AbortSignal): Promise<boolean> {
     const { source, values } = byKey(this.database, keys)
     const text = this.database.onPrimary(`select outcome from ${source} limit ${keys.length}`)
     const rows = await this.database.query<{ outcome: string | null }>(text, values, signal)
-    return rows.some(({ outcome }) => outcome === type)
+    return rows.some(({ outcome }) => outcome === 'cancelled')
   }
 
-  /** That outcome is final, so the answer needs no lock. False for a run that is no child. */
-  async hasParentCompleted({ record }: Run, signal: AbortSignal): Promise<boolean> {
-    if (record.parent === undefined) return record.formerParent !== undefined
-    return this.hasAnyOutcome([record.parent], 'completed', signal)
+  /** Reads the ancestors of a run without a lock, up to one that has been deleted. Undefined for a run that is no child. */
+  async lineageOf({ record }: Run, signal: AbortSignal): Promise<Lineage | undefined> {
+    const read = async (key: RunKey | undefined): Promise<Run | undefined> => {
+      if (key === undefined) return undefined
+      const { source, values } = byKey(this.database, [key])
+      const [row] = await this.database.query<RunRow>(
+        this.database.onPrimary(`select ${RUN_COLUMNS} from ${source}`),
+        values,
+        signal,
+      )
+      return row && readableRunOf(row)
+    }
+    if (!record.parent && !record.formerParent) return undefined
+
+    // The first restart has required a completed parent, and that outcome is final.
+    let ancestor = await read(record.parent ?? record.formerParent)
+    const hasParentCompleted = !record.parent || ancestor?.record.outcome?.type === 'completed'
+    while (ancestor && hasParentCompleted) {
+      ancestor = await read(ancestor.record.parent ?? ancestor.record.formerParent)
+      const type = ancestor?.record.outcome?.type
+      if (type === 'failed' || type === 'cancelled') return { hasParentCompleted, aborted: ancestor }
+    }
+    return { hasParentCompleted }
   }
 
   /** Applies one of the core's changes, and returns the row after it. `known` saves the first read. Fails with `WORKFLOW_NOT_FOUND`. */
@@ -176,8 +209,7 @@ export class RunStore {
       const changed = change(found, this.clock.nowMs())
       if (changed === found) return found
       const run = { ...changed, stamp: randomUUID() }
-      const freed = placeFreedBy(found.record, run.record)
-      return (await replace({ run, expected: found.stamp, freed })) ? run : undefined
+      return (await replace({ run, expected: found.stamp })) ? run : undefined
     }
 
     const found = known ?? (await this.read(key, signal))
@@ -208,8 +240,8 @@ export class RunStore {
   async restart(key: RunKey, signal: AbortSignal): Promise<Run> {
     const found = await this.read(key, signal)
     if (found === undefined) throw notFound(key)
-    const hasParentCompleted = await this.hasParentCompleted(found, signal)
-    const change = (run: Run, nowMs: number): Run => restarted(run, nowMs, hasParentCompleted)
+    const lineage = await this.lineageOf(found, signal)
+    const change = (run: Run, nowMs: number): Run => restarted(run, nowMs, lineage)
 
     try {
       const run = await this.change(key, change, signal, found)
@@ -226,20 +258,17 @@ export class RunStore {
     }
   }
 
-  /** Those of the queues that have claimable runs, the earliest first. It reads one run of each. */
-  async findDue(
-    queues: readonly string[],
-    claimable: Claimable,
-    signal: AbortSignal,
-  ): Promise<readonly Due[]> {
+  /** Reads one run of each queue. */
+  async findWork(queues: readonly string[], claimable: Claimable, signal: AbortSignal): Promise<Work> {
     const size = this.#sql.polledQueuesMax ?? queues.length
-    const found: Due[] = []
-    for (let at = 0; at < queues.length; at += size)
-      found.push(...(await this.#readDue(queues.slice(at, at + size), claimable, signal)))
-    return found.sort((a, b) => a.dueMs - b.dueMs)
+    const work = await this.#readWork(queues.slice(0, size), claimable, signal)
+    const due = [...work.due]
+    for (let at = size; at < queues.length; at += size)
+      due.push(...(await this.#readWork(queues.slice(at, at + size), claimable, signal)).due)
+    return { ...work, due: due.sort((a, b) => a.dueMs - b.dueMs) }
   }
 
-  async #readDue(queues: readonly string[], claimable: Claimable, signal: AbortSignal): Promise<Due[]> {
+  async #readWork(queues: readonly string[], claimable: Claimable, signal: AbortSignal): Promise<Work> {
     const parameters = new Parameters()
     const isClaimable = isClaimableSql(parameters, claimable)
     const earliest = queues.map(
@@ -252,36 +281,47 @@ export class RunStore {
     while (earliest.length > 0)
       columns.push(`${this.#sql.joined(earliest.splice(0, QUEUES_PER_DEFINITION))} as due${columns.length}`)
 
-    const text = this.database.onPrimary(`select ${this.database.timeColumn}, ${columns}`)
+    const others = this.#sql.joined([firstDeadlineSql(this.database), hasEarlierQueuesSql(this.database)])
+    const text = this.database.onPrimary(
+      `select ${this.database.timeColumn}, ${others} as other_work, ${columns}`,
+    )
     const row = await this.database.queryWithTime<Record<string, unknown>>(text, parameters.values, signal)
     const times = columns.flatMap((_, index) => String(row?.[`due${index}`]).split(' '))
-    return queues
+    const [deadlineMs, earlier] = String(row?.['other_work']).split(' ')
+    const due = queues
       .map((queue, index) => ({ queue, dueMs: Number(times[index]) }))
       .filter(({ dueMs }) => dueMs <= claimable.dueByMs)
+    return { due, deadlineMs: Number(deadlineMs), hasEarlierQueues: earlier === '1' }
   }
 
   /** Takes a lease on up to `limit` runs. A run that still has an owner has an expired lease, and counts a takeover. */
   claim(
-    queue: string,
+    source: ClaimSource,
     claimable: Claimable,
     limit: number,
     leaseMs: number,
     signal: AbortSignal,
   ): Promise<readonly RunRow[]> {
     const parameters = new Parameters()
-    const isInQueue = `queue = ${parameters.of(queue)}`
+    const isBySeq = source.takes === 'waiting'
+    const isInQueue = `queue = ${parameters.of(source.queue)}${isBySeq ? ' and seq is not null' : ''}`
     const isClaimable = isClaimableSql(parameters, claimable)
+    const isDue = `due_ms <= ${claimable.dueByMs}`
+    const isEligible = { due: isDue, admitted: `${isDue} and seq is null`, waiting: '1 = 1' }[source.takes]
 
-    const endsParking = queue.startsWith(THROTTLED)
-      ? `, state = case when state = 'stuck' then state else 'live' end`
+    const ordinary = (format: number): string =>
+      `when ${format} then ${parameters.of(queueOf(source, format))}`
+    const endsWait = isBySeq
+      ? `, queue = case format ${RECORD_FORMATS.map(ordinary).join(' ')} end, run_key = null, key_hash = null,
+  state = case when state = 'stuck' then state else 'live' end`
       : ''
 
     // `takeovers` comes first, because in MySQL an assignment sees the earlier ones.
     const token = parameters.of(randomUUID())
     const assignments = `takeovers = takeovers + case when owner is null then 0 else 1 end,
-  owner = ${token}, stamp = ${token}, due_ms = ${this.clock.nowMs() + leaseMs}${endsParking}`
+  owner = ${token}, stamp = ${token}, due_ms = ${this.clock.nowMs() + leaseMs}, seq = null${endsWait}`
 
-    const claim = { parameters, isInQueue, isClaimable, dueByMs: claimable.dueByMs, assignments, limit }
+    const claim = { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, limit }
     return runAlone(this.database, 'claim', (query) => this.#sql.claim(query, this.#table, claim), signal)
   }
 
@@ -308,7 +348,7 @@ export class RunStore {
   }
 
   #insert(query: Query, run: Run): Promise<boolean> {
-    return this.#sql.insert(query, ...insertOf(this.#table, [run]))
+    return this.#sql.insert(query, ...insertOf(this.database, [run]))
   }
 
   /** A parent locks only new and finished children, and a child its parent only as it finishes, so they cannot deadlock. */
@@ -319,7 +359,6 @@ export class RunStore {
     commitMs?: number,
   ): Promise<boolean> {
     if (!(await this.replaceWithin(query, write, commitMs))) return false
-    if (write.freed) await passPlaceOn(this.database, query, write.run.name, write.freed)
     if (write.children) await writeChildren(this.database, query, write.children)
 
     const parent = parentToWake(write.run.record)

@@ -2,7 +2,7 @@
 import { type Run, runLabel, workflowError } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 import { byKey, RUN_SQL } from './dialects.ts'
-import { insertOf, RUN_COLUMNS, type RunRow, runOf } from './table.ts'
+import { insertOf, nextSeqSql, RUN_COLUMNS, type RunRow, runOf } from './table.ts'
 
 /** Inserts a run in the application's transaction. If its id is taken, it returns the run with that id instead. */
 export async function insertWithin(
@@ -16,11 +16,19 @@ export async function insertWithin(
 
   // The sweep may delete the other run between the two statements.
   for (let attempt = 1; attempt <= 2; attempt++) {
-    if (await sql.insert(query, ...insertOf(database.table, [run]))) return undefined
+    if (await sql.insert(query, ...insertOf(database, [run]))) return undefined
     const [row] = await query<RunRow>(text, values)
     if (row) return runOf(row)
   }
   throw workflowError('WORKFLOW_UNAVAILABLE', `${runLabel(run)} exists, but the transaction cannot read it`)
+}
+
+/** Returns the first of `count` values of `seq` for the runs of one call, which are inserted in another order than their own. */
+export async function reserveSeqs(database: WorkflowDatabase, query: Query, count: number): Promise<number> {
+  const [row] = await query<{ seq: unknown }>(
+    database.onPrimary(`select ${nextSeqSql(database.dialect, count)} as seq`),
+  )
+  return Number(row?.seq)
 }
 
 /**
@@ -34,7 +42,7 @@ export async function insertBatch(
   insertOne: (run: Run) => Promise<Run | undefined>,
 ): Promise<readonly Run[]> {
   const insert = (some: readonly Run[]): Promise<boolean> =>
-    RUN_SQL[database.dialect].insert(query, ...insertOf(database.table, some), some.length)
+    RUN_SQL[database.dialect].insert(query, ...insertOf(database, some), some.length)
   if (await insert(runs)) return []
 
   // A locking read would also lock the gaps of the absent ids in InnoDB. `insert ignore` would hide other errors.

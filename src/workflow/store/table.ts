@@ -2,15 +2,15 @@
 
 import { createHash } from 'node:crypto'
 import type { SqlDialect } from '../../platform/engines/index.ts'
-import type { ModuleTables } from '../../platform/sql/index.ts'
-import { indexed, inEachDialect } from '../../platform/sql/index.ts'
+import type { AddedIndex, ModuleTables } from '../../platform/sql/index.ts'
+import { indexed, inEachDialect, MYSQL_NOW_US, STATEMENT_US } from '../../platform/sql/index.ts'
 import { TABLE_SQL } from '../../platform/sql/internal.ts'
 import {
-  awaitedLimitOf,
   formatOf,
-  heldPlaceOf,
+  hasExpired,
   isParked,
   mutexOf,
+  pendingDeadlineOf,
   RECORD_FORMATS,
   type Run,
   type RunKey,
@@ -20,47 +20,90 @@ import {
   stateOf,
   workflowError,
 } from '../core/index.ts'
+import { queueOf } from './queues.ts'
 
 export const TABLE = 'fenbu_workflow'
-/** The beginning of the values of `throttledQueueOf`. */
-export const THROTTLED = 'throttled'
-/** Number of queues that a worker polls for each definition. */
-export const QUEUES_PER_DEFINITION: number = RECORD_FORMATS.length + 1
 
 /** Most rows of one statement, and the length of their inputs from which it takes no further one. */
 export const ROWS_MAX = 128
 const INPUT_LENGTH_MAX = 512 * 1024
 
-/** The table as `fenbu schema` prints and creates it. */
-export const WORKFLOW_TABLES: ModuleTables = inEachDialect((dialect) => [
-  indexed(dialect, TABLE, columnsOf(dialect), 'state, due_ms'),
-])
-
-/** The unique constraint is the index in which workers find due runs. The id only makes it unique. */
-function columnsOf(dialect: SqlDialect): string {
-  const { key, text } = TABLE_SQL[dialect].types
-  return `name ${key} not null, id ${key} not null, version integer not null, format integer not null,
-  state ${key} not null, outcome ${key}, queue ${key}, due_ms bigint not null, owner ${key}, stamp ${key} not null,
-  takeovers integer not null, mutex ${key} unique, record ${text} not null, primary key (name, id), unique (queue, due_ms, id)`
+/** The indexes that hold only the runs which need them. docs/internals/workflows.md names the queries of each. */
+export const INDEXES: Readonly<Record<'order' | 'key' | 'deadline', AddedIndex>> = {
+  order: {
+    name: `${TABLE}_order`,
+    columns: 'queue, priority_rank, seq, id',
+    where: 'queue is not null and seq is not null',
+  },
+  key: { name: `${TABLE}_key`, columns: 'name, key_hash, seq, id', where: 'key_hash is not null' },
+  deadline: { name: `${TABLE}_deadline`, columns: 'deadline_ms', where: 'deadline_ms is not null' },
 }
 
+/** On PostgreSQL, these keep finished runs out of the two unique indexes. SQLite cannot drop a constraint. */
+const POSTGRES_INDEXES: readonly AddedIndex[] = [
+  {
+    name: `${TABLE}_due`,
+    columns: 'queue, due_ms, id',
+    where: 'queue is not null',
+    replaces: `${TABLE}_queue_due_ms_id_key`,
+  },
+  { name: `${TABLE}_mutex`, columns: 'mutex', where: 'mutex is not null', replaces: `${TABLE}_mutex_key` },
+]
+
+/** The table as `fenbu schema` prints and creates it. */
+export const WORKFLOW_TABLES: ModuleTables = inEachDialect((dialect) => {
+  const { key, text } = TABLE_SQL[dialect].types
+  const isPostgres = dialect === 'postgres'
+  const columns = `name ${key} not null, id ${key} not null, version integer not null, format integer not null,
+  state ${key} not null, outcome ${key}, queue ${key}, due_ms bigint not null, owner ${key}, stamp ${key} not null,
+  takeovers integer not null, mutex ${key}${isPostgres ? '' : ' unique'}, record ${text} not null`
+
+  const upgrade = {
+    release: '0.7.0',
+    columns: [
+      // The default marks the rows whose writer does not know the column, so that an admission finds them.
+      'seq bigint default 0',
+      'priority_rank integer not null default 0',
+      `run_key ${text}`,
+      `key_hash ${dialect === 'mysql' ? 'varbinary(64)' : 'text'}`,
+      'deadline_ms bigint',
+      `recent_permits ${text}`,
+    ],
+    indexes: [...Object.values(INDEXES), ...(isPostgres ? POSTGRES_INDEXES : [])],
+  }
+
+  // Workers find due runs in the index of the unique constraint. The id only makes it unique.
+  const keys = ['primary key (name, id)', ...(isPostgres ? [] : ['unique (queue, due_ms, id)'])]
+  return [indexed(dialect, TABLE, columns, 'state, due_ms', { upgrades: [upgrade], keys })]
+})
+
 /** The columns of a `RunRow`. */
-export const RUN_COLUMNS = 'name, id, version, format, due_ms, owner, stamp, takeovers, record'
+export const RUN_COLUMNS =
+  'name, id, version, format, state, queue, due_ms, owner, stamp, takeovers, seq, run_key, record'
 
 /** Clients return numbers as numbers, strings or objects of their own. */
 export interface RunRow extends RunKey {
   readonly version: unknown
   readonly format: unknown
+  readonly state: string
+  readonly queue: string | null
   readonly due_ms: unknown
   readonly owner: string | null
   readonly stamp: string
   readonly takeovers: unknown
+  readonly seq: unknown
+  readonly run_key: string | null
   readonly record: string
 }
 
 /** Throws `WORKFLOW_RECORD_UNREADABLE`. */
 export function runOf(row: RunRow): Run {
-  return {
+  const record = recordOf(row)
+
+  // A process that does not know the column `seq` leaves it as it is when it claims or cancels a run.
+  const isWaiting = row.owner === null && record.outcome === undefined
+  const waitsFor = isWaiting ? waitsForOf(row) : undefined
+  const run: Run = {
     name: row.name,
     id: row.id,
     version: Number(row.version),
@@ -68,8 +111,38 @@ export function runOf(row: RunRow): Run {
     owner: row.owner ?? undefined,
     stamp: row.stamp,
     takeovers: Number(row.takeovers),
-    record: recordOf(row),
+    seq: isWaiting && row.seq !== null ? Number(row.seq) : undefined,
+    waitsFor,
+    key: waitsFor === 'perKey' ? JSON.parse(String(row.run_key)) : undefined,
+    record,
   }
+  return Number(row.format) === 3 ? withPresentWait(run, isWaiting) : run
+}
+
+/** Undefined for a damaged row, which must not affect other runs. */
+export function readableRunOf(row: RunRow): Run | undefined {
+  try {
+    return runOf(row)
+  } catch {
+    return undefined
+  }
+}
+
+function waitsForOf({ queue, state }: RunRow): Run['waitsFor'] {
+  if (queue?.startsWith('keyed ')) return 'perKey'
+  if (!queue?.startsWith('admitted ')) return undefined
+  return state === 'live' ? 'worker' : 'perSecond'
+}
+
+/** A record of format 3 may hold its wait itself, as `isThrottled` or as a place without an index. Its due time then orders it. */
+function withPresentWait(run: Run, isWaiting: boolean): Run {
+  const { isThrottled, ...rest }: RunRecord & { readonly isThrottled?: true } = run.record
+  const key = rest.place?.index === undefined ? rest.place?.key : undefined
+  if (!isThrottled && key === undefined) return run
+
+  const record = key === undefined ? rest : { ...rest, place: undefined }
+  if (!isWaiting) return { ...run, record }
+  return { ...run, record, key, seq: run.dueMs * 1_000, waitsFor: key === undefined ? 'perSecond' : 'perKey' }
 }
 
 export type ColumnValues = Readonly<Record<string, string | number | undefined>>
@@ -81,10 +154,10 @@ export interface RowUpdate {
   readonly expected: string
 }
 
-/** The columns that a write replaces. `state`, `outcome`, `queue` and `mutex` repeat parts of the record for the sake of queries. */
+/** The columns that a write replaces. `state`, `outcome`, `queue`, `mutex` and `deadline_ms` repeat parts of the record for the sake of queries. */
 export function changingColumnsOf(run: Run): RowUpdate['columns'] {
   const format = formatOf(run.record)
-  const place = heldPlaceOf(run.record)
+  const { place } = run.record
   return {
     version: run.version,
     format,
@@ -96,28 +169,56 @@ export function changingColumnsOf(run: Run): RowUpdate['columns'] {
     stamp: run.stamp,
     takeovers: run.takeovers,
     mutex: place ? placeMutexOf(keyHashOf(run.name, place.key), place.index) : mutexOf(run),
+    seq: run.seq,
+    ...keyColumnsOf(run.name, run.key),
+    deadline_ms: pendingDeadlineOf(run.record),
     record: asciiJsonOf(run.record),
   }
 }
 
-/** The statement that inserts at least one run, with its parameters. */
-export function insertOf(table: string, runs: readonly Run[]): readonly [string, readonly string[]] {
-  return insertOfRows(
-    table,
-    runs.map((run) => ({ name: run.name, id: run.id, ...changingColumnsOf(run) })),
-  )
+/** The columns of a run that waits for a place of this key. */
+export function keyColumnsOf(name: string, key: string | undefined): ColumnValues {
+  return { run_key: key && asciiJsonOf(key), key_hash: key && keyHashOf(name, key) }
 }
 
-export function insertOfRows(
-  table: string,
-  rows: readonly ColumnValues[],
+/** The statement that inserts at least one run, with its parameters. Those without a `seq` yet get one in their order. */
+export function insertOf(
+  { table, dialect }: { readonly table: string; readonly dialect: SqlDialect },
+  runs: readonly Run[],
 ): readonly [string, readonly string[]] {
   const parameters = new Parameters()
-  const tuples = rows.map((row) => `(${Object.values(row).map((value) => parameters.of(value))})`)
-  return [`insert into ${table} (${Object.keys(rows[0] ?? {})}) values ${tuples}`, parameters.values]
+  const nowUs = nextSeqSql(dialect, runs.length)
+  let columns: readonly string[] = []
+  const tuples = runs.map((run, index) => {
+    const row = Object.entries<ColumnValues[string]>({
+      name: run.name,
+      id: run.id,
+      ...changingColumnsOf(run),
+    })
+    if (index === 0) columns = row.map(([column]) => column)
+    return `(${row.map(([column, value]) => (column === 'seq' && value === 0 ? `${nowUs} + ${index}` : parameters.of(value)))})`
+  })
+  return [`insert into ${table} (${columns}) values ${tuples}`, parameters.values]
 }
 
-/** Divides new runs among statements. */
+let nextLocalSeq = 0
+
+/**
+ * The expression for the first of `count` values of `seq`: the database's time in microseconds. Storing a run takes longer than
+ * one, so a start that follows an awaited one gets a higher value, in whichever process.
+ */
+export function nextSeqSql(dialect: SqlDialect, count: number): string {
+  if (dialect !== 'sqlite') return dialect === 'postgres' ? STATEMENT_US : MYSQL_NOW_US
+
+  // SQLite's clock has only milliseconds, but it is that of this machine. The precise time drifts when that clock is set.
+  const coarseUs = Date.now() * 1_000
+  const preciseUs = Math.floor((performance.timeOrigin + performance.now()) * 1_000)
+  const first = Math.max(nextLocalSeq, coarseUs, Math.min(preciseUs, coarseUs + 999))
+  nextLocalSeq = first + count
+  return String(first)
+}
+
+/** Divides runs among statements. */
 export function* batchesOf(runs: readonly Run[]): Generator<readonly Run[]> {
   let batch: Run[] = []
   let length = 0
@@ -132,27 +233,9 @@ export function* batchesOf(runs: readonly Run[]): Generator<readonly Run[]> {
   if (batch.length > 0) yield batch
 }
 
-/**
- * The column `queue` of an unfinished run. It holds all that a worker must know to execute the run, so a worker reads only its own
- * ranges of the index, however many other runs are due.
- */
-export function queueOf({ name, version }: Pick<Run, 'name' | 'version'>, format: number): string {
-  return `${format} ${version} ${name}`
-}
-
-/** The column `queue` of the runs that wait for `perSecond`. */
-export function throttledQueueOf({ name, version }: Pick<Run, 'name' | 'version'>): string {
-  return `${THROTTLED} ${version} ${name}`
-}
-
 /** Stands for a key of `perKey` in the columns, which could not hold it together with the name. */
 export function keyHashOf(name: string, key: string): string {
   return createHash('sha256').update(`${name}\0${key}`).digest('base64url')
-}
-
-/** The column `queue` of the runs that wait for a place. No worker polls it. */
-export function parkedQueueOf(keyHash: string): string {
-  return `parked ${keyHash}`
 }
 
 /** The column `mutex` of the run that has a place. Its unique index enforces the limit. */
@@ -161,10 +244,8 @@ export function placeMutexOf(keyHash: string, index: number): string {
 }
 
 function unfinishedQueueOf(run: Run, format: number): string {
-  const { place } = run.record
-  const limit = awaitedLimitOf(run.record)
-  if (limit === 'perSecond') return throttledQueueOf(run)
-  return place && limit === 'perKey' ? parkedQueueOf(keyHashOf(run.name, place.key)) : queueOf(run, format)
+  if (run.waitsFor) return queueOf(run, run.waitsFor === 'perKey' ? 'keyed' : 'admitted')
+  return queueOf(run, hasExpired(run.record) ? 'expired' : format)
 }
 
 /** The condition for the runs with a `reportedFailureMs` from `sinceMs` on. It is one range of the index on `queue`. */
@@ -231,8 +312,8 @@ function recordOf(row: RunRow): RunRecord {
 }
 
 /** An error message with any character can then be stored, whatever the encoding of the database. */
-function asciiJsonOf(record: RunRecord): string {
+function asciiJsonOf(value: RunRecord | string): string {
   const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
-  const json = JSON.stringify(record)
+  const json = JSON.stringify(value)
   return Buffer.byteLength(json) === json.length ? json : json.replace(/[\u0080-\uffff]/g, escaped)
 }

@@ -1,99 +1,346 @@
-import { shownError, unlessCode } from '../../platform/base/index.ts'
+import { backoffMs } from '../../platform/base/index.ts'
+import { freePlaces, nextLimitOf, placed, type Run } from '../core/index.ts'
+import { AdmissionTransaction, hasUnadmitted, readPage } from '../store/admission.ts'
+import { lockRows, replaceLocked } from '../store/bulk-changes.ts'
+import type { WorkflowDatabase } from '../store/database.ts'
+import { attend } from '../store/limit-rows.ts'
+import { awaitedKeysAfter, firstWaiters, KEYS_MAX, takenPlaces } from '../store/places.ts'
+import { ordinaryQueuesOf, queueOf } from '../store/queues.ts'
 import {
-  type Defect,
-  hasBegun,
-  needsPlace,
-  type Run,
-  throttled,
-  unthrottled,
-  withPlace,
-} from '../core/index.ts'
-import { placeKeyOf } from '../options.ts'
-import { backOff } from '../store/database.ts'
-import { tryPlace } from '../store/places.ts'
-import type { RunStore } from '../store/run-store.ts'
-import { keyHashOf } from '../store/table.ts'
-import type { Turns } from '../store/turns.ts'
-import { decode } from '../values.ts'
+  type ColumnValues,
+  keyColumnsOf,
+  keyHashOf,
+  keyOf,
+  ROWS_MAX,
+  type RunRow,
+  readableRunOf,
+} from '../store/table.ts'
+import { Interval } from './interval.ts'
+import { KeyCheck } from './key-check.ts'
+import { keyOfRun } from './keys.ts'
 import type { Definition } from './running-function.ts'
-import type { Statement } from './statements.ts'
 
-/** Sends statements until they are answered. */
-type Send = <Result>(statement: Statement<Result>) => Promise<Result>
+/** A batch begins small, so that the first runs of an import begin at once, and grows while more are waiting. */
+const BATCH_MIN = 128
+const BATCH_MAX = 4_096
+const BATCH_GROWTH = 4
+/** The pause of the sweep after a page of keys, and after the last one, in ms. */
+const SWEEP_PAGE_MS = 1_000
+const SWEEP_ROUND_MS = 5_000
+/** Interval at which a worker records that it attends to waiting runs, in ms. It is well below `OVERDUE_MS`. */
+const ATTENDANCE_MS = 15_000
+/** The pause after an admission that could do nothing, because another worker or a lock was in its way, in ms. */
+const RETRY_MS = 5
+const RETRY_MS_MAX = 1_000
 
-interface Admitted {
-  readonly run: Run
-  /** Set if the run has no key, and so must become stuck. */
-  readonly defect?: Defect
+/** The result of reading new runs. */
+interface Intake {
+  readonly count: number
+  readonly hasMore: boolean
+  /** No run with a higher `seq` may get a place, because an earlier one of its key may not be parked yet. */
+  readonly knownSeq: number
+  /** The hashes of the keys of which it has missed a run. They get no place either. */
+  readonly missedHashes: ReadonlySet<unknown>
+  /** The hashes of the keys for which it has parked runs. */
+  readonly hashes: readonly string[]
 }
 
-/** False for the runs of a definition without limits, unless an earlier deploy had some. */
-export function needsAdmission({ record }: Run, { perKey, perSecond }: Definition): boolean {
-  return Boolean(perKey ?? perSecond ?? record.place ?? record.isThrottled)
+/** The result of `Admission.advance`. */
+export interface Advance {
+  /** True if runs may have become claimable. */
+  readonly hasAdmitted: boolean
+  /** The delay after which it has further work. */
+  readonly delayMs: number
 }
 
-/** Applies `perKey` and then `perSecond` to a claimed run. Undefined if it has parked the run, or has lost it. */
-export async function admit(
-  claimed: Run,
-  { perKey, perSecond }: Definition,
-  send: Send,
-  turns: Turns,
-): Promise<Admitted | undefined> {
-  const isOwned = (run: Run | undefined): run is Run => run !== undefined && run.owner === claimed.owner
-  function change(run: Run, changed: (found: Run, nowMs: number) => Run): Promise<Run | undefined> {
-    const ifOwned = (found: Run, nowMs: number): Run => (isOwned(found) ? changed(found, nowMs) : found)
-    return send((store, signal) => unlessCode(store.change(run, ifOwned, signal, run), 'WORKFLOW_NOT_FOUND'))
+/**
+ * Applies `perKey` and `perSecond` to the runs of one workflow, in all of its versions that have a limit in this process.
+ *
+ * Each admission is one transaction, and those of all workers follow each other. It parks a batch of new runs in the order of their
+ * starts, and gives the free places of some keys to their first runs. docs/internals/workflows.md has the details.
+ */
+export class Admission {
+  readonly #database: WorkflowDatabase
+  readonly #name: string
+  /** By version, the latest first. */
+  #definitions: ReadonlyMap<number, Definition> = new Map()
+  readonly #keyChecks = new Map<Definition, KeyCheck>()
+  /** The hashes of the keys that may have a free place and a waiting run. The sweep finds those that a crash has lost. */
+  readonly #pending = new Set<string>()
+  readonly #sweep = new Interval()
+  readonly #attendance = new Interval()
+  #sweptHash = ''
+  #batchSize = BATCH_MIN
+  #retries = 0
+
+  constructor(database: WorkflowDatabase, name: string) {
+    this.#database = database
+    this.#name = name
   }
 
-  let run: Run | undefined = claimed
-  if (perKey && needsPlace(claimed.record, perKey.limit)) {
-    const key = claimed.record.place?.key ?? keyOf(claimed, perKey.key)
-    if (typeof key !== 'string') return { run: unthrottled(claimed), defect: key }
-
-    // The runs of one key would fill the pool while they wait for each other's locks, and would lose their order.
-    const place = (store: RunStore, signal: AbortSignal): Promise<Run | undefined> =>
-      placeOrPark(store, claimed, key, perKey.limit, signal)
-    run = await turns.run(keyHashOf(claimed.name, key), () => send(place))
-  } else if (!perKey && claimed.record.place) {
-    // A deploy has removed the limit. Each run passes its place on at once, which releases all that are parked.
-    run = await change(claimed, (found) => (found.record.place ? withPlace(found, undefined) : found))
+  /** True while no waiting run may be claimed, because its key may have changed. */
+  get isCorrecting(): boolean {
+    return [...this.#keyChecks.values()].some((check) => check.isCorrecting)
   }
-  if (!isOwned(run)) return undefined
 
-  // A run that was claimed as throttled has its permit.
-  if (perSecond !== undefined && !run.record.isThrottled && !hasBegun(run.record))
-    run = await change(run, (found, nowMs) => (hasBegun(found.record) ? found : throttled(found, nowMs)))
-  return isOwned(run) ? { run: unthrottled(run) } : undefined
-}
-
-/** Returns the row once it has a place, is parked, or needs neither any longer. */
-async function placeOrPark(
-  store: RunStore,
-  claimed: Run,
-  key: string,
-  limit: number,
-  signal: AbortSignal,
-): Promise<Run | undefined> {
-  let run: Run | undefined = claimed
-  for (let conflicts = 0; run && run.owner === claimed.owner && needsPlace(run.record, limit); conflicts++) {
-    const written = await tryPlace(store.database, run, { key, limit }, signal)
-    if (written) return written
-
-    if (conflicts > 0) await backOff(conflicts - 1, signal)
-    run = await store.read(claimed, signal)
+  get hasFreedPlaces(): boolean {
+    return this.#pending.size > 0
   }
-  return run
-}
 
-function keyOf({ record }: Run, keyFunction: (input: unknown) => unknown): string | Defect {
-  try {
-    const key = keyFunction(decode(record.input))
+  define(definition: Definition): void {
+    const all = [...this.#definitions.values(), definition].sort((a, b) => b.version - a.version)
+    this.#definitions = new Map(all.map((each) => [each.version, each]))
+    if (definition.perKey)
+      this.#keyChecks.set(definition, new KeyCheck(this.#database, definition, definition.perKey))
+  }
 
-    // The rejection of an async function must not end the process.
-    Promise.resolve(key).catch(() => {})
-    return placeKeyOf(key)
-  } catch (error) {
-    const message = `the function perKey.key has given no key for the input (${shownError(error)})`
-    return { code: 'WORKFLOW_FUNCTION_INVALID', message }
+  /** Notes that a run has left a place of this key. */
+  freed(key: string): void {
+    if (this.#keyChecks.size > 0) this.#pending.add(keyHashOf(this.#name, key))
+  }
+
+  /** True if `advance` has work apart from new runs. `filled` has the queues in which a poll has found runs. */
+  isDue(filled: ReadonlySet<string>): boolean {
+    const nowMs = this.#database.clock.nowMs()
+    const isAttendanceDue = this.#waitingIn(filled).length > 0 && this.#attendance.isDue(nowMs)
+    return (
+      this.hasFreedPlaces ||
+      isAttendanceDue ||
+      this.#isSweepDue(filled) ||
+      this.#dueKeyChecks(filled).length > 0
+    )
+  }
+
+  /** Does a bounded part of its work. `due` has the queues in which a poll has found due runs. */
+  async advance(
+    filled: ReadonlySet<string>,
+    due: ReadonlySet<string>,
+    signal: AbortSignal,
+  ): Promise<Advance> {
+    const waiting = this.#waitingIn(filled)
+    if (waiting.length > 0 && this.#attendance.isDue(this.#database.clock.nowMs())) {
+      for (const definition of waiting) await attend(this.#database, definition, ATTENDANCE_MS, signal)
+      this.#attendance.wait(this.#database.clock.nowMs(), ATTENDANCE_MS)
+    }
+
+    let hasNew = false
+    for (const check of this.#dueKeyChecks(filled)) if (await check.run(this.#limit, signal)) hasNew = true
+    if (this.isCorrecting) return { hasAdmitted: false, delayMs: 0 }
+    if (this.#isSweepDue(filled)) await this.#sweepPage(signal)
+
+    const queues = this.#queues
+    const mayHaveNew = queues.some((queue) => due.has(queue))
+    if (
+      hasNew ||
+      this.hasFreedPlaces ||
+      (mayHaveNew && (await hasUnadmitted(this.#database, queues, signal)))
+    )
+      return this.admit(signal)
+    return { hasAdmitted: false, delayMs: waiting.length > 0 ? ATTENDANCE_MS : Number.POSITIVE_INFINITY }
+  }
+
+  /** Runs one admission. */
+  async admit(signal: AbortSignal): Promise<Advance> {
+    // A place that is freed during the transaction makes its key pending again.
+    const pending = [...this.#pending].slice(0, KEYS_MAX)
+    for (const hash of pending) this.#pending.delete(hash)
+
+    let left: readonly string[] = pending
+    try {
+      const result = await AdmissionTransaction.run(
+        this.#database,
+        this.#name,
+        async (transaction) => {
+          const intake = await this.#takeIn(transaction)
+          const hashes = [...new Set([...pending, ...intake.hashes])]
+          return { intake, ...(await this.#givePlaces(transaction, hashes, intake)) }
+        },
+        signal,
+      )
+      if (result === undefined) return { hasAdmitted: false, delayMs: this.#retryDelayMs() }
+
+      const { intake, given, unfilled } = result
+      left = unfilled
+      this.#batchSize = Math.min(
+        BATCH_MAX,
+        Math.max(BATCH_MIN, intake.hasMore ? BATCH_GROWTH * intake.count : 0),
+      )
+      const hasAdmitted = intake.count + given > 0
+      if (!hasAdmitted && (intake.hasMore || unfilled.length > 0))
+        return { hasAdmitted, delayMs: this.#retryDelayMs() }
+
+      this.#retries = 0
+      const hasMore = intake.hasMore || unfilled.length > 0 || this.hasFreedPlaces
+      return { hasAdmitted, delayMs: hasMore ? 0 : Number.POSITIVE_INFINITY }
+    } finally {
+      for (const hash of left) this.#pending.add(hash)
+    }
+  }
+
+  get #queues(): readonly string[] {
+    return [...this.#definitions.values()].flatMap(ordinaryQueuesOf)
+  }
+
+  /** The definition whose `limit` applies to all versions. */
+  get #latestKeyed(): Definition | undefined {
+    return [...this.#definitions.values()].find(({ perKey }) => perKey)
+  }
+
+  get #limit(): number {
+    return this.#latestKeyed?.perKey?.limit ?? 0
+  }
+
+  #waitingIn(filled: ReadonlySet<string>): readonly Definition[] {
+    return [...this.#definitions.values()].filter(
+      (each) => filled.has(queueOf(each, 'keyed')) || filled.has(queueOf(each, 'admitted')),
+    )
+  }
+
+  #dueKeyChecks(filled: ReadonlySet<string>): readonly KeyCheck[] {
+    const nowMs = this.#database.clock.nowMs()
+    const waiting = this.#waitingIn(filled)
+    return [...this.#keyChecks]
+      .filter(
+        ([definition, check]) =>
+          check.isCorrecting || (waiting.includes(definition) && check.interval.isDue(nowMs)),
+      )
+      .map(([, check]) => check)
+  }
+
+  #isSweepDue(filled: ReadonlySet<string>): boolean {
+    const hasParked = [...this.#keyChecks.keys()].some((definition) =>
+      filled.has(queueOf(definition, 'keyed')),
+    )
+    return hasParked && this.#sweep.isDue(this.#database.clock.nowMs())
+  }
+
+  #retryDelayMs(): number {
+    return backoffMs(RETRY_MS, RETRY_MS_MAX, this.#retries++, Math.random())
+  }
+
+  /** Finds the keys whose places no worker has passed on: after a crash, a deletion, or a deploy that has raised the limit. */
+  async #sweepPage(signal: AbortSignal): Promise<void> {
+    const database = this.#database
+    const { hashes, isLast } = await awaitedKeysAfter(database, this.#name, this.#sweptHash, signal)
+    let hasFound = false
+    for (const [hash, taken] of await takenPlaces(database, database.rangeQuery(signal), hashes)) {
+      if (taken.length >= this.#limit) continue
+      this.#pending.add(hash)
+      hasFound = true
+    }
+
+    this.#sweptHash = isLast ? '' : (hashes.at(-1) ?? '')
+    if (isLast || !hasFound) this.#sweep.wait(database.clock.nowMs(), isLast ? SWEEP_ROUND_MS : SWEEP_PAGE_MS)
+  }
+
+  /** Moves the first new runs to the queue of the limit that they must pass. */
+  async #takeIn(transaction: AdmissionTransaction): Promise<Intake> {
+    const queues = this.#queues
+    let page = await readPage(this.#database, transaction.query, queues, this.#batchSize)
+
+    const unnumbered = page.rows.filter(({ seq }) => Number(seq) === 0)
+    if (unnumbered.length > 0) {
+      await transaction.number(queues, unnumbered)
+      if (page.hasMore && unnumbered.length === page.rows.length)
+        return { count: unnumbered.length, hasMore: true, knownSeq: 0, missedHashes: new Set(), hashes: [] }
+      page = await readPage(this.#database, transaction.query, queues, this.#batchSize, { seq: 0 })
+    }
+
+    const moves = new Map<string, readonly [RunRow[], ColumnValues]>()
+    const released: RunRow[] = []
+    const taken: RunRow[] = []
+    for (const row of page.rows) {
+      const { queue, key } = this.#destinationOf(row) ?? {}
+      const group = `${queue}\0${key}`
+      if (queue !== undefined && !moves.has(group)) {
+        if (moves.size === KEYS_MAX) break
+        moves.set(group, [[], { queue, ...keyColumnsOf(this.#name, key) }])
+      }
+      const [rows = released] = moves.get(group) ?? []
+      rows.push(row)
+      taken.push(row)
+    }
+
+    await transaction.release(queues, released)
+    const missed = await transaction.move(queues, [...moves.values()])
+    const hasMore = page.hasMore || taken.length < page.rows.length
+    const incomplete = [...moves.values()].filter(([rows]) => rows.some(({ id }) => missed.has(id)))
+    return {
+      count: taken.length - missed.size,
+      hasMore: hasMore || missed.size > 0,
+      knownSeq: hasMore ? Number(taken.at(-1)?.seq) : Number.POSITIVE_INFINITY,
+      missedHashes: new Set(incomplete.map(([, { key_hash: hash }]) => hash)),
+      hashes: [...moves.values()].flatMap(([, { key_hash: hash }]) => (typeof hash === 'string' ? hash : [])),
+    }
+  }
+
+  /** Undefined if a worker may claim the run. A claim reports a damaged run, and makes one without a key stuck. */
+  #destinationOf(row: RunRow): { readonly queue: string; readonly key?: string } | undefined {
+    const run = readableRunOf(row)
+    const definition = run && this.#definitions.get(run.version)
+    if (run?.seq === undefined || definition === undefined) return undefined
+
+    // A sleeping run comes back when it is due. A new one is due, even if the clock of its starter is a little ahead.
+    if (run.record.revision > 0 && run.dueMs > this.#database.clock.nowMs()) return undefined
+
+    const limit = nextLimitOf(run.record, definition)
+    if (limit === 'perSecond') return { queue: queueOf(run, 'admitted') }
+    const key = limit && definition.perKey && keyOfRun(run, definition.perKey)
+    return typeof key === 'string' ? { queue: queueOf(run, 'keyed'), key } : undefined
+  }
+
+  /** Gives the free places of these keys to their first runs. `unfilled` has the keys for which a later admission must go on. */
+  async #givePlaces(
+    transaction: AdmissionTransaction,
+    hashes: readonly string[],
+    { knownSeq, missedHashes }: Intake,
+  ): Promise<{ readonly given: number; readonly unfilled: readonly string[] }> {
+    const database = this.#database
+    const { query } = transaction
+    const latest = this.#latestKeyed
+    if (latest?.perKey === undefined) return { given: 0, unfilled: [] }
+    const { limit } = latest.perKey
+
+    const free = new Map<string, number[]>()
+    for (const [hash, taken] of await takenPlaces(database, query, hashes.slice(0, KEYS_MAX)))
+      if (taken.length < limit) free.set(hash, [...freePlaces(taken, limit)])
+
+    // One more than a transaction takes shows that the key needs a further one.
+    const counts = new Map([...free].map(([hash, places]) => [hash, Math.min(places.length, ROWS_MAX + 1)]))
+    const waiters = await firstWaiters(database, query, this.#name, counts)
+    const chosen = waiters
+      .filter(({ seq, hash }) => seq <= knownSeq && !missedHashes.has(hash))
+      .slice(0, ROWS_MAX)
+    const rows = chosen.length > 0 ? await lockRows(database, query, chosen) : undefined
+
+    const unfilled = new Set(hashes.slice(KEYS_MAX))
+    const runs: Run[] = []
+    for (const { hash, ...key } of waiters) {
+      if (unfilled.has(hash)) continue
+      const row = rows?.get(keyOf(key))
+      const run = row && readableRunOf(row)
+      const index = free.get(hash)?.shift()
+      if (run?.key !== undefined && index !== undefined && keyHashOf(run.name, run.key) === hash) {
+        const definition = this.#definitions.get(run.version) ?? latest
+        runs.push(
+          placed(
+            run,
+            { key: run.key, limit, index },
+            definition,
+            transaction.nextSeq(),
+            database.clock.nowMs(),
+          ),
+        )
+        continue
+      }
+
+      // The later runs of the key must not overtake this one.
+      unfilled.add(hash)
+      if (row && !run)
+        await transaction.evict(row, queueOf({ name: row.name, version: Number(row.version) }, 1))
+    }
+
+    await replaceLocked(database, query, runs)
+    return { given: runs.length, unfilled: [...unfilled] }
   }
 }

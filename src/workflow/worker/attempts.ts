@@ -11,6 +11,7 @@ import {
   type Encoded,
   type FailureReason,
   labelOf,
+  ON_ABORT_INDEX,
   type Run,
   type Write,
   workflowError,
@@ -18,7 +19,6 @@ import {
 import type { ActionCall, FlowCall } from '../flow.ts'
 import type { Spans } from '../spans.ts'
 import type { RunStore } from '../store/run-store.ts'
-import type { Turns } from '../store/turns.ts'
 import { decode, encodeResult, storedErrorOf } from '../values.ts'
 import { isAnswer, readableErrorOf } from './failures.ts'
 import type { RunningFunction } from './running-function.ts'
@@ -30,8 +30,6 @@ export interface AttemptTools {
   readonly store: RunStore
   /** The runs as the worker's own connection reaches them. */
   readonly ownStore: RunStore | undefined
-  /** By key of `perKey`. */
-  readonly admissions: Turns
   readonly steps: Steps
   readonly transactions: Transactions
   readonly spans: Spans | undefined
@@ -96,7 +94,13 @@ export class Attempts {
     })
   }
 
-  transaction(call: Extract<Command, { type: 'transact' }>): Promise<Attempt> {
+  async transaction(call: Extract<Command, { type: 'transact' }>): Promise<Attempt> {
+    if (call.index === ON_ABORT_INDEX && this.#function.effectAt(call.index).compensate === undefined) {
+      const message =
+        'its onAbort must run, but the definition no longer has one: restore it, or do that work by hand and resolve the run'
+      return { type: 'defect', defect: { code: 'WORKFLOW_REPLAY_MISMATCH', message } }
+    }
+
     return this.#attempt(call, async (signal) => {
       let value = ''
       const writeOf = (result: unknown, found?: Run): Write | undefined => {

@@ -12,6 +12,7 @@ import { log, TaskLog } from '../../platform/telemetry/index.ts'
 import {
   type Attempt,
   type Command,
+  type Defect,
   defaultTickLimitMs,
   execute,
   OwnedRun,
@@ -24,7 +25,6 @@ import {
 } from '../core/index.ts'
 import { storedErrorOf } from '../values.ts'
 import { warnOfUnconfirmedLease } from '../warnings.ts'
-import { admit, needsAdmission } from './admission.ts'
 import { Attempts, type AttemptTools } from './attempts.ts'
 import { type Definition, RunningFunction } from './running-function.ts'
 import { type Statement, Statements } from './statements.ts'
@@ -38,7 +38,7 @@ export class Driver {
   readonly claimed: Run
   /** The error of the last statement, until a write gets an answer. */
   problem: unknown
-  #owned: OwnedRun
+  readonly #owned: OwnedRun
   readonly #definition: Definition
   readonly #tools: AttemptTools
   readonly #function: RunningFunction
@@ -54,12 +54,19 @@ export class Driver {
   /** The monotonic time at which a scheduled job times out. */
   #timeoutAtMs = Number.POSITIVE_INFINITY
 
-  constructor(claimed: Run, definition: Definition, world: WorkerWorld, tools: AttemptTools) {
+  constructor(
+    claimed: Run,
+    definition: Definition,
+    world: WorkerWorld,
+    tools: AttemptTools,
+    defect?: Defect,
+  ) {
     this.claimed = claimed
     this.#owned = new OwnedRun(claimed, world)
     this.#definition = definition
     this.#tools = tools
     this.#function = new RunningFunction(claimed, definition)
+    this.#function.defect = defect
     this.#attempts = new Attempts(claimed, this.#function, tools)
     this.#statements = new Statements(tools.store, tools.ownStore, tools.leaseMs)
   }
@@ -73,12 +80,11 @@ export class Driver {
     return this.#function.thrown
   }
 
-  /** Resolves with the row that the execution has left, or with undefined if it has parked, lost or abandoned the run. */
+  /** Resolves with the row that the execution has left, or with undefined if it has lost or abandoned the run. */
   async run(): Promise<Run | undefined> {
     const { signal } = this.#abandoned
     let timeLimit: Timer | undefined
     try {
-      if (needsAdmission(this.claimed, this.#definition) && !(await this.#admit())) return undefined
       timeLimit = this.#limitTime()
 
       const execution = execute(this.#owned)
@@ -120,16 +126,6 @@ export class Driver {
     this.#abandoned.abort(reason)
     this.#attempts.interrupt(reason)
     this.#function.requestStop(reason)
-  }
-
-  async #admit(): Promise<boolean> {
-    const send = this.#untilAnswered.bind(this)
-    const admitted = await admit(this.claimed, this.#definition, send, this.#tools.admissions)
-    if (admitted === undefined) return false
-
-    this.#owned = new OwnedRun(admitted.run, this.#owned.world)
-    this.#function.defect = admitted.defect
-    return true
   }
 
   /** The timeout acts like a cancellation: the run waits for a step that is running, but not for the function itself. */
@@ -214,9 +210,7 @@ export class Driver {
       case 'read-children':
         return this.#untilAnswered((store, deadline) => store.findAll(command.keys, deadline))
       case 'check-ancestors':
-        return this.#untilAnswered((store, deadline) =>
-          store.hasAnyOutcome(command.keys, 'cancelled', deadline),
-        )
+        return this.#untilAnswered((store, deadline) => store.isAnyCancelled(command.keys, deadline))
       case 'change-child':
         return this.#untilAnswered((store, deadline) =>
           unlessCode(

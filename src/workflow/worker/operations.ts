@@ -13,6 +13,7 @@ import type {
   Continuation,
   EffectOperation,
   Encoded,
+  Operation,
   Run,
   WaitOperation,
 } from '../core/index.ts'
@@ -24,6 +25,15 @@ const OPTIONS = {
   step: ['retry', 'timeoutMs', 'compensate', 'guarded', 'interruptible'],
   transaction: ['retry', 'timeoutMs', 'compensate'],
 }
+
+/** The transaction in which the `onAbort` of a definition runs. It is retried like a compensation. */
+export const ON_ABORT: EffectOperation = effectOf(
+  'transaction',
+  'onAbort',
+  () => {},
+  {},
+  resolveRetry('onAbort'),
+)
 
 export interface EffectOptions extends AttemptOptions {
   readonly compensate?: unknown
@@ -95,6 +105,10 @@ export function continuationOf(run: Run, input: unknown, options: ContinueOption
     version: versionOf(where, options.version === undefined ? run : options),
     input: encodeResult(`the input of ${where}`, input),
   }
+}
+
+export function clearingOf(): Operation {
+  return { kind: 'clearDeadline', name: 'deadline' }
 }
 
 export function sleepOf(name: string, durationMs: number): WaitOperation {

@@ -6,6 +6,7 @@ import {
   type EffectOperation,
   labelOf,
   type NextTick,
+  ON_ABORT_INDEX,
   type Operation,
   type Request,
   type Run,
@@ -20,7 +21,16 @@ import { type ChildOutcome, childOutcomeOf } from '../status.ts'
 import { decode, encodeResult, errorOf, loggedErrorOf, storedErrorOf } from '../values.ts'
 import { warnOfUnusedRetry } from '../warnings.ts'
 import { isAnswer, readableErrorOf } from './failures.ts'
-import { childrenOf, continuationOf, type EffectOptions, effectOf, sleepOf, waitOf } from './operations.ts'
+import {
+  childrenOf,
+  clearingOf,
+  continuationOf,
+  type EffectOptions,
+  effectOf,
+  ON_ABORT,
+  sleepOf,
+  waitOf,
+} from './operations.ts'
 import { isInAttempt } from './transactions.ts'
 
 export type WorkflowFunction = (flow: Flow, input: unknown) => unknown
@@ -34,6 +44,7 @@ export interface Definition extends Pick<Run, 'name' | 'version'> {
   readonly concurrency: number
   readonly perKey?: { readonly key: (input: unknown) => unknown; readonly limit: number } | undefined
   readonly perSecond?: number | undefined
+  readonly onAbort?: ((input: unknown, tx: object) => unknown) | undefined
   /** The time limit of each execution of a scheduled job, in ms. */
   readonly timeoutMs?: number | undefined
   /** Set for a scheduled job. */
@@ -105,7 +116,7 @@ export class RunningFunction {
   }
 
   effectAt(index: number): RequestedEffect {
-    const effect = this.#effects.get(index)
+    const effect = index === ON_ABORT_INDEX ? this.#onAbort() : this.#effects.get(index)
     assert(effect !== undefined, 'the core calls only effects that the function has requested')
     return effect
   }
@@ -137,6 +148,15 @@ export class RunningFunction {
   /** True if an error counts as the reaction to `flow.signal`. Libraries replace the reason of an abort by errors of their own. */
   isStoppedBy(thrown: unknown): boolean {
     return this.#hasReadSignal && this.#stop.signal.aborted && !isAnswer(thrown)
+  }
+
+  /** It undoes the start, so it gets the first input even after `continueWith`. */
+  #onAbort(): RequestedEffect {
+    const { input, continued } = this.#run.record
+    const { onAbort } = this.#definition
+    const compensate =
+      onAbort && ((_: unknown, tx: object): unknown => onAbort(decode(continued?.firstInput ?? input), tx))
+    return { operation: ON_ABORT, action: () => {}, compensate, context: AsyncContext.current() }
   }
 
   async #start(): Promise<void> {
@@ -222,6 +242,7 @@ export class RunningFunction {
       call: (name, workflow, input) => this.#request(() => childrenOf('call', name, workflow, [input])),
       all: (name, workflow, inputs) => this.#request(() => childrenOf('all', name, workflow, inputs)),
       continueWith: (input, options = {}) => this.#request(() => continuationOf(this.#run, input, options)),
+      clearDeadline: () => this.#request(clearingOf),
       sleep: (name, durationMs) => this.#request(() => sleepOf(name, durationMs)),
       waitFor: <Value>(name: string, options: WaitOptions = {}) =>
         this.#request<Value>(() => waitOf(name, options)),

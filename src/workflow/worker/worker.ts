@@ -11,25 +11,35 @@ import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
 import { closeTask, PollDelay, WritableCheck } from '../../platform/sql/internal.ts'
 import { TaskLog, warn, warnOfUnfinishedWork } from '../../platform/telemetry/index.ts'
 import {
+  type Defect,
+  nextLimitOf,
   parentToWake,
   pendingChildren,
+  pendingDeadlineOf,
   type Run,
   type RunKey,
+  type RunRecord,
+  readmitted,
   runLabel,
   TakeoverGrace,
-  throttled,
   type WorkerWorld,
+  withOnAbort,
 } from '../core/index.ts'
 import type { Settings } from '../options.ts'
 import type { Spans } from '../spans.ts'
+import { changeAll } from '../store/bulk-changes.ts'
+import { withDeadline } from '../store/database.ts'
+import type { Version } from '../store/queues.ts'
 import { takePermits } from '../store/rates.ts'
-import type { Claimable, Due, RunStore } from '../store/run-store.ts'
+import type { Claimable, ClaimSource, Due, RunStore, Work } from '../store/run-store.ts'
 import { type RunRow, runOf } from '../store/table.ts'
-import { Turns } from '../store/turns.ts'
 import type { WorkerConnection } from '../store/worker-connection.ts'
 import { workflowTask } from '../tasks.ts'
 import type { AttemptTools } from './attempts.ts'
 import { Driver } from './driver.ts'
+import { keyOfRun } from './keys.ts'
+import { ON_ABORT } from './operations.ts'
+import { Preparation } from './preparation.ts'
 import type { Definition } from './running-function.ts'
 import { isLimited, roomOf, type Share, shareKeyOf, shareOf } from './share.ts'
 import { Steps } from './steps.ts'
@@ -67,12 +77,15 @@ export class Worker {
   /** By `shareKeyOf`, in the order of their last claims. */
   readonly #shares = new Map<string, Share>()
   readonly #drivers = new Set<Driver>()
+  readonly #preparation: Preparation
   readonly #poll: BackgroundTask
   readonly #delay: PollDelay
   readonly #writable: WritableCheck
   readonly #idleListeners: (() => void)[] = []
   /** Slots of the claims and inserts in flight. */
   #reserved = 0
+  /** Number of polls that are cancelling or admitting runs. */
+  #preparing = 0
   /** The definitions whose due runs may be waiting for a slot of the process. New runs then queue behind them. */
   #backlog = new Set<Share>()
   #grace: TakeoverGrace | undefined
@@ -88,20 +101,22 @@ export class Worker {
       spans,
       leaseMs,
       ownStore: options.connection?.store,
-      admissions: new Turns(),
       steps: new Steps(),
       transactions: new Transactions(client, store, leaseMs),
     }
     this.#world = {
       workerId: randomUUID(),
       leaseMs,
+      onAbortMs: ON_ABORT.timeoutMs,
       isTesting,
       isStopping: false,
+      onAbortOf: (workflow) => this.onAbortOf(workflow),
       requeueAtMs: (run, heldMs, operations) => this.#requeueAtMs(run, heldMs, operations),
       nowMs: () => store.clock.nowMs(),
       token: randomUUID,
       jitter: Math.random,
     }
+    this.#preparation = new Preparation(store.database)
     this.#grace = new TakeoverGrace(leaseMs, store.clock.nowMs())
     this.#delay = new PollDelay(options.pollMs)
     this.#writable = new WritableCheck(store.database.local, nodeClock, new TaskLog('workflow worker'))
@@ -132,6 +147,7 @@ export class Worker {
         withReloadAdvice('one that is not defined yet for this name'),
       )
     this.#shares.set(shareKeyOf(definition), shareOf(definition))
+    this.#preparation.define(definition)
     this.#pollWithin(0)
   }
 
@@ -150,12 +166,11 @@ export class Worker {
     this.#grace = undefined
   }
 
-  /** The form in which a new run is stored. One that a worker would only throttle saves that claim and that write. */
-  prepared(run: Run): Run {
-    const definition = this.#shares.get(shareKeyOf(run))?.definition
-    return definition?.perSecond !== undefined && definition.perKey === undefined
-      ? throttled(run, run.dueMs)
-      : run
+  /** The field `onAbort` of a new run. */
+  onAbortOf(workflow: Version): RunRecord['onAbort'] {
+    const definition = this.#shares.get(shareKeyOf(workflow))?.definition
+    if (definition === undefined) return 'unknown'
+    return definition.onAbort && 'declared'
   }
 
   /** Inserts a new run. With a free slot, the same statement claims it. False if its id or its mutex is taken. */
@@ -174,7 +189,7 @@ export class Worker {
       return isNew
     }
 
-    const claimed = { ...run, owner: randomUUID(), dueMs: run.dueMs + this.#options.leaseMs }
+    const claimed = { ...run, seq: undefined, owner: randomUUID(), dueMs: run.dueMs + this.#options.leaseMs }
     return this.#withSlots(share, 1, async () => {
       const isNew = await this.#store[insert](claimed, signal)
       if (isNew) this.#execute(share, claimed)
@@ -186,6 +201,8 @@ export class Worker {
   noteDue(run: Run): void {
     const { owner, dueMs, record } = run
     if (parentToWake(record) || pendingChildren(record)) this.#pollWithin(0)
+    const untilDeadlineMs = (pendingDeadlineOf(record) ?? Number.POSITIVE_INFINITY) - this.#world.nowMs()
+    if (untilDeadlineMs < this.#options.pollMs) this.#pollWithin(Math.max(0, untilDeadlineMs))
 
     const share = this.#shares.get(shareKeyOf(run))
     if (owner !== undefined || record.endedMs !== undefined || !share || roomOf(share) === 0) return
@@ -207,34 +224,40 @@ export class Worker {
 
     this.#delay.polled()
     const pollAtMs = this.#world.nowMs() + this.#delay.ms
-    const found = await this.findDue(this.#world.nowMs() + this.#options.pollMs, signal)
+    const work = await this.#findWork(this.#world.nowMs() + this.#options.pollMs, signal)
+    if (work === undefined) return this.#delay.ms
+    this.#grace?.answered(this.#world.nowMs())
 
+    // A test must not skip time while the poll prepares runs.
+    this.#preparing++
+    const prepared = await this.#preparation.advance(work, signal).finally(() => this.#preparing--)
     const nowMs = this.#world.nowMs()
-    this.#grace?.answered(nowMs)
-    for (const share of this.#shares.values())
-      share.firstDueMs = found.find(({ queue }) => share.queues.includes(queue))?.dueMs
-    const dueQueues = found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue)
+    const added = prepared.queues.map((queue) => ({ queue, dueMs: nowMs }))
+    const found = this.#claimableOf([...work.due, ...added])
+    for (const share of this.#shares.values()) {
+      share.firstDueMs = found.find(({ queue }) => share.sources.has(queue))?.dueMs
+      share.waitingSinceMs = work.due.find(
+        ({ queue }) => share.sources.get(queue)?.takes === 'waiting',
+      )?.dueMs
+    }
+    const dueQueues = new Set(found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
 
     // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
-    if (await this.#claimShares(dueQueues, signal)) return 0
+    const hasClaimed = await this.#claimShares([...dueQueues], signal)
+    if (prepared.failure) throw prepared.failure.error
+    if (hasClaimed) return 0
 
     const nextMs = Math.min(pollAtMs, found.find(({ dueMs }) => dueMs > nowMs)?.dueMs ?? pollAtMs)
-    return Math.min(this.#delay.ms, Math.max(0, nextMs - this.#world.nowMs()))
+    return Math.min(this.#delay.ms, prepared.delayMs, Math.max(0, nextMs - this.#world.nowMs()))
   }
 
-  /** The queues with claimable runs, the earliest first. Throttled runs are due when their rate may permit one. */
-  async findDue(dueByMs: number, signal: AbortSignal): Promise<readonly Due[]> {
-    if (!this.#canClaim) return []
-    const shares = [...this.#shares.values()]
-    const queues = shares.flatMap((share) => share.queues)
-    const found = await this.#store.findDue(queues, this.#claimable(dueByMs), signal)
-
-    const nowMs = this.#world.nowMs()
-    const waiting = shares.filter(({ permittedMs }) => permittedMs > nowMs)
-    const permittedMs = new Map(waiting.map((share) => [share.throttledQueue, share.permittedMs]))
-    return found
-      .map(({ queue, dueMs }) => ({ queue, dueMs: Math.max(dueMs, permittedMs.get(queue) ?? dueMs) }))
-      .sort((a, b) => a.dueMs - b.dueMs)
+  /** For `fenbu/testing`: the time from which a poll has work. It may leave out work after `dueByMs`. */
+  async nextWorkMs(dueByMs: number, signal: AbortSignal): Promise<number> {
+    const wasBusy = this.#preparing > 0 || this.#preparation.hasFreedPlaces
+    const work = await this.#findWork(dueByMs, signal)
+    if (work === undefined) return Number.POSITIVE_INFINITY
+    if (wasBusy || this.#preparing > 0 || this.#preparation.isDue(work)) return this.#world.nowMs()
+    return Math.min(work.deadlineMs, this.#claimableOf(work.due)[0]?.dueMs ?? Number.POSITIVE_INFINITY)
   }
 
   /** Resolves when no run is being claimed or executed. */
@@ -255,7 +278,12 @@ export class Worker {
       warnOfUnfinishedWork(text, 'FenbuWorkflow')
       driver.interrupt()
     }
-    await withTimeout(nodeTimers, RELEASE_MS, this.idle(), () => {})
+
+    // The sweep of another worker passes on any place that this one cannot.
+    const passing = withDeadline('close', (signal) => this.#preparation.close(signal), RELEASE_MS).catch(
+      () => {},
+    )
+    await Promise.all([passing, withTimeout(nodeTimers, RELEASE_MS, this.idle(), () => {})])
 
     this.#isClosed = true
     for (const driver of this.#drivers) driver.abandon()
@@ -273,6 +301,25 @@ export class Worker {
 
   #pollWithin(delayMs: number): void {
     if (this.#canClaim) this.#poll.schedule(delayMs)
+  }
+
+  async #findWork(dueByMs: number, signal: AbortSignal): Promise<Work | undefined> {
+    if (!this.#canClaim) return undefined
+    const queues = [...this.#shares.values()].flatMap((share) => share.queues)
+    return this.#store.findWork(queues, this.#claimable(dueByMs), signal)
+  }
+
+  /** The queues from which this worker claims, the earliest first. Waiting runs are due when their rate may permit one. */
+  #claimableOf(found: readonly Due[]): readonly Due[] {
+    const shares = [...this.#shares.values()]
+    const nowMs = this.#world.nowMs()
+    const claimable = found.flatMap(({ queue, dueMs }) => {
+      const share = shares.find(({ sources }) => sources.has(queue))
+      if (share === undefined) return []
+      const isPaced = share.permittedMs > nowMs && share.sources.get(queue)?.takes === 'waiting'
+      return { queue, dueMs: isPaced ? Math.max(dueMs, share.permittedMs) : dueMs }
+    })
+    return claimable.sort((a, b) => a.dueMs - b.dueMs)
   }
 
   #claimable(dueByMs: number): Claimable {
@@ -305,7 +352,7 @@ export class Worker {
    */
   async #claimShares(dueQueues: readonly string[], signal: AbortSignal): Promise<boolean> {
     const ordered = [...this.#shares.values()]
-      .filter((share) => roomOf(share) > 0 && share.queues.some((queue) => dueQueues.includes(queue)))
+      .filter((share) => roomOf(share) > 0 && dueQueues.some((queue) => share.sources.has(queue)))
       .sort((a, b) => a.executing - b.executing)
 
     let hasClaimed = false
@@ -313,8 +360,8 @@ export class Worker {
     for (const [index, share] of ordered.entries()) {
       const slots = Math.min(Math.ceil(this.#freeSlots / (ordered.length - index)), CLAIMED_MAX)
       let claimed = 0
-      for (const queue of dueQueues.filter((each) => share.queues.includes(each)))
-        claimed += await this.#claim(share, queue, slots - claimed, signal)
+      for (const source of sourcesOf(share, dueQueues))
+        claimed += await this.#claim(share, source, slots - claimed, signal)
       hasClaimed ||= claimed > 0
       if (claimed === slots && roomOf(share) > 0) backlog.add(share)
     }
@@ -326,26 +373,54 @@ export class Worker {
   }
 
   /** Resolves with the number of runs that it has claimed. */
-  async #claim(share: Share, queue: string, slots: number, signal: AbortSignal): Promise<number> {
+  async #claim(share: Share, source: ClaimSource, slots: number, signal: AbortSignal): Promise<number> {
     const limit = Math.min(slots, this.#freeSlots, roomOf(share))
-    if (limit === 0 || !this.#canClaim) return 0
+    const isWaiting = source.takes === 'waiting'
+    if (limit === 0 || !this.#canClaim || (isWaiting && !this.#preparation.mayClaimWaiting(source.name)))
+      return 0
 
     return this.#withSlots(share, limit, async () => {
-      const permitted = queue === share.throttledQueue ? await this.#takePermits(share, limit, signal) : limit
+      const permitted = isWaiting ? await this.#takePermits(share, limit, signal) : limit
       if (permitted === 0) return 0
 
       const claimable = this.#claimable(this.#world.nowMs())
-      const rows = await this.#store.claim(queue, claimable, permitted, this.#options.leaseMs, signal)
-      for (const run of inOrderOfStart(rows)) this.#execute(share, run)
+      const rows = await this.#store.claim(source, claimable, permitted, this.#options.leaseMs, signal)
+      const unadmitted: Run[] = []
+      for (const run of inOrderOfStart(rows)) {
+        const admission = admissionOf(run, share.definition, isWaiting)
+        if (admission === 'needed') unadmitted.push(run)
+        else this.#execute(share, run, admission)
+      }
+      await this.#readmit(unadmitted, share.definition, signal)
       return rows.length
     })
+  }
+
+  /** Returns claimed runs that must pass a limit first: restarted ones, those of a crashed plain job, or any after a deploy. */
+  async #readmit(runs: readonly Run[], definition: Definition, signal: AbortSignal): Promise<void> {
+    const change = (run: Run, nowMs: number): Run | undefined => {
+      if (run.owner !== runs[0]?.owner) return undefined
+      const { record } = run
+      const limit = nextLimitOf(record, definition)
+      if (limit === undefined) return { ...run, owner: undefined, dueMs: nowMs }
+      return readmitted(run, limit === 'perKey' ? { ...record, problem: undefined } : record, nowMs)
+    }
+    await changeAll(this.#store.database, runs, change, signal)
   }
 
   async #takePermits(share: Share, wanted: number, signal: AbortSignal): Promise<number> {
     const { name, perSecond } = share.definition
     if (perSecond === undefined) return wanted
 
-    const { count, nextMs } = await takePermits(this.#store.database, name, perSecond, wanted, signal)
+    const { waitingSinceMs = this.#world.nowMs() } = share
+    const { count, nextMs } = await takePermits(
+      this.#store.database,
+      name,
+      perSecond,
+      wanted,
+      waitingSinceMs,
+      signal,
+    )
     share.permittedMs = nextMs
     if (count === 0) this.#pollWithin(Math.max(0, nextMs - this.#world.nowMs()))
     return count
@@ -363,13 +438,14 @@ export class Worker {
     }
   }
 
-  #execute(share: Share, claimed: Run): void {
+  #execute(share: Share, found: Run, defect?: Defect): void {
     if (this.#isClosed) return
+    const claimed = withOnAbort(found, share.definition.onAbort !== undefined)
     const key = shareKeyOf(claimed)
     this.#shares.delete(key)
     this.#shares.set(key, share)
 
-    const driver = new Driver(claimed, share.definition, this.#world, this.#tools)
+    const driver = new Driver(claimed, share.definition, this.#world, this.#tools, defect)
     this.#drivers.add(driver)
     share.executing++
     this.executions++
@@ -379,6 +455,7 @@ export class Worker {
 
       this.#drivers.delete(driver)
       share.executing--
+      if (!released?.record.place) this.#preparation.freed(claimed)
       if (isLimited(share) || claimed.record.place) this.#pollWithin(0)
       this.#onSlotFreed()
       if (released === undefined) return
@@ -397,7 +474,22 @@ function isSliceOver(elapsedMs: number, operations: number): boolean {
   return elapsedMs >= SLICE_MS && operations >= SLICE_OPERATIONS
 }
 
-/** A claim returns its rows in any order. The runs of one key ask for their places in the order of their executions. */
+/** The sources of a definition among the due queues. Runs whose deadlines have passed go first. */
+function sourcesOf({ sources }: Share, dueQueues: readonly string[]): readonly ClaimSource[] {
+  const [expired] = sources.keys()
+  const ordered = dueQueues.toSorted((a, b) => Number(b === expired) - Number(a === expired))
+  return ordered.flatMap((queue) => sources.get(queue) ?? [])
+}
+
+/** Undefined if a claimed run may be executed. With a defect, its execution only makes it stuck. */
+function admissionOf(run: Run, definition: Definition, hasPermit: boolean): 'needed' | Defect | undefined {
+  const limit = nextLimitOf(run.record, definition)
+  if (limit !== 'perKey' || definition.perKey === undefined) return limit && !hasPermit ? 'needed' : undefined
+  const key = keyOfRun(run, definition.perKey)
+  return typeof key === 'string' ? 'needed' : key
+}
+
+/** A claim returns its rows in any order. */
 function inOrderOfStart(rows: readonly RunRow[]): readonly Run[] {
   const runs: Run[] = []
   for (const row of rows) {
@@ -407,7 +499,8 @@ function inOrderOfStart(rows: readonly RunRow[]): readonly Run[] {
       warnOfFailure(row, error)
     }
   }
-  return runs.sort((a, b) => a.record.startedMs - b.record.startedMs || (a.id < b.id ? -1 : 1))
+  const positionOf = ({ record }: Run): number => record.place?.seq ?? record.startedMs * 1_000
+  return runs.sort((a, b) => positionOf(a) - positionOf(b) || (a.id < b.id ? -1 : 1))
 }
 
 /** One damaged row must not affect other runs. It is claimed and reported again whenever its lease expires. */

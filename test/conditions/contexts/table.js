@@ -18,6 +18,7 @@ export const reasons = {
     'nestjs StartHook(context)',
     'transaction Inbox.guarded(work)(tx)',
     'transaction Inbox.idempotent(handler)(tx)',
+    'workflow DefineOptions.onAbort(tx)',
     'workflow Flow.transaction(work)(tx)',
     'workflow FlowTransactionOptions.compensate(tx)',
   ],

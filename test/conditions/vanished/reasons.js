@@ -36,7 +36,7 @@ export const reasons = {
     ...of('transaction', 'Inbox.close Outbox.close Outbox.flush Transactions.[* Transactions.close'),
     ...of('transaction', 'Outbox.publishAll'),
     ...of('transaction', 'Transactions.flush Transactions.open Transactions.stopRecovery'),
-    ...of('workflow', 'ActionCall.progress Flow.all Flow.continueWith Workflows.close'),
+    ...of('workflow', 'ActionCall.progress Flow.all Flow.clearDeadline Flow.continueWith Workflows.close'),
     ...of('workflow', 'Workflow.startAll WorkflowRuns.result WorkflowRuns.status'),
   ],
 }

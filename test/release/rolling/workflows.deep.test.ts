@@ -110,13 +110,17 @@ it.each(['postgres', 'mysql'])(
   },
 )
 
-describe.each(BOTH_WAYS)('the runs that a %s worker has parked', (first, second) => {
-  it.each(['postgres', 'mysql', 'sqlite'])(
-    'keep their places and their rate for the other version on %s',
-    async (dialect) => {
+describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
+  async function workflowsOf(version, client, options = {}) {
+    return closing((await load(version, 'fenbu/testing')).testWorkflows(client, options))
+  }
+
+  it.each(['released', 'current'])(
+    'the runs that a %s worker has parked keep their places and their rate, and take released signals',
+    async (first) => {
       const { client } = await openShop('driver', dialect)
       async function worker(version) {
-        const workflows = await closing((await load(version, 'fenbu/testing')).testWorkflows(client))
+        const workflows = await workflowsOf(version, client)
         return { workflows, sync: workflows.define('sync', (flow) => flow.waitFor('end'), SYNC_LIMITS) }
       }
       const ids = ['a1', 'a2', 'b1']
@@ -125,16 +129,68 @@ describe.each(BOTH_WAYS)('the runs that a %s worker has parked', (first, second)
       await before.workflows.advance(1)
       await before.workflows.close()
 
-      const { workflows, sync } = await worker(second)
+      const { workflows, sync } = await worker('current')
+      const earlier = (await workflowsOf('released', client)).handle('sync')
+      const waits = () => Promise.all(ids.map(async (id) => (await sync.status(id)).waitsFor))
       await workflows.advance(MINUTE_MS)
-      const waits = await Promise.all(ids.map(async (id) => (await sync.status(id)).waitsFor))
-      expect(waits).toEqual([undefined, 'perKey', 'perSecond'])
-      for (const id of ids) await sync.signal(id, 'end', id)
+      expect(await waits()).toEqual([undefined, 'perKey', 'perSecond'])
+
+      for (const id of ids.slice(1)) await earlier.signal(id, 'end', id)
+      await earlier.start('a3', 'a')
+      await workflows.advance(MINUTE_MS)
+      expect(await waits()).toEqual([undefined, 'perKey', 'perSecond'])
+
+      for (const id of ['a1', 'a3']) await earlier.signal(id, 'end', id)
       await workflows.advance(2 * HOUR_MS)
-      expect(await Promise.all(ids.map((id) => sync.result(id)))).toEqual(ids)
+      expect(await Promise.all([...ids, 'a3'].map((id) => earlier.result(id)))).toEqual([...ids, 'a3'])
+      expect((await sync.status('a2')).endedAt < (await sync.status('a3')).endedAt).toBe(true)
     },
   )
+
+  it('a released process neither executes nor changes a run with a deadline, and its own runs get onAbort', async () => {
+    const { client } = await openShop('driver', dialect)
+    const run = (flow) => flow.waitFor('paid')
+    const earlier = await workflowsOf('released', client)
+    const workflows = await workflowsOf('current', client)
+    await workflows.handle('purchase').start(1, 1, { deadline: new Date(Date.now() + HOUR_MS) })
+    const purchase = earlier.define('purchase', run)
+    await purchase.start(2, 2)
+    await earlier.advance(MINUTE_MS)
+    await earlier.close()
+    await expect(purchase.cancel(1)).rejects.toMatchObject({ code: 'WORKFLOW_RECORD_UNREADABLE' })
+    await purchase.cancel(2)
+
+    const released = []
+    workflows.define('purchase', run, { onAbort: (id) => void released.push(id) })
+    await workflows.advance(2 * HOUR_MS)
+    expect([...new Set(released)]).toEqual([2, 1])
+    expect(await purchase.status(1)).toMatchObject({ state: 'cancelled' })
+  })
 })
+
+it.each(['postgres', 'mysql'])(
+  'on %s, workers of both versions keep the limit of a key together, and leave no run parked',
+  async (dialect) => {
+    const { another } = await openShop('driver', dialect)
+    const active = new Map()
+    async function sync(_, key) {
+      active.set(key, (active.get(key) ?? 0) + 1)
+      await new Promise(setImmediate)
+      const seen = active.get(key)
+      active.set(key, seen - 1)
+      return seen
+    }
+    const handles = []
+    for (const { openWorkflows } of [released, current]) {
+      const workflows = await closing(openWorkflows((await another()).client, { pollMs: 20 }))
+      handles.push(workflows.define('sync', sync, { perKey: { key: (key) => key, limit: 2 } }))
+    }
+
+    const ids = [...Array(120).keys()]
+    await Promise.all(ids.map((id) => handles[id % 2].start(id, Math.floor(id / 6))))
+    expect(Math.max(...(await Promise.all(ids.map((id) => handles[0].result(id)))))).toBeLessThanOrEqual(2)
+  },
+)
 
 const ORDERS = 150
 

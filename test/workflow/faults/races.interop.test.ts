@@ -2,6 +2,8 @@
 import { AsyncResource } from 'node:async_hooks'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
+import { workflowsOf } from '../../../src/workflow/open.ts'
+import { Runtime } from '../../../src/workflow/runtime.ts'
 import { RunStore } from '../../../src/workflow/store/run-store.ts'
 import { closing, openShop } from '../../platform/orm/databases.ts'
 import { codeOf, latch, recordLog } from '../setup.ts'
@@ -140,3 +142,43 @@ it.each(['postgres', 'mysql'])(
     expect(Math.max(...(await Promise.all(ids.map((id) => handles[0].result(id)))))).toBeLessThanOrEqual(2)
   },
 )
+
+it.each(['postgres', 'mysql', 'sqlite'])(
+  'on %s, the runs of a key begin in the order of their awaited starts, although the clocks of three workers differ',
+  async (dialect) => {
+    const { client, another } = await openShop('driver', dialect)
+    const begun = []
+    const handles = []
+    for (const skewMs of [0, 40, 20]) {
+      const runtime = await Runtime.open('test', dialect === 'sqlite' ? client : (await another()).client, {
+        pollMs: 20,
+      })
+      const workflows = await closing(Promise.resolve(workflowsOf(runtime)))
+      runtime.store.clock.pauseAt(runtime.store.clock.nowMs() + skewMs)
+      runtime.store.clock.resume()
+      const perKey = { key: (id) => Math.floor(id / 10), limit: 1 }
+      handles.push(workflows.define('sync', (_, id) => void begun.push(id), { perKey }))
+    }
+
+    const ids = [...Array(90).keys()]
+    for (const id of ids) await handles[id % 3].start(999 - id, id)
+    await Promise.all(ids.map((id) => handles[0].result(999 - id)))
+    expect(begun.toSorted((a, b) => Math.floor(a / 10) - Math.floor(b / 10))).toEqual(ids)
+  },
+)
+
+it('a run that is signalled while it is being parked keeps its position, and its locked row holds up no other key', async () => {
+  const database = await openChecker(await postgresUrl())
+  const workflows = await closing(openWorkflows(database.client, { pollMs: 20 }))
+  await workflows.handle('sync').startAll(['a2', 'a1', 'b1'].map((id) => [id, id]))
+
+  const other = await database.client.connect()
+  await other.query(`begin; update fenbu_workflow set stamp = 'other' where id = 'a2'`)
+  const begun = []
+  const perKey = { key: (id) => id[0], limit: 1 }
+  const sync = workflows.define('sync', ({ id }) => void begun.push(id), { perKey })
+  await sync.result('b1')
+  await other.query('commit').finally(() => other.release())
+  await sync.result('a1')
+  expect(begun).toEqual(['b1', 'a2', 'a1'])
+})

@@ -3,16 +3,19 @@
 import { MYSQL_IS_READ_ONLY, mysqlReadOnlyError, type SqlDialect } from '../../engines/index.ts'
 import type { StatementSession } from '../session.ts'
 import { type PlacedTable, qualifiedName } from './catalog.ts'
-import { SCHEMA_NAME } from './definitions.ts'
+import { createIndexSql, SCHEMA_NAME, type Upgrade } from './definitions.ts'
 import { createOnce, createSchema, creationLock } from './postgres-creation.ts'
+
+/** The columns that a table lacks, and the indexes of the same upgrades. */
+export type Additions = Required<Pick<Upgrade, 'columns' | 'indexes'>>
 
 export interface Ddl {
   /** Creates a missing table. `first` is the name of the first table of its module. */
   create(session: StatementSession, table: PlacedTable, first: string): Promise<void>
-  /** The statements that add columns. The caller limits their wait for a lock. */
-  addColumnsSql(table: string, columns: readonly string[]): readonly string[]
+  /** The statements that add columns and their indexes. The caller limits their wait for a lock. */
+  addColumnsSql(table: string, additions: Additions): readonly string[]
   /** Fails with a `lock-timeout` if the table is in use. False, with nothing changed, if the session cannot limit the wait. */
-  addColumns(session: StatementSession, table: string, columns: readonly string[]): Promise<boolean>
+  addColumns(session: StatementSession, table: string, additions: Additions): Promise<boolean>
 }
 
 /** Longest wait of `alter table` for its lock, in s. Later writers of the table queue behind it. MySQL has no smaller unit. */
@@ -36,19 +39,23 @@ const postgres: Ddl = {
     await createOnce(session, name, statements.join(';\n'))
   },
 
-  addColumnsSql: (table, columns) => [
+  addColumnsSql: (table, { columns, indexes }) => [
     `alter table ${table}\n${columns.map((column) => `  add column if not exists ${column}`).join(',\n')}`,
+    ...indexes.flatMap((index) => [
+      createIndexSql(table, index),
+      ...(index.replaces ? [`alter table ${table} drop constraint if exists ${index.replaces}`] : []),
+    ]),
   ],
 
   /**
    * The first lock blocks no reader or writer. It lets one process at a time queue for the exclusive lock, and it waits longer than
    * the default `deadlock_timeout`, after which the server cancels an autovacuum of the table.
    */
-  addColumns: (session, table, columns) =>
+  addColumns: (session, table, additions) =>
     runAll(session, [
       `do $$ begin
 set local lock_timeout = '${2 * LOCK_WAIT_S}s'; lock table ${table} in share update exclusive mode;
-set local lock_timeout = '${LOCK_WAIT_S}s'; ${postgres.addColumnsSql(table, columns).join('; ')};
+set local lock_timeout = '${LOCK_WAIT_S}s'; ${postgres.addColumnsSql(table, additions).join('; ')};
 end $$`,
     ]),
 }
@@ -64,13 +71,16 @@ const mysql: Ddl = {
   },
 
   /** Only MariaDB runs the comments. */
-  addColumnsSql: (table, columns) => [
-    `alter table ${table} /*M! wait ${LOCK_WAIT_S} */
-${columns.map((column) => `  add column /*M! if not exists */ ${column}`).join(',\n')}`,
-  ],
+  addColumnsSql(table, { columns, indexes }) {
+    const changes = [
+      ...columns.map((column) => `  add column /*M! if not exists */ ${column}`),
+      ...indexes.map((index) => `  add index /*M! if not exists */ ${index.name} (${index.columns})`),
+    ]
+    return [`alter table ${table} /*M! wait ${LOCK_WAIT_S} */\n${changes.join(',\n')}`]
+  },
 
-  async addColumns(session, table, columns) {
-    const statements = mysql.addColumnsSql(table, columns)
+  async addColumns(session, table, additions) {
+    const statements = mysql.addColumnsSql(table, additions)
     const { isMariaDb, limits } = await readMysqlServer(session)
     if (isMariaDb) return runAll(session, statements)
 
@@ -87,11 +97,14 @@ ${columns.map((column) => `  add column /*M! if not exists */ ${column}`).join('
   },
 }
 
-/** An added column changes only the stored schema, so each statement holds the write lock briefly. */
+/** An added column changes only the stored schema, so its statement holds the write lock briefly. */
 const sqlite: Ddl = {
   create: async (session, { create }) => void (await runAll(session, create)),
-  addColumnsSql: (table, columns) => columns.map((column) => `alter table ${table} add column ${column}`),
-  addColumns: (session, table, columns) => runAll(session, sqlite.addColumnsSql(table, columns)),
+  addColumnsSql: (table, { columns, indexes }) => [
+    ...columns.map((column) => `alter table ${table} add column ${column}`),
+    ...indexes.map((index) => createIndexSql(table, index)),
+  ],
+  addColumns: (session, table, additions) => runAll(session, sqlite.addColumnsSql(table, additions)),
 }
 
 export const DDL: Readonly<Record<SqlDialect, Ddl>> = { postgres, mysql, sqlite }

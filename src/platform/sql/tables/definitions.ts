@@ -16,11 +16,27 @@ export interface TableDefinition {
   readonly upgrades?: readonly Upgrade[]
 }
 
-/** The columns that one release has added to a table. */
+/** The columns and indexes that one release has added to a table. */
 export interface Upgrade {
   readonly release: string
   /** Each as in `create table`: the name, a space and the type. It is nullable or has a constant default. */
   readonly columns: readonly string[]
+  /** They are built together with the columns, which reads the whole table. */
+  readonly indexes?: readonly AddedIndex[]
+}
+
+export interface AddedIndex {
+  readonly name: string
+  readonly columns: string
+  /** The rows that it holds. MySQL has no partial index, and indexes all rows. */
+  readonly where: string
+  /** PostgreSQL: the unique constraint whose place it takes. It is then unique too. */
+  readonly replaces?: string
+}
+
+/** The statement of PostgreSQL and SQLite. */
+export function createIndexSql(table: string, { name, columns, where, replaces }: AddedIndex): string {
+  return `create ${replaces ? 'unique ' : ''}index if not exists ${name} on ${table} (${columns}) where ${where}`
 }
 
 /** The tables of one module, for each dialect that it supports. */
@@ -45,7 +61,7 @@ export function inEachDialect(tablesOf: (dialect: SqlDialect) => readonly TableD
   return { postgres: tablesOf('postgres'), mysql: tablesOf('mysql'), sqlite: tablesOf('sqlite') }
 }
 
-/** A table with one secondary index, on the columns `index`. `keys` follow all columns, as SQLite requires. */
+/** A table with a secondary index on the columns `index`, and those of its `upgrades`. `keys` follow all columns, as SQLite requires. */
 export function indexed(
   dialect: SqlDialect,
   name: string,
@@ -55,13 +71,24 @@ export function indexed(
 ): TableDefinition {
   const parts = [columns, ...upgrades.flatMap((upgrade) => upgrade.columns), ...keys]
   const table = `create table if not exists ${name} (${parts.join(',\n  ')}`
-  if (dialect === 'mysql')
-    return { name, upgrades, create: [`${table}, index (${index})) engine = InnoDB row_format = dynamic`] }
+  const added = upgrades.flatMap(({ indexes = [] }) => indexes)
+  if (dialect === 'mysql') {
+    const indexes = [`index (${index})`, ...added.map((each) => `index ${each.name} (${each.columns})`)]
+    return {
+      name,
+      upgrades,
+      create: [`${table}, ${indexes.join(', ')}) engine = InnoDB row_format = dynamic`],
+    }
+  }
   const indexName = dialect === 'postgres' ? `${name}_${index.replaceAll(', ', '_')}_idx` : `${name}_index`
   return {
     name,
     upgrades,
-    create: [`${table})`, `create index if not exists ${indexName} on ${name} (${index})`],
+    create: [
+      `${table})`,
+      `create index if not exists ${indexName} on ${name} (${index})`,
+      ...added.map((each) => createIndexSql(name, each)),
+    ],
   }
 }
 

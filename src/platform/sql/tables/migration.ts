@@ -53,7 +53,7 @@ const HOLDER = 'an open or prepared transaction that has used the table'
 /**
  * Brings tables to their definitions, at the start of a module and in `fenbu schema migrate`.
  *
- * It only adds, and it plans each step from the catalog. So it continues after a crash, and when a step fails because another process
+ * It removes no data, and it plans each step from the catalog. So it continues after a crash, and when a step fails because another process
  * has just taken it, the next plan no longer has that step. It holds no connection and no lock between two attempts.
  */
 export class Migration {
@@ -149,7 +149,10 @@ export class Migration {
     const { dialect, tables, change } = this.#options
     return change(async (session) => {
       if (columns.length === 0) return DDL[dialect].create(session, table, tables[0]!.name)
-      if (await DDL[dialect].addColumns(session, qualifiedName(table), columns)) return
+      const indexes = (table.upgrades ?? [])
+        .filter((upgrade) => upgrade.columns.some((column) => columns.includes(column)))
+        .flatMap((upgrade) => upgrade.indexes ?? [])
+      if (await DDL[dialect].addColumns(session, qualifiedName(table), { columns, indexes })) return
       throw this.#refusal(
         table,
         'with sessionSettings: false, MySQL cannot limit the wait for its lock. Once',

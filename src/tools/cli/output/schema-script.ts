@@ -69,11 +69,9 @@ export function upgradeScript(
 
   const tables = tablesOf(modules)
   const added = tables.filter(({ since = UNDATED }) => isLater(since))
-  const addedColumnsOf = (table: TableDefinition): readonly string[] =>
-    added.includes(table)
-      ? []
-      : (table.upgrades ?? []).flatMap(({ release, columns }) => (isLater(release) ? columns : []))
-  const altered = tables.filter((table) => addedColumnsOf(table).length > 0)
+  const upgradesOf = (table: TableDefinition): NonNullable<TableDefinition['upgrades']> =>
+    added.includes(table) ? [] : (table.upgrades ?? []).filter(({ release }) => isLater(release))
+  const altered = tables.filter((table) => upgradesOf(table).length > 0)
   if (added.length + altered.length === 0)
     return `-- These tables have not changed since fenbu ${from}, and need no new grants.`
 
@@ -83,7 +81,7 @@ export function upgradeScript(
   const used = new Set([...added, ...altered.flatMap(moduleOf)].map(nameOf))
   const grants = dialect === 'postgres' ? [[...used].join(', ')] : [...used]
   const comments = [
-    `The changes to the tables of fenbu since ${from}. They only add, so running processes of ${UNDATED} keep working.`,
+    `The changes to the tables of fenbu since ${from}. They remove no data, and running processes of ${UNDATED} keep working.`,
     ...(dialect === 'sqlite'
       ? ['SQLite needs no grants.']
       : [
@@ -93,7 +91,12 @@ export function upgradeScript(
         ]),
   ]
 
-  const alters = altered.flatMap((table) => DDL[dialect].addColumnsSql(nameOf(table), addedColumnsOf(table)))
+  const alters = altered.flatMap((table) =>
+    DDL[dialect].addColumnsSql(nameOf(table), {
+      columns: upgradesOf(table).flatMap(({ columns }) => columns),
+      indexes: upgradesOf(table).flatMap(({ indexes = [] }) => indexes),
+    }),
+  )
   const { set, restore } = LOCK_TIMEOUT[dialect]
   return [
     comments.map((line) => `-- ${line}`).join('\n'),

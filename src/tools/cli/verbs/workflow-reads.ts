@@ -89,6 +89,9 @@ export function printRun(run: RunReport): void {
     unread: run.attention === 'unread' && 'the run has ended without reading a signal that it had accepted',
     started: run.startedAt.toJSON(),
     due: run.dueAt?.toJSON(),
+    deadline:
+      run.deadline && `${run.deadline.toJSON()}${run.isExpired ? ', which has cancelled the run' : ''}`,
+    onAbort: run.onAbort,
     ended: run.endedAt?.toJSON(),
     input: jsonOf(run.input),
     result: run.result !== undefined && jsonOf(run.result),

@@ -33,6 +33,15 @@ export const rows = {
       }),
     }),
   ),
+  onAbort: retried(['workflow DefineOptions.onAbort'], async (onAbort) => {
+    const { workflows } = await openWorkflows()
+    const runs = workflows.define(uniqueName(), decline, { onAbort })
+    return async () => {
+      const id = uniqueName()
+      await runs.start(id)
+      return runs.result(id).catch(({ message }) => message)
+    }
+  }),
   'key of perKey': retried(
     ['workflow PerKeyOptions.key'],
     async (key) => {

@@ -3,7 +3,7 @@ import { SERVICE, serve } from '../../setups/rpc.js'
 import { openWorkflows } from '../../setups/sql.js'
 import { IN_GATE } from '../members.js'
 
-const FLOW = 'id signal step transaction call all continueWith sleep waitFor'
+const FLOW = 'id signal step transaction call all continueWith sleep waitFor clearDeadline'
 
 const resultOf = async (run) => (await openWorkflows()).resultOf(run)
 

@@ -68,6 +68,16 @@ export const rows = {
       return { run }
     },
   },
+  'runs that clear their deadline': {
+    covers: ['workflow Flow.clearDeadline'],
+    needs: ['postgres'],
+    async open() {
+      const { workflows } = await openWorkflows('postgres')
+      const runs = workflows.define('order', (flow) => flow.clearDeadline())
+      const deadline = new Date(Date.now() + 86_400_000)
+      return { run: (id) => runs.start(id, undefined, { deadline }).then(() => runs.result(id)) }
+    },
+  },
   'interruptible steps with a listener': {
     covers: ['workflow Flow.step'],
     needs: ['postgres'],

@@ -473,6 +473,7 @@ export const ENGLISH = {
       step: 'step',
       transaction: 'transaction',
       sleep: 'sleep',
+      clearDeadline: 'removal of the deadline',
       call: 'child run',
       all: 'child runs',
       wait: 'wait for a signal',

@@ -407,6 +407,7 @@ export const CHINESE: Words = {
       step: '步骤',
       transaction: '事务',
       sleep: '休眠',
+      clearDeadline: '解除截止时间',
       call: '子实例',
       all: '并行子实例',
       wait: '等待信号',

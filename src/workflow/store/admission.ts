@@ -1,0 +1,261 @@
+// The statements with which a worker admits the runs of a workflow that has `perKey` or `perSecond`.
+import { randomUUID } from 'node:crypto'
+import { OWN_IDLE_MS, POSTGRES_BY_INDEX, postgresIdleLimit } from '../../platform/engines/index.ts'
+import type { RunKey } from '../core/index.ts'
+import { assignmentsOf } from './bulk-changes.ts'
+import type { Query, WorkflowDatabase } from './database.ts'
+import { BY_SEQ, byKey, RUN_SQL } from './dialects.ts'
+import { admissionRowOf, insertLimitRow, timeOf } from './limit-rows.ts'
+import { queryUnion } from './places.ts'
+import { type ColumnValues, INDEXES, Parameters, RUN_COLUMNS, type RunRow, unindexed } from './table.ts'
+
+/** A longer record is read by a second statement, which takes only as many as fit into `LONG_BYTES_MAX`. */
+const SHORT_BYTES_MAX = 2_048
+const LONG_BYTES_MAX = 8 * 1024 * 1024
+/** Most rows that one statement moves, or whose long records it reads. */
+const MOVED_MAX = 1_024
+
+/** On PostgreSQL, a row of a page has its address, through which a write finds it sooner than through its key. */
+type Addressed = RunKey & { readonly address?: string }
+
+/** The first runs of some queues in the order of their `seq`. */
+interface Page {
+  readonly rows: readonly RunRow[]
+  readonly hasMore: boolean
+}
+
+/** Runs of one workflow that get the same columns. */
+type Move = readonly [rows: readonly RunKey[], columns: ColumnValues]
+
+/** The transaction of an admission. All admissions of a workflow write one row, which on Galera also orders those of different nodes. */
+export class AdmissionTransaction {
+  readonly query: Query
+  readonly #database: WorkflowDatabase
+  #lastSeq: number
+
+  private constructor(database: WorkflowDatabase, query: Query, lastSeq: number) {
+    this.#database = database
+    this.query = query
+    this.#lastSeq = lastSeq
+  }
+
+  /** Undefined if another worker is admitting the runs of this workflow. `work` is repeated after a conflict. */
+  static async run<Result>(
+    database: WorkflowDatabase,
+    name: string,
+    work: (transaction: AdmissionTransaction) => Promise<Result>,
+    signal: AbortSignal,
+  ): Promise<Result | undefined> {
+    const { table, dialect, clock } = database
+    const sql = RUN_SQL[dialect]
+    const key = admissionRowOf(name)
+    const parameters = new Parameters()
+    const isRow = sql.hasKey(table, parameters, [key])
+    const settings =
+      dialect === 'postgres'
+        ? `, ${postgresIdleLimit(OWN_IDLE_MS)}, ${POSTGRES_BY_INDEX.replace('select ', '')}`
+        : ''
+    const lock = `select seq${settings} from ${table} where ${isRow} ${sql.lockOrSkip}`
+
+    const attempt = (): Promise<Result | undefined> =>
+      database.transaction(async (query) => {
+        const [row] = await query<{ seq: unknown }>(lock, parameters.values)
+        if (row === undefined) return undefined
+
+        const transaction = new AdmissionTransaction(
+          database,
+          query,
+          Math.max(Number(row.seq), clock.nowMs() * 1_000),
+        )
+        const result = await work(transaction)
+        await query(
+          `update ${table} set seq = ${transaction.nextSeq()}, due_ms = ${clock.nowMs()} where ${isRow}`,
+          parameters.values,
+        )
+        return result
+      }, signal)
+
+    const result = await attempt()
+    if (result !== undefined || (await timeOf(database, key, signal)) > 0) return result
+    await insertLimitRow(database, key, { due_ms: clock.nowMs() }, signal)
+    return attempt()
+  }
+
+  /** Returns a position behind all runs that were admitted before. */
+  nextSeq(): number {
+    return ++this.#lastSeq
+  }
+
+  /**
+   * Changes only the columns of waiting runs, and not their records. On PostgreSQL it skips the rows that another process has
+   * locked or changed, and returns their ids. MySQL waits for such a change instead, and misses only runs that no longer wait.
+   */
+  async move(queues: readonly string[], moves: readonly Move[]): Promise<ReadonlySet<string>> {
+    const all = moves.flatMap(([rows, columns]) => rows.map((row) => ({ row, columns })))
+    const missed = new Set<string>()
+    const returns = this.#database.dialect === 'postgres'
+
+    while (all.length > 0) {
+      const some = all.splice(0, MOVED_MAX)
+      const ids = new Map<ColumnValues, string[]>()
+      for (const { row, columns } of some) ids.get(columns)?.push(row.id) ?? ids.set(columns, [row.id])
+
+      const parameters = new Parameters()
+      const assignments = assignmentsOf(
+        parameters,
+        [...ids].map(([columns, each]) => [each, columns]),
+      )
+      const parked = `stamp = ${parameters.of(randomUUID())}, state = case when state = 'stuck' then state else 'parked' end`
+      const isWaiting = `owner is null and outcome is null and seq is not null and ${isIn(parameters, queues)}`
+      const rows = some.map(({ row }) => row)
+      const moved = await this.#update<RunKey>(
+        parameters,
+        rows,
+        `${assignments}, ${parked}`,
+        isWaiting,
+        returns ? 'returning id' : '',
+      )
+      if (!returns || moved.length === rows.length) continue
+
+      const movedIds = new Set(moved.map(({ id }) => id))
+      for (const { id } of rows) if (!movedIds.has(id)) missed.add(id)
+    }
+    return missed
+  }
+
+  /** Lets workers claim runs that need no admission, or that only a claim can report. */
+  release(queues: readonly string[], rows: readonly RunKey[]): Promise<void> {
+    return this.#setSeq(queues, rows, 'null')
+  }
+
+  /** Orders runs whose starter has given them no `seq` by their due times. */
+  number(queues: readonly string[], rows: readonly RunKey[]): Promise<void> {
+    const nowMs = this.#database.clock.nowMs()
+    return this.#setSeq(queues, rows, `1 + 1000 * case when due_ms < ${nowMs} then due_ms else ${nowMs} end`)
+  }
+
+  /** Moves a run whose record is damaged to an ordinary queue, so that it does not hold up its key. A claim reports it. */
+  async evict(row: RunKey, queue: string): Promise<void> {
+    const parameters = new Parameters()
+    const assignments = `queue = ${parameters.of(queue)}, state = 'live', seq = null, key_hash = null`
+    await this.#update(parameters, [row], assignments, '1 = 1')
+  }
+
+  async #setSeq(queues: readonly string[], rows: readonly RunKey[], seq: string): Promise<void> {
+    for (let from = 0; from < rows.length; from += MOVED_MAX) {
+      const parameters = new Parameters()
+      await this.#update(
+        parameters,
+        rows.slice(from, from + MOVED_MAX),
+        `seq = ${seq}`,
+        isIn(parameters, queues),
+      )
+    }
+  }
+
+  #update<Row>(
+    parameters: Parameters,
+    keys: readonly Addressed[],
+    assignments: string,
+    condition: string,
+    suffix = '',
+  ): Promise<readonly Row[]> {
+    const { table, dialect } = this.#database
+    const sql = RUN_SQL[dialect]
+
+    // The transaction has a lock, and so an id, which keeps a vacuum from giving an address to another row.
+    const addresses = (): string => parameters.of(`{${keys.map(({ address }) => `"${address}"`)}}`)
+    const isRow = keys[0]?.address
+      ? `ctid = any (array(select ctid from ${table} where ctid = any (${addresses()}::text::tid[]) ${sql.lockOrSkip}))`
+      : sql.hasKey(table, parameters, keys)
+    const where = `${isRow} and ${unindexed(condition)}`
+    return this.query(
+      `update ${table} ${sql.using('primary')} set ${assignments} where ${where} ${suffix}`,
+      parameters.values,
+    )
+  }
+}
+
+/** True if any of the queues has a run with a `seq`. */
+export async function hasUnadmitted(
+  database: WorkflowDatabase,
+  queues: readonly string[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const parameters = new Parameters()
+  const parts = queues.map(
+    (queue) => `select id from ${bySeq(database, parameters.of(queue), '1 = 1')} limit 1`,
+  )
+  return (await queryUnion(database.rangeQuery(signal), 'id', parts, parameters)).length > 0
+}
+
+/** Reads up to `size` runs, and fewer if their records are long. They come after the position `after`, or after all runs with its `seq`. */
+export async function readPage(
+  database: WorkflowDatabase,
+  query: Query,
+  queues: readonly string[],
+  size: number,
+  after?: { readonly seq: number; readonly id?: string },
+): Promise<Page> {
+  const { recordBytes } = RUN_SQL[database.dialect]
+  const columns = RUN_COLUMNS.replace(
+    'record',
+    `${recordBytes} as bytes, case when ${recordBytes} <= ${SHORT_BYTES_MAX} then record end as record`,
+  )
+  const hasAddress = database.dialect === 'postgres'
+  const parameters = new Parameters()
+  const isTie = after?.id === undefined ? '1 = 0' : `id > ${parameters.of(after.id)}`
+  const isLater = after
+    ? `priority_rank = 0 and seq >= ${after.seq} and ${unindexed(`seq > ${after.seq} or ${isTie}`)}`
+    : '1 = 1'
+  const parts = queues.map(
+    (queue) =>
+      `select ${columns}${hasAddress ? ', ctid::text as address' : ''} from ${bySeq(database, parameters.of(queue), isLater)} limit ${size}`,
+  )
+
+  type Row = Omit<RunRow, 'record'> & { readonly record: string | null; readonly bytes: unknown }
+  const found = (
+    await queryUnion<Row>(query, `${RUN_COLUMNS}, bytes${hasAddress ? ', address' : ''}`, parts, parameters)
+  ).toSorted((a, b) => Number(a.seq) - Number(b.seq))
+
+  const rows: Row[] = []
+  const long: Row[] = []
+  let longBytes = 0
+  for (const row of found) {
+    if (rows.length === size || longBytes >= LONG_BYTES_MAX || long.length === MOVED_MAX) break
+    rows.push(row)
+    if (row.record !== null) continue
+    long.push(row)
+    longBytes += Number(row.bytes)
+  }
+
+  const records = await readRecords(database, query, long)
+  return {
+    rows: rows.map((row) =>
+      row.record === null ? { ...row, record: records.get(row.id) ?? '' } : (row as RunRow),
+    ),
+    hasMore: rows.length === size || rows.length < found.length,
+  }
+}
+
+async function readRecords(
+  database: WorkflowDatabase,
+  query: Query,
+  keys: readonly RunKey[],
+): Promise<ReadonlyMap<string, string>> {
+  if (keys.length === 0) return new Map()
+  const { source, values } = byKey(database, keys)
+  const rows = await query<{ id: string; record: string }>(
+    `select id, record from ${source} limit ${keys.length}`,
+    values,
+  )
+  return new Map(rows.map(({ id, record }) => [id, record]))
+}
+
+function bySeq({ dialect, table }: WorkflowDatabase, queue: string, condition: string): string {
+  return `${table} ${RUN_SQL[dialect].using(INDEXES.order.name)} where queue = ${queue} and seq is not null and ${condition} order by ${BY_SEQ}`
+}
+
+function isIn(parameters: Parameters, queues: readonly string[]): string {
+  return `queue in (${queues.map((queue) => parameters.of(queue))})`
+}

@@ -1,0 +1,75 @@
+import { hasBegun, isMisplaced, type Run, readmitted } from '../core/index.ts'
+import { readPage } from '../store/admission.ts'
+import { changeAll } from '../store/bulk-changes.ts'
+import type { WorkflowDatabase } from '../store/database.ts'
+import { queueOf } from '../store/queues.ts'
+import { ROWS_MAX, readableRunOf } from '../store/table.ts'
+import { Interval } from './interval.ts'
+import { keyOfRun } from './keys.ts'
+import type { Definition } from './running-function.ts'
+
+/** The pause after a page, and after the last one, in ms. */
+const PAGE_MS = 1_000
+const ROUND_MS = 60_000
+
+/**
+ * Applies a changed key function or a lowered limit to the waiting runs of a definition. Nothing shows such a change except the
+ * keys themselves, so it computes them again: the first page before this worker admits a run, and then one page each second. A
+ * run with another key is admitted again. Once it has found one, it reads the remaining pages without a pause.
+ */
+export class KeyCheck {
+  /** True while runs must not begin, because earlier ones may still get their key. */
+  isCorrecting = false
+  readonly interval: Interval = new Interval()
+  readonly #database: WorkflowDatabase
+  readonly #perKey: NonNullable<Definition['perKey']>
+  /** The queues that have further pages in this round, each with the last run that was read. */
+  readonly #cursors = new Map<string, { seq: number; id: string } | undefined>()
+  readonly #queues: readonly string[]
+
+  constructor(database: WorkflowDatabase, definition: Definition, perKey: NonNullable<Definition['perKey']>) {
+    this.#database = database
+    this.#perKey = perKey
+    this.#queues = [queueOf(definition, 'admitted'), queueOf(definition, 'keyed')]
+  }
+
+  /** Checks the next page of each queue. True if it has changed a run. */
+  async run(limit: number, signal: AbortSignal): Promise<boolean> {
+    const database = this.#database
+    if (this.#cursors.size === 0) for (const queue of this.#queues) this.#cursors.set(queue, undefined)
+
+    let hasChanged = false
+    for (const [queue, after] of this.#cursors) {
+      const { rows, hasMore } = await readPage(
+        database,
+        database.rangeQuery(signal),
+        [queue],
+        ROWS_MAX,
+        after,
+      )
+      const misplaced = rows
+        .flatMap((row) => readableRunOf(row) ?? [])
+        .filter((run) => this.#isMisplaced(run, limit))
+      const change = (run: Run, nowMs: number): Run | undefined =>
+        this.#isMisplaced(run, limit)
+          ? readmitted(run, { ...run.record, place: undefined }, nowMs)
+          : undefined
+      if ((await changeAll(database, misplaced, change, signal)).length > 0) hasChanged = true
+
+      const last = rows.at(-1)
+      if (hasMore && last) this.#cursors.set(queue, { seq: Number(last.seq), id: last.id })
+      else this.#cursors.delete(queue)
+    }
+
+    const isOver = this.#cursors.size === 0
+    this.isCorrecting = (this.isCorrecting || hasChanged) && !isOver
+    if (!this.isCorrecting) this.interval.wait(database.clock.nowMs(), isOver ? ROUND_MS : PAGE_MS)
+    return hasChanged
+  }
+
+  #isMisplaced(run: Run, limit: number): boolean {
+    if (run.waitsFor === undefined || (run.record.place && hasBegun(run.record))) return false
+    const key = keyOfRun(run, this.#perKey)
+    return isMisplaced(run, typeof key === 'string' ? key : undefined, limit)
+  }
+}
