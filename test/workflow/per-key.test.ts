@@ -332,3 +332,12 @@ it('metrics count the parked runs, and they are reported only while no worker ha
     ),
   )
 })
+
+it('an import with more keys than a batch takes begins the first run of each', async () => {
+  const workflows = await open()
+  const { sync, begun } = defineSync(workflows, 1, [], (id) => id.slice(1))
+  const idsOf = (letter) => Array.from({ length: 600 }, (_, key) => `${letter}${999 - key}`)
+  await sync.startAll([...idsOf('b'), ...idsOf('a')].map((id) => [id, id]))
+  await workflows.advance(0)
+  expect(begun.toSorted()).toEqual(idsOf('b').toSorted())
+})

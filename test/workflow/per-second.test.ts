@@ -149,3 +149,15 @@ it('runs that were stuck before their first operation wait for the rate after th
   await workflows.advance(MINUTE_MS)
   expect(begun).toHaveLength(1)
 })
+
+it('parking a run uses no permit', async () => {
+  const workflows = await open()
+  const begun = []
+  const run = (flow) => flow.step('begin', () => void begun.push(flow.id)).then(() => flow.waitFor('end'))
+  const sync = workflows.define('sync', run, { perSecond: 0.01, perKey: { key: (id) => id[0], limit: 1 } })
+  for (const id of ['a1', 'a2', 'b1']) {
+    await sync.start(id, id)
+    await workflows.advance(id === 'a1' ? 2 * MINUTE_MS : 1)
+  }
+  expect(begun).toEqual(['a1', 'b1'])
+})

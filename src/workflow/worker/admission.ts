@@ -24,6 +24,8 @@ import type { Definition } from './running-function.ts'
 const BATCH_MIN = 128
 const BATCH_MAX = 4_096
 const BATCH_GROWTH = 4
+/** Most keys of a batch. The statement that parks it has a case for each. */
+const BATCH_KEYS_MAX = 512
 /** The pause of the sweep after a page of keys, and after the last one, in ms. */
 const SWEEP_PAGE_MS = 1_000
 const SWEEP_ROUND_MS = 5_000
@@ -253,7 +255,7 @@ export class Admission {
       const { queue, key } = this.#destinationOf(row) ?? {}
       const group = `${queue}\0${key}`
       if (queue !== undefined && !moves.has(group)) {
-        if (moves.size === KEYS_MAX) break
+        if (moves.size === BATCH_KEYS_MAX) break
         moves.set(group, [[], { queue, ...keyColumnsOf(this.#name, key) }])
       }
       const [rows = released] = moves.get(group) ?? []

@@ -94,8 +94,11 @@ export class Preparation {
       if (advance === undefined) continue
       delayMs = Math.min(delayMs, advance.delayMs)
       if (!advance.hasAdmitted) continue
+
+      // A claim from an empty queue would waste a permit of `perSecond`, so such a definition waits for the next poll.
       for (const definition of this.#definitions)
-        if (definition.name === name) queues.push(queueOf(definition, 'admitted'))
+        if (definition.name === name && definition.perSecond === undefined)
+          queues.push(queueOf(definition, 'admitted'))
 
       // Runs that have begun go to their ordinary queues, which the next poll reads.
       delayMs = 0
