@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { permitsAt } from '../../src/workflow/core/index.ts'
 import { firstSeed } from '../effort.ts'
 import { codeOf, HOUR_MS, MINUTE_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
@@ -160,4 +160,15 @@ it('parking a run uses no permit', async () => {
     await workflows.advance(id === 'a1' ? 2 * MINUTE_MS : 1)
   }
   expect(begun).toEqual(['a1', 'b1'])
+})
+
+it('the first job of an import begins after one batch has got its keys', async () => {
+  const workflows = await open()
+  await workflows.handle('sms').startAll(pairs(1_000).map(([id]) => [id, id]))
+  const key = vi.fn((id) => id)
+  const sms = workflows.define('sms', () => key.mock.calls.length, {
+    perSecond: 1,
+    perKey: { key, limit: 1 },
+  })
+  expect(await sms.result(100)).toBe(128)
 })

@@ -43,14 +43,16 @@ interface Intake {
   readonly knownSeq: number
   /** The hashes of the keys of which it has missed a run. They get no place either. */
   readonly missedHashes: ReadonlySet<unknown>
+  /** The queues `admitted` to which it has moved runs. */
+  readonly queues: readonly string[]
   /** The hashes of the keys for which it has parked runs. */
   readonly hashes: readonly string[]
 }
 
 /** The result of `Admission.advance`. */
 export interface Advance {
-  /** True if runs may have become claimable. */
-  readonly hasAdmitted: boolean
+  /** The queues `admitted` that have got runs. A claim from an empty one would waste a permit of `perSecond`. */
+  readonly queues: readonly string[]
   /** The delay after which it has further work. */
   readonly delayMs: number
 }
@@ -127,7 +129,7 @@ export class Admission {
 
     let hasNew = false
     for (const check of this.#dueKeyChecks(filled)) if (await check.run(this.#limit, signal)) hasNew = true
-    if (this.isCorrecting) return { hasAdmitted: false, delayMs: 0 }
+    if (this.isCorrecting) return { queues: [], delayMs: 0 }
     if (this.#isSweepDue(filled)) await this.#sweepPage(signal)
 
     const queues = this.#queues
@@ -138,7 +140,7 @@ export class Admission {
       (mayHaveNew && (await hasUnadmitted(this.#database, queues, signal)))
     )
       return this.admit(signal)
-    return { hasAdmitted: false, delayMs: waiting.length > 0 ? ATTENDANCE_MS : Number.POSITIVE_INFINITY }
+    return { queues: [], delayMs: waiting.length > 0 ? ATTENDANCE_MS : Number.POSITIVE_INFINITY }
   }
 
   /** Runs one admission. */
@@ -159,7 +161,7 @@ export class Admission {
         },
         signal,
       )
-      if (result === undefined) return { hasAdmitted: false, delayMs: this.#retryDelayMs() }
+      if (result === undefined) return { queues: [], delayMs: this.#retryDelayMs() }
 
       const { intake, given, unfilled } = result
       left = unfilled
@@ -167,13 +169,15 @@ export class Admission {
         BATCH_MAX,
         Math.max(BATCH_MIN, intake.hasMore ? BATCH_GROWTH * intake.count : 0),
       )
-      const hasAdmitted = intake.count + given > 0
-      if (!hasAdmitted && (intake.hasMore || unfilled.length > 0))
-        return { hasAdmitted, delayMs: this.#retryDelayMs() }
+      const hasMore = intake.hasMore || unfilled.length > 0
+      const hasChanged = intake.count + given.length > 0
+      if (hasMore && !hasChanged) return { queues: [], delayMs: this.#retryDelayMs() }
 
+      // Runs that have begun go to their ordinary queues, which the next poll reads.
       this.#retries = 0
-      const hasMore = intake.hasMore || unfilled.length > 0 || this.hasFreedPlaces
-      return { hasAdmitted, delayMs: hasMore ? 0 : Number.POSITIVE_INFINITY }
+      const admitted = given.filter(({ waitsFor }) => waitsFor).map((run) => queueOf(run, 'admitted'))
+      const delayMs = hasChanged || this.hasFreedPlaces ? 0 : Number.POSITIVE_INFINITY
+      return { queues: [...new Set([...intake.queues, ...admitted])], delayMs }
     } finally {
       for (const hash of left) this.#pending.add(hash)
     }
@@ -244,7 +248,14 @@ export class Admission {
     if (unnumbered.length > 0) {
       await transaction.number(queues, unnumbered)
       if (page.hasMore && unnumbered.length === page.rows.length)
-        return { count: unnumbered.length, hasMore: true, knownSeq: 0, missedHashes: new Set(), hashes: [] }
+        return {
+          count: unnumbered.length,
+          hasMore: true,
+          knownSeq: 0,
+          missedHashes: new Set(),
+          queues: [],
+          hashes: [],
+        }
       page = await readPage(this.#database, transaction.query, queues, this.#batchSize, { seq: 0 })
     }
 
@@ -272,6 +283,7 @@ export class Admission {
       hasMore: hasMore || missed.size > 0,
       knownSeq: hasMore ? Number(taken.at(-1)?.seq) : Number.POSITIVE_INFINITY,
       missedHashes: new Set(incomplete.map(([, { key_hash: hash }]) => hash)),
+      queues: [...moves.values()].flatMap(([, { queue, key_hash: hash }]) => (hash ? [] : String(queue))),
       hashes: [...moves.values()].flatMap(([, { key_hash: hash }]) => (typeof hash === 'string' ? hash : [])),
     }
   }
@@ -296,11 +308,11 @@ export class Admission {
     transaction: AdmissionTransaction,
     hashes: readonly string[],
     { knownSeq, missedHashes }: Intake,
-  ): Promise<{ readonly given: number; readonly unfilled: readonly string[] }> {
+  ): Promise<{ readonly given: readonly Run[]; readonly unfilled: readonly string[] }> {
     const database = this.#database
     const { query } = transaction
     const latest = this.#latestKeyed
-    if (latest?.perKey === undefined) return { given: 0, unfilled: [] }
+    if (latest?.perKey === undefined) return { given: [], unfilled: [] }
     const { limit } = latest.perKey
 
     const free = new Map<string, number[]>()
@@ -343,6 +355,6 @@ export class Admission {
     }
 
     await replaceLocked(database, query, runs)
-    return { given: runs.length, unfilled: [...unfilled] }
+    return { given: runs, unfilled: [...unfilled] }
   }
 }

@@ -89,19 +89,11 @@ export class Preparation {
 
     const filled = new Set(work.due.map(({ queue }) => queue))
     const due = new Set(work.due.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
-    for (const [name, admission] of this.#admissions) {
+    for (const admission of this.#admissions.values()) {
       const advance = await admission.advance(filled, due, signal).catch(failed)
       if (advance === undefined) continue
       delayMs = Math.min(delayMs, advance.delayMs)
-      if (!advance.hasAdmitted) continue
-
-      // A claim from an empty queue would waste a permit of `perSecond`, so such a definition waits for the next poll.
-      for (const definition of this.#definitions)
-        if (definition.name === name && definition.perSecond === undefined)
-          queues.push(queueOf(definition, 'admitted'))
-
-      // Runs that have begun go to their ordinary queues, which the next poll reads.
-      delayMs = 0
+      queues.push(...advance.queues)
     }
     return { queues, delayMs, failure }
   }
