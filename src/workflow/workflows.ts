@@ -1,5 +1,5 @@
 import type { AsyncClosable } from '../platform/base/index.ts'
-import type { TransactionOf } from '../platform/orm/internal.ts'
+import type { AnyTransactionOf } from '../platform/orm/internal.ts'
 import type { MetricSource } from '../platform/telemetry/index.ts'
 import type { Flow } from './flow.ts'
 import type { DefineOptions, HandleOptions, ScheduleOptions, WorkflowsOptions } from './options.ts'
@@ -86,8 +86,8 @@ export interface Workflow<Input, Result = void, Client = unknown> extends Workfl
 
 /** Options of `start` and `startAll`. */
 export interface StartOptions<Client> {
-  /** An open transaction of the client. The run exists if and only if it commits. */
-  readonly tx?: TransactionOf<Client> | undefined
+  /** An open transaction of the client, or the result of `tx.use` for its database. The run exists if and only if it commits. */
+  readonly tx?: AnyTransactionOf<Client> | undefined
 }
 
 /** The runs of a workflow or a schedule. After `WORKFLOW_UNAVAILABLE`, each call is safe to repeat. */

@@ -51,7 +51,7 @@ function bind(
 
   return new Promise((resolve, reject) => {
     const lend = async (bound: Kysely<unknown>): Promise<void> => {
-      await bound.executeQuery(begin).then(() => resolve(bound), reject)
+      await bound.executeQuery(begin).then(() => resolve(Object.assign(bound, { isBranch: true })), reject)
       await new Promise(() => {})
     }
     db.connection().execute(lend).catch(reject)

@@ -3,7 +3,13 @@ export { driverErrorOf, isReadOnlyError } from './driver-error.ts'
 export { untilAnswered } from './failed-transaction.ts'
 export { compiledQuery, isKysely, kyselyOrm } from './kysely.ts'
 export { corePoolOf, mysqlQuery } from './mysql2.ts'
-export { hasOpenSavepoint, insertWhileOpen, isOpen, TransactionEnded } from './open-check.ts'
+export {
+  hasOpenSavepoint,
+  insertWhileOpen,
+  isOpen,
+  MYSQL_OPEN_CHECK,
+  TransactionEnded,
+} from './open-check.ts'
 export type {
   BorrowedConnection,
   Method,
@@ -24,5 +30,5 @@ export { pgClientProxy } from './proxy/pg-client.ts'
 export { driverOf, hidesPool, isDatabaseClient, ormOf } from './recognize.ts'
 export { resultColumnsOf } from './result-columns.ts'
 export { hasMethods, unsupported } from './shape.ts'
-export type { ConnectionOf, TransactionOf } from './transaction-of.ts'
+export type { AnyTransactionOf, BranchMark, ConnectionOf, TransactionOf } from './transaction-of.ts'
 export { mysqlRowsOf, writeResultOf } from './write-result.ts'

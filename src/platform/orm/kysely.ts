@@ -8,6 +8,8 @@ import { mysqlRowsOf } from './write-result.ts'
 
 export interface Kysely {
   readonly isTransaction: boolean
+  /** See `BranchMark`. */
+  readonly isBranch?: true
   getExecutor(): {
     readonly adapter: {
       readonly supportsReturning: boolean
@@ -62,7 +64,7 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
         ? undefined
         : (work) => kysely.connection().execute((bound) => work(queryOn(bound))),
     async queryIn(transaction) {
-      if (!isKysely(transaction) || !transaction.isTransaction) return undefined
+      if (!isKysely(transaction) || !(transaction.isTransaction || transaction.isBranch)) return undefined
       return async (text, values) => {
         // A controlled transaction rejects statements after its end only if it is used itself.
         const { isCommitted, isRolledBack } = transaction as { isCommitted?: boolean; isRolledBack?: boolean }

@@ -10,6 +10,9 @@ export class TransactionEnded extends Error {
   override readonly message = 'the transaction has ended'
 }
 
+/** MySQL: a statement that fails inside a transaction, and only there. The guard of an XA branch recognises it, and sends it unchanged. */
+export const MYSQL_OPEN_CHECK = '/* fenbu */ set transaction read write'
+
 /** The first value of an insert, as `mysqlStatement` writes it. It is part of the primary key in each of fenbu's tables. */
 const FIRST_VALUE = /_utf8mb4 x'\w*'/
 const FROM_QUERY = /\) select /
@@ -42,11 +45,7 @@ const replaced = new WeakSet<object>()
  */
 export function isOpen(dialect: SqlDialect, send: Send): Promise<boolean> {
   // An open transaction refuses the statement and stays as it is. RELEASE SAVEPOINT would also remove later savepoints.
-  return failsWith(
-    dialect,
-    'in-transaction',
-    send(dialect === 'sqlite' ? 'begin' : 'set transaction read write'),
-  )
+  return failsWith(dialect, 'in-transaction', send(dialect === 'sqlite' ? 'begin' : MYSQL_OPEN_CHECK))
 }
 
 /**

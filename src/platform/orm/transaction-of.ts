@@ -13,6 +13,21 @@ export type TransactionOf<Client> = Client extends { $transaction: infer Begin }
           ? FirstOfCallback<Begin>
           : ConnectionOf<Client>
 
+/** A transaction in which fenbu can store an event, a run or a key: one of the client itself, or a result of `tx.use`. */
+export type AnyTransactionOf<Client> = TransactionOf<Client> | BranchOf<Client> | BranchMark
+
+/** Marks a result of `tx.use` whose type is not that of a transaction: a Kysely instance, or the client of an SQLite file. */
+export interface BranchMark {
+  readonly isBranch: true
+}
+
+/** The result of `tx.use` for a pool of `pg` or `mysql2/promise`. */
+type BranchOf<Pool> = Pool extends { getConnection(): unknown }
+  ? Omit<ConnectionOf<Pool>, 'release' | 'destroy'>
+  : Pool extends { readonly totalCount: unknown }
+    ? Omit<ConnectionOf<Pool>, 'release'>
+    : never
+
 /** The first parameter of the callback that a function takes first. Of overloads, the last one counts. */
 type FirstOfCallback<Method> = Method extends (work: infer Work, ...rest: any[]) => unknown
   ? Work extends (transaction: infer Transaction) => unknown

@@ -4,7 +4,7 @@ import {
   checkKnownOptions,
   invalidOption,
 } from '../../platform/base/index.ts'
-import type { TransactionOf } from '../../platform/orm/internal.ts'
+import type { AnyTransactionOf, TransactionOf } from '../../platform/orm/internal.ts'
 import type { WorkLimits } from '../../platform/sql/internal.ts'
 import {
   HandlerBypassWarning,
@@ -51,7 +51,7 @@ export interface Inbox<Client> extends AsyncClosable {
    * Like `idempotent`, in a transaction that the caller has begun. Resolves with false, without calling `work`, for a
    * duplicate. If it fails, `tx` must roll back.
    */
-  once(tx: TransactionOf<Client>, delivery: InboxDelivery, work: () => Promise<unknown>): Promise<boolean>
+  once(tx: AnyTransactionOf<Client>, delivery: InboxDelivery, work: () => Promise<unknown>): Promise<boolean>
   /**
    * Puts a function of a saga or TCC step behind the sub-transaction barrier, in a new transaction of the ORM. It takes
    * effect once despite retries, a compensation without an action is skipped, and an action after its compensation fails
@@ -64,7 +64,7 @@ export interface Inbox<Client> extends AsyncClosable {
    * Like `guarded`, in a transaction that the caller has begun. Resolves with undefined if a confirm or cancel is skipped.
    * If it fails, `tx` must roll back.
    */
-  guard<Result>(tx: TransactionOf<Client>, work: () => Promise<Result>): Promise<Result | undefined>
+  guard<Result>(tx: AnyTransactionOf<Client>, work: () => Promise<Result>): Promise<Result | undefined>
   /** Stops the cleanup of expired records. The other methods keep working while the ORM is open. */
   close(): Promise<void>
 }
@@ -135,12 +135,16 @@ class LocalInbox<Client> implements Inbox<Client> {
     }
   }
 
-  once(tx: TransactionOf<Client>, delivery: InboxDelivery, work: () => Promise<unknown>): Promise<boolean> {
+  once(
+    tx: AnyTransactionOf<Client>,
+    delivery: InboxDelivery,
+    work: () => Promise<unknown>,
+  ): Promise<boolean> {
     return this.#once(tx, delivery, work, false)
   }
 
   async #once(
-    tx: TransactionOf<Client>,
+    tx: AnyTransactionOf<Client>,
     delivery: InboxDelivery,
     work: () => Promise<unknown>,
     isOwn: boolean,
@@ -188,7 +192,10 @@ class LocalInbox<Client> implements Inbox<Client> {
     })
   }
 
-  async guard<Result>(tx: TransactionOf<Client>, work: () => Promise<Result>): Promise<Result | undefined> {
+  async guard<Result>(
+    tx: AnyTransactionOf<Client>,
+    work: () => Promise<Result>,
+  ): Promise<Result | undefined> {
     const step = currentStep()
     checkFunction('inbox.guard', 'work', work)
     const session = await this.#database.within('inbox.guard', tx, false, labelOf(step))

@@ -12,7 +12,7 @@ import {
 } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
-import type { TransactionOf } from '../../platform/orm/internal.ts'
+import type { AnyTransactionOf } from '../../platform/orm/internal.ts'
 import {
   checkReadsEvents,
   LOCAL_OPTIONS,
@@ -88,7 +88,7 @@ export interface Outbox<Client> extends AsyncClosable {
    * An event that could never be published fails with `MQ_BODY_INVALID`, `TX_EVENT_TOO_LARGE` or `OPTION_INVALID`.
    */
   publish<Event>(
-    tx: TransactionOf<Client>,
+    tx: AnyTransactionOf<Client>,
     destination: OutboxDestination<Event>,
     event: Event,
     options?: PublishOptions,
@@ -98,7 +98,7 @@ export interface Outbox<Client> extends AsyncClosable {
    * stored. After an error of the database some may be, so let `tx` roll back.
    */
   publishAll<Event>(
-    tx: TransactionOf<Client>,
+    tx: AnyTransactionOf<Client>,
     destination: OutboxDestination<Event>,
     events: Iterable<OutboxEvent<NoInfer<Event>>>,
   ): Promise<void>

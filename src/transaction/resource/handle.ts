@@ -1,4 +1,4 @@
-import type { ConnectionOf, TransactionOf } from '../../platform/orm/internal.ts'
+import type { BranchMark, ConnectionOf, TransactionOf } from '../../platform/orm/internal.ts'
 import type { SqliteClient, SqliteDatabase } from './sqlite/sqlite-file.ts'
 
 /** The members that fenbu uses of a `Pool` of `pg`. */
@@ -44,7 +44,7 @@ export type DatabaseHandle = PostgresPool | MysqlPool | KyselyInstance | OrmClie
 export type SessionOf<Handle> = Handle extends OrmClient
   ? TransactionOf<Handle>
   : Handle extends KyselyInstance
-    ? Handle
+    ? Handle & BranchMark
     : Handle extends SqliteDatabase
-      ? SqliteClient
+      ? SqliteClient & BranchMark
       : Omit<ConnectionOf<Handle>, 'release' | (Handle extends MysqlPool ? 'destroy' : never)>

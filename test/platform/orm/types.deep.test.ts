@@ -9,6 +9,7 @@ import { generatePrisma } from './clients.mjs'
 /** Each client is used as its documentation shows. A mistake that must not compile is marked. */
 const program = (prismaPath: string): string => `
 import { type EventTopic, openInbox, openOutbox, type Transaction } from '${resolve('dist/transaction/index.js')}'
+import { openWorkflows } from '${resolve('dist/workflow/index.js')}'
 import type { PrismaClient } from '${prismaPath}/index.js'
 import type { MySql2Database } from 'drizzle-orm/mysql2'
 import type { NodePgDatabase } from 'drizzle-orm/node-postgres'
@@ -70,6 +71,12 @@ declare const pg: Pool, mysql: MysqlPool
 ;(await openOutbox(mysql, options)).publish(await mysql.getConnection(), topic, 1)
 // @ts-expect-error
 ;(await openOutbox(pg, options)).publish(pg, topic, 1)
+await (await openWorkflows(pg)).handle('w').start(1, undefined, { tx: await tx.use(pg) })
+await (await openWorkflows(mysql)).handle('w').start(1, undefined, { tx: await tx.use(mysql) })
+await (await openWorkflows(kysely)).handle('w').start(1, undefined, { tx: await tx.use(kysely) })
+await (await openWorkflows(knex)).handle('w').start(1, undefined, { tx: await tx.use(knex) })
+// @ts-expect-error
+await (await openWorkflows(mysql)).handle('w').start(1, undefined, { tx: mysql })
 is<number | null>()((await (await tx.use(pg)).query('')).rowCount, true)
 `
 
@@ -103,6 +110,7 @@ it("the guide's transaction over Prisma and Drizzle compiles", async () => {
   const prismaPath = generatePrisma('postgres', 'order', 'model Order {\n sku String @id\n}')
   expectToCompile(`
 import { connect } from '${resolve('dist/transaction/index.js')}'
+import { openWorkflows } from '${resolve('dist/workflow/index.js')}'
 import type { PrismaClient } from '${prismaPath}/index.js'
 import { eq, sql } from 'drizzle-orm'
 import type { NodePgDatabase } from 'drizzle-orm/node-postgres'

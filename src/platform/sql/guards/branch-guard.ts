@@ -1,5 +1,5 @@
 import { BACKSLASH_QUOTES, type SqlSyntax } from '../../base/index.ts'
-import { isReadOnlyError, type Sender } from '../../orm/internal.ts'
+import { isReadOnlyError, MYSQL_OPEN_CHECK, type Sender } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
 import { type RollbackCheck, StatementGuard } from './statement-guard.ts'
 import { type Classified, type Control, classify, ISOLATION_LEVELS } from './transaction-control.ts'
@@ -87,6 +87,9 @@ export class BranchGuard extends StatementGuard {
 
   protected async sendInTurn<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     this.checkNotRevoked()
+    // Its error is expected. Asking the server about that error would come between the check and its insert.
+    if (text === MYSQL_OPEN_CHECK && !this.rollbackOnly) return send(text)
+
     const source = typeof text === 'string' ? text : ''
     const classified = this.#classify(source) ?? (await this.#classifyBySettings(source))
     const { controls, statementCount } = classified

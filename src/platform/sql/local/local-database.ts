@@ -33,7 +33,7 @@ import { SCHEMA_NAME } from '../tables/definitions.ts'
 import { checkNoRowsLeftBehind, type StoringModule } from '../tables/schemas.ts'
 import { locateTables } from '../tables/table-names.ts'
 import { keepAliveDuring, limitedTransaction } from './limited-transaction.ts'
-import { commitOf, queryOf, withRoleAdvice } from './local-queries.ts'
+import { commitOf, isSqliteBranch, queryOf, sessionInSqliteBranch, withRoleAdvice } from './local-queries.ts'
 import {
   checkWorksWithoutSettings,
   defersSetTransaction,
@@ -206,6 +206,9 @@ export class LocalDatabase implements TableDatabase {
     isOwn = false,
     waiter: string = where,
   ): Promise<LocalSession> | LocalSession {
+    if (this.orm.dialect === 'sqlite' && isSqliteBranch(transaction))
+      return sessionInSqliteBranch(transaction)
+
     const query = Object(transaction) === transaction ? this.orm.queryIn(transaction as object) : undefined
     const open = (found: Query | undefined): LocalSession =>
       this.#sessionIn(where, transaction, found, isOwn, waiter)

@@ -1,7 +1,14 @@
 // Adapts the queries of an ORM to fenbu's statements: their values, their rows and their errors.
 import { inlineParameters } from '../../base/index.ts'
 import { classifySqlError, mysqlStatement, type SqlDialect } from '../../engines/index.ts'
-import { driverErrorOf, type Orm, plainRows, type Query } from '../../orm/internal.ts'
+import {
+  type BranchMark,
+  driverErrorOf,
+  hasMethods,
+  type Orm,
+  plainRows,
+  type Query,
+} from '../../orm/internal.ts'
 import { ENDED } from '../dialects/postgres-queries.ts'
 import type { LocalSession, Session } from '../session.ts'
 
@@ -20,6 +27,21 @@ export function commitOf({ sendWithCommit }: Orm, transaction: object): Pick<Loc
       })
     },
   }
+}
+
+/** The result of `tx.use` for an SQLite file. It is fenbu's own connection, whichever client the application has for that file. */
+interface SqliteBranch extends BranchMark {
+  query(text: string): Promise<{ readonly rows: readonly object[] }>
+}
+
+export function isSqliteBranch(transaction: unknown): transaction is SqliteBranch {
+  return hasMethods(transaction, 'query') && (transaction as Partial<BranchMark>).isBranch === true
+}
+
+/** The branch itself refuses a statement after its end. */
+export function sessionInSqliteBranch(branch: SqliteBranch): LocalSession {
+  const query = queryOf('sqlite', async (text) => (await branch.query(text)).rows)
+  return { query, isOwn: false, countsRows: () => false }
 }
 
 const ROLE_ADVICE = `fenbu: if you have switched to a tenant's role, send "set local role none" before you pass the transaction to fenbu and before your handler returns; otherwise grant the role its privileges on that table and its schema`

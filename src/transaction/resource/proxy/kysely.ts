@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { type Guard, ignoreRelease } from '../../../platform/orm/internal.ts'
+import { type BranchMark, type Guard, ignoreRelease } from '../../../platform/orm/internal.ts'
 
 export interface CompiledQuery {
   readonly sql: string
@@ -22,7 +22,7 @@ export interface BoundKysely {
     withConnectionProvider(provider: ConnectionProvider): unknown
     withoutPlugins(): unknown
   }
-  withoutPlugins(): unknown
+  withoutPlugins(): object
 }
 
 /** Identifies the user of the connection that the current code belongs to, such as the callback of `transaction()`. */
@@ -32,12 +32,12 @@ const currentOwner = new AsyncLocalStorage<object>()
  * A Kysely whose statements pass through the guard, as do those of everything derived from it. A plugin would see neither
  * compiled queries nor `BEGIN`. The executor that is changed here was created for this connection alone.
  */
-export function kyselyProxy(bound: BoundKysely, connection: KyselyConnection, guard: Guard): unknown {
+export function kyselyProxy(bound: BoundKysely, connection: KyselyConnection, guard: Guard): BranchMark {
   const executor = bound.getExecutor()
   const guarded = executor.withConnectionProvider(serializing(guardedConnection(connection, guard)))
   // The only way to obtain a Kysely with that executor. Its plugins are kept.
   executor.withoutPlugins = () => guarded
-  return bound.withoutPlugins()
+  return Object.assign(bound.withoutPlugins(), { isBranch: true } as const)
 }
 
 /** Serialises inner transactions and statements, like a reentrant mutex. */

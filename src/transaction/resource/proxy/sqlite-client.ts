@@ -16,7 +16,7 @@ export function sqliteProxy(client: SqliteClient): Pick<Session, 'guard' | 'lend
       guard.revocation = revocation
       const query = (text: string, values?: readonly unknown[]) =>
         guard.send(text, (translated) => client.query(translated, values))
-      return { query, release: ignoreRelease }
+      return { query, release: ignoreRelease, isBranch: true }
     },
   }
 }
