@@ -120,9 +120,6 @@ transaction, one of ${CONNECTIONS} connections. A closed loop with ${CALLERS_PER
 arrive at twice that rate, as a Poisson process, for ${seconds(plan.windows)}. The figure covers the last ${seconds(plan.windows - plan.skipped)} of this one run, and its range has the lowest
 and the highest window of ${seconds(1)}.
 
-A share of about 1.1 comes from [the pool's reserve](../internals/connection-pools.md#the-rules-without-a-declaration): the closed loop gets eight
-connections, and after long waits the pool admits a ninth transaction. The load of such a row is about 1.8 times what nine connections can finish.
-
 All rows run at once in separate processes, and the processors were ${Math.round(100 * idleShare)} % idle. Waits set each capacity, so the benchmark says nothing about a service
 whose processor is the bottleneck.
 

@@ -5,8 +5,9 @@ import { SqliteFile } from './resource/sqlite/sqlite-file.ts'
 
 /**
  * Makes new transactions leave `reserve` connections of the client's pool free for nested work, such as steps
- * and direct queries. The reserve never changes, and is never lent. With 0, transactions may fill the pool.
- * Too small: nested work can deadlock. Too large: fewer transactions run at once, but always at least one.
+ * and direct queries. The default is 2. The reserve is never lent. With 0, transactions may fill the pool.
+ * Too small: nested work fails with `TX_POOL_EXHAUSTED`, or times out. Too large: fewer transactions run at once,
+ * but always at least one.
  *
  * Call it before passing that same client to `connect`, `openInbox` or `openWorkflows`. It has no effect on
  * SQLite, which has no pool. Fails with `OPTION_INVALID` for a client that is in use or has another reserve.

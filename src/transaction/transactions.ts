@@ -8,7 +8,6 @@ import {
   wholeNumberOption,
   withTimeout,
 } from '../platform/base/index.ts'
-import type { PoolAdmission } from '../platform/base/internal.ts'
 import { valueFor } from '../platform/frameworks/index.ts'
 import type { WorkLimits } from '../platform/sql/internal.ts'
 import { AbandonedAttempts, isSerializationFailure, locateTables, txError } from '../platform/sql/internal.ts'
@@ -19,7 +18,6 @@ import { OverdueWork, type WatchedLog } from './coordinator/overdue-work.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { TxAborted } from './errors.ts'
 import type { DecisionLog } from './log/decision-log.ts'
-import { admissionOfLog } from './log/shared-pool.ts'
 import { InDoubtBranches, outboxMetrics, problemMetric } from './metrics.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
 import { TableRelay } from './outbox/table-relay.ts'
@@ -66,7 +64,6 @@ type Work<Result> = (tx: Transaction) => Promise<Result>
 export class Transactions implements AsyncClosable {
   readonly #log: DecisionLog
   readonly #databases: ReadonlyMap<DatabaseHandle, ResourceManager>
-  readonly #admissions: readonly PoolAdmission[]
   readonly #options: ResolvedTransactionsOptions
   readonly #world: TransactionWorld
   readonly #recovery: RecoveryManager
@@ -83,8 +80,6 @@ export class Transactions implements AsyncClosable {
   readonly #outboxes: ReadonlyMap<string, TableRelay>
   readonly #remoteBranches: RemoteBranches[] = []
   readonly #stopWarnings: (() => void)[] = []
-  /** Set if the log shares the pool of a database. */
-  readonly #stopKeepingConnection: (() => void) | undefined
   #running = new Map<number, Promise<unknown>>()
   #runs = 0
   #finishing: Promise<void> | undefined
@@ -101,9 +96,8 @@ export class Transactions implements AsyncClosable {
     this.#options = options
     this.#world = world
     const all = [...databases.values()]
-    this.#admissions = all.flatMap(({ pool }) => pool?.admission ?? [])
-    for (const admission of this.#admissions) admission.link(this.#admissions[0]!)
-    this.#stopKeepingConnection = admissionOfLog(options.log, all)?.keepLastConnection()
+    const admissions = all.flatMap(({ pool }) => pool?.admission ?? [])
+    for (const admission of admissions) admission.link(admissions[0]!)
     this.#barriers = new Map(all.map((database) => [database, new Barrier(database, world)]))
     this.#pivots = new Pivots(
       [...this.#barriers.values()],
@@ -173,8 +167,7 @@ export class Transactions implements AsyncClosable {
   warnOfBypass(handles: readonly DatabaseHandle[]): void {
     for (const handle of handles) {
       const database = this.#databases.get(handle)
-      if (database?.checkout)
-        this.#stopWarnings.push(warnOfBypass(this, database.name, database.checkout, database.pool))
+      if (database?.checkout) this.#stopWarnings.push(warnOfBypass(this, database.name, database.checkout))
     }
   }
 
@@ -386,13 +379,7 @@ export class Transactions implements AsyncClosable {
    * ```
    */
   step<Input, Result>(name: string, functions: StepFunctions<Input, Result>): Step<Input, Result> {
-    this.#expectNesting()
     return this.#steps.define(name, functions)
-  }
-
-  /** A step may run a transaction on a pool of which its own transaction already holds a connection. */
-  #expectNesting(): void {
-    for (const admission of this.#admissions) admission.expectNesting()
   }
 
   /**
@@ -452,7 +439,6 @@ export class Transactions implements AsyncClosable {
     methods: Methods,
   ): ParticipantOf<Methods> {
     const own = this.#databaseOf('participant', database)
-    own.pool?.admission.expectNesting()
     const host: RemoteBranchHost = {
       owner: this,
       open: (name, holder) => {
@@ -481,7 +467,6 @@ export class Transactions implements AsyncClosable {
    * process that uses the same log and has a service of this name can complete its branches.
    */
   service<Service extends Participant>(name: string, client: Client<Service>): ParticipatingService<Service> {
-    this.#expectNesting()
     const participant = client as unknown as Client<Participant>
     return new RemoteService<Service>(name, participant, this.#steps, this.#options, this.#world)
   }
@@ -558,7 +543,6 @@ export class Transactions implements AsyncClosable {
       this.#logging.stop(),
       this.#recovery.close(),
     ])
-    this.#stopKeepingConnection?.()
     await this.#log.close()
   }
 }

@@ -34,11 +34,18 @@ describe('the pools of sharded()', () => {
   it('run transactions on different sources at the same time', async () => {
     const { inTransaction } = await open('best-effort', { poolSize: 2 })
     const allHold = barrier(3)
-    const startMs = performance.now()
     const hold = (key) => inTransaction((tx) => read(tx, key).then(allHold))
-    await Promise.all([IN_DS0, IN_DS0, IN_DS1].map(hold))
-    // The admission would give up a reserve only shortly before connectTimeoutMs.
-    expect(performance.now() - startMs).toBeLessThan(3_000)
+    expect(await Promise.all([IN_DS0, IN_DS0, IN_DS1].map(hold))).toHaveLength(3)
+  })
+
+  it('fail a transaction that only the reserve keeps waiting, after connectTimeoutMs', async () => {
+    const { db, inTransaction } = await open('best-effort', { poolSize: 1, connectTimeoutMs: 700 })
+    await connected(db, [IN_DS0, IN_DS1])
+    const error = await inTransaction(async (tx) => {
+      await read(tx, IN_DS0)
+      return failure(() => inTransaction((inner) => read(inner, IN_DS1)))
+    })
+    expect(error).toMatchObject({ code: 'DAL_UNAVAILABLE', message: expect.stringContaining('poolSize') })
   })
 
   it('serve migrations and schema changes beside transfers with one connection', async () => {

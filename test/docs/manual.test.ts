@@ -48,14 +48,12 @@ it('the programs of the guides leave the signals of an application to closeOnSig
   expect(byHand.map(({ page, line }) => `${page}:${line}`)).toEqual([])
 })
 
-it('every program that opens an inbox on a pool declares its reserve', () => {
-  const programs = guides
+it('only the guide to pools has a program that declares a reserve', () => {
+  const declaring = guides
     .flatMap((page) => codeBlocks(page))
-    .filter(({ code }) => code.includes('await openInbox(') && !code.includes('sqlite:'))
-  expect(programs.length).toBeGreaterThan(10)
-
-  const undeclared = programs.filter(({ code }) => !/declarePoolReserve\(.*await openInbox\(/s.test(code))
-  expect(undeclared.map(({ page, line }) => `${page}:${line}`)).toEqual([])
+    .filter(({ code }) => code.includes('declarePoolReserve'))
+  expect(declaring.map(({ page }) => page).filter((page) => !page.endsWith('/pools.md'))).toEqual([])
+  expect(declaring).not.toEqual([])
 })
 
 it('the changelog has a section for this version', () => {

@@ -86,6 +86,15 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
     title: 'completes random chains',
   },
   {
+    id: 'admission: deadlock fails the oldest chain',
+    file: 'src/platform/base/admission/deadlock.ts',
+    find: '.at(-1)',
+    replace: '.at(0)',
+    why: 'Under load, no deep transaction would ever finish.',
+    tests: ['test/platform/base/pool-admission.test.ts'],
+    title: 'fails only the youngest chain',
+  },
+  {
     id: 'across services: branch reaches beyond its database',
     file: 'src/transaction/remote/subordinate-transaction.ts',
     find: 'database === this.#database',

@@ -126,15 +126,6 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
     title: 'a live owner keeps its run',
   },
   {
-    id: 'workflow transactions take the last connection',
-    file: 'src/platform/base/admission/pool-admission.ts',
-    find: 'this.#lastConnectionUsers++',
-    replace: '',
-    why: 'No lease could be renewed, and other processes would repeat live jobs.',
-    tests: ['test/workflow/drivers.interop.test.ts'],
-    title: 'leave its last connection',
-  },
-  {
     id: 'workflow finds a run by plain conditions on PostgreSQL',
     file: `${STORE}/dialects.ts`,
     find: 'withReturning(hasPostgresKey,',

@@ -3,9 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
 import { mqClientError } from '../../src/mq/errors.ts'
-import { nodeClock, nodeUnrefTimers } from '../../src/platform/engines/index.ts'
+import { nodeUnrefTimers } from '../../src/platform/engines/index.ts'
 import { ApplicationPool } from '../../src/platform/sql/pool/application-pool.ts'
-import { admitted, waitingHolder } from '../../src/platform/sql/pool/holders.ts'
 import { connect, openInbox, stepHandler } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
@@ -42,7 +41,7 @@ async function openShop(max) {
 }
 
 /** Sends one message, and resolves with 'handled' or the handler's error. */
-async function outcomeOf(handle) {
+async function outcomeOf(handle, handlerTimeoutMs = LIMIT_MS) {
   const topic = (await closing(connectApp('embedded:'))).topic('orders')
   let resolve: (outcome: unknown) => void
   const outcome = new Promise((settle) => {
@@ -51,7 +50,7 @@ async function outcomeOf(handle) {
   await topic.subscribe(
     'c',
     (message, context) => handle(message, context).then(() => resolve('handled'), resolve),
-    { handlerTimeoutMs: LIMIT_MS },
+    { handlerTimeoutMs },
   )
   await topic.publish(1, { headers: headersOf('action') })
   return outcome
@@ -91,7 +90,7 @@ describe('a wait for admission', () => {
 
     const end = await occupy()
     await order.start('1', null)
-    const outcomes = Promise.all([order.result('1'), ...handlers.map(counted).map(outcomeOf)])
+    const outcomes = Promise.all([order.result('1'), ...handlers.map((handle) => outcomeOf(counted(handle)))])
     await expect.poll(() => started).toBe(4)
 
     // The length of the wait is the input.
@@ -101,18 +100,19 @@ describe('a wait for admission', () => {
   })
 
   it('counts while the handler holds a connection, and the timeout names the pool', async () => {
-    const { inbox } = await openShop(1)
+    const { inbox, occupy } = await openShop(4)
+    const end = await occupy()
     const inner = inbox.idempotent('inner', async () => {})
-    expect(
-      await outcomeOf(inbox.idempotent('outer', (message, _, context) => inner(message, context))),
-    ).toMatchObject({
+    const around = (handle, name) => inbox.idempotent(name, (message, _, context) => handle(message, context))
+    expect(await outcomeOf(['a', 'b', 'c'].reduce(around, inner))).toMatchObject({
       code: 'MQ_HANDLER_TIMEOUT',
-      message: expect.stringMatching(/waiting for the pool of .*size 1.*raise its size.*declarePoolReserve/),
+      message: expect.stringMatching(/waiting for the pool of .*size 4.*raise its size.*declarePoolReserve/),
     })
+    await end()
   })
 
-  it('causes one warning after a long stall, and one when a caller gives up', async () => {
-    const { inbox, occupy } = await openShop(1)
+  it('causes one warning when callers give up', async () => {
+    const { pool, inbox, occupy } = await openShop(1)
     const warnings = poolWarnings()
     const end = await occupy()
     const giveUp = new AbortController()
@@ -126,17 +126,11 @@ describe('a wait for admission', () => {
       ),
     )
 
-    const laterMs = nodeClock.monotonicMs() + 20_000
-    const clock = spyOn(nodeClock, 'monotonicMs').mockReturnValue(laterMs)
-    await expect.poll(warnings).toHaveLength(1)
-    clock.mockRestore()
+    await expect.poll(() => ApplicationPool.of(pool).admission.waiting.size).toBe(2)
     giveUp.abort()
     await waiting
     await end()
-    expect(warnings()).toEqual([
-      expect.stringMatching(/size 1.*declarePoolReserve.*a pool of its own/),
-      expect.stringMatching(/gave up: raise its size.*declarePoolReserve/),
-    ])
+    expect(warnings()).toEqual([expect.stringMatching(/gave up: raise its size.*declarePoolReserve/)])
   })
 
   it('causes no warning when a consumer loses its broker', async () => {
@@ -152,16 +146,6 @@ describe('a wait for admission', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'MQ_CONNECTION_LOST' })
     await end()
     expect(warnings()).toEqual([])
-  })
-
-  it.each([
-    [false, 1_000],
-    [true, undefined],
-  ])('with outlivesCaller %s has the time limit %s for a loan', async (outlivesCaller, expected) => {
-    const { pool } = await openShop(1)
-    const limitOf = async () => waitingHolder().timeLimit?.timeoutMs
-    const limits = { timeoutMs: 1_000, outlivesCaller }
-    expect(await admitted(ApplicationPool.of(pool), 'pool', limitOf, limits)).toBe(expected)
   })
 })
 
@@ -216,16 +200,94 @@ it('ignores the signal of an HTTP request that is passed to a stepHandler', asyn
   expect(work).toHaveBeenCalledTimes(1)
 })
 
-it('warns once when nesting has raised the reserve to half of the pool', async () => {
-  const { pool, transactions } = await openShop(8)
-  const warnings = poolWarnings()
-  const nest = (depth) =>
-    transactions.run({ independent: true }, (tx) => tx.use(pool).then(() => depth > 1 && nest(depth - 1)))
+describe('the time limit of an inbox transaction', () => {
+  /** Returns the actions of the timers that the inbox has set for a delay. */
+  function timersOf() {
+    const { mock } = spyOn(nodeUnrefTimers, 'after')
+    return (delayMs) =>
+      mock.calls
+        .filter(([ms, action]) => ms === delayMs && /timedOut/.test(action))
+        .map(([, action]) => action)
+  }
 
-  await nest(3)
-  expect(warnings()).toEqual([])
-  await nest(6)
-  expect(warnings()).toEqual([
-    expect.stringMatching(/pool of pool \(size 8\).*needed 4 .*raise its size.*declarePoolReserve/),
-  ])
+  /** A handler that writes a row and then never ends. */
+  function hanging() {
+    const begun = gate()
+    const work = async (tx) => {
+      await tx.query('insert into item values (1)')
+      begun.open()
+      await new Promise(() => {})
+    }
+    return { work, begun: begun.opened }
+  }
+
+  it.each([
+    ['a message', (inbox, work) => inbox.idempotent('c', (_, tx) => work(tx))(0, { messageId: 'm' })],
+    ['a guarded action', (inbox, work) => deliver(inbox.guarded(work), 'action')],
+    [
+      'a guarded cancel',
+      async (inbox, work) => {
+        await deliver(
+          inbox.guarded(async () => {}),
+          'action',
+        )
+        await deliver(inbox.guarded(work), 'cancel')
+      },
+    ],
+  ])('rolls back %s without a limit after 60 s, and frees its connection', async (_, start) => {
+    const { pool, inbox } = await openShop(1)
+    await pool.query('create table item (id int)')
+    const timers = timersOf()
+    const { work, begun } = hanging()
+    const outcome = start(inbox, work)
+    await begun
+
+    timers(60_000).at(-1)()
+    await expect(outcome).rejects.toMatchObject({
+      code: 'TX_ABORTED',
+      message: expect.stringMatching(/within 60000 ms.*handlerTimeoutMs/),
+    })
+    expect((await pool.query('select from item')).rowCount).toBe(0)
+  })
+
+  it('starts at the admission', async () => {
+    const { pool, inbox, occupy } = await openShop(1)
+    const end = await occupy()
+    const timers = timersOf()
+    const waiting = inbox.idempotent('c', async () => {})(0, { messageId: 'm' })
+    await expect.poll(() => ApplicationPool.of(pool).admission.waiting.size).toBe(1)
+    expect(timers(60_000)).toHaveLength(0)
+
+    await Promise.all([end(), waiting])
+    expect(timers(60_000)).toHaveLength(1)
+  })
+
+  it('is the handlerTimeoutMs of the consumer, if that is longer', async () => {
+    const { inbox } = await openShop(1)
+    const timers = timersOf()
+    expect(
+      await outcomeOf(
+        inbox.idempotent('c', async () => {}),
+        300_000,
+      ),
+    ).toBe('handled')
+    expect([timers(60_000).length, timers(300_000).length]).toEqual([0, 1])
+  })
+
+  it('also ends a transaction that its message handler has not awaited', async () => {
+    const { pool, inbox } = await openShop(1)
+    await pool.query('create table item (id int)')
+    const timers = timersOf()
+    const { work, begun } = hanging()
+    const handle = inbox.idempotent('c', (_, tx) => work(tx))
+    let outcome: Promise<void>
+    await outcomeOf(async (message, context) => {
+      outcome = handle(message, context)
+      await begun
+    }, 30_000)
+
+    timers(60_000).at(-1)()
+    await expect(outcome).rejects.toMatchObject({ code: 'TX_ABORTED' })
+    expect((await pool.query('select from item')).rowCount).toBe(0)
+  })
 })

@@ -127,7 +127,8 @@ it('on a pool of pg, nothing commits after a rollback that bypassed tx, a caught
   expect(await codeOf((tx) => tx.query('insert into item values (2)'))).toBe('42501')
   expect((await pool.query('select from item union all select from fenbu_barrier')).rowCount).toBe(0)
 
-  // A partial commit leaves the message unfinished.
-  expect(await codeOf((tx) => tx.query('commit; select 1 / 0'))).toBe('22012')
+  // A partial commit that bypasses tx leaves the message unfinished.
+  expect(await codeOf((tx) => tx.query('commit; select 1 / 0'))).toBe('TX_STATEMENT_REFUSED')
+  expect(await codeOf(() => client.query('commit; select 1 / 0'))).toBe('22012')
   expect(await codeOf(async () => {})).toBe('TX_ENDED_WITHIN')
 })

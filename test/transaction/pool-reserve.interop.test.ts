@@ -97,26 +97,19 @@ describe('declarePoolReserve', () => {
   })
 })
 
-it.each([undefined, 2])(
-  'commits updates of one row in opposite orders, with a step and the reserve %s',
-  async (reserve) => {
-    const pools = [await pgPool(5), await pgPool(5)]
-    for (const pool of pools) {
-      await pool.query('create table item (id int); insert into item values (0)')
-      if (reserve) declarePoolReserve(pool, reserve)
-    }
-    const { transactions, step, write, first } = await openShop(pools[0].options.connectionString, ...pools)
-    step(() => {})
+it('commits updates of one row in opposite orders', async () => {
+  const pools = [await pgPool(5), await pgPool(5)]
+  for (const pool of pools) await pool.query('create table item (id int); insert into item values (0)')
+  const { transactions, write, first } = await openShop(pools[0].options.connectionString, ...pools)
 
-    const buy = (at) =>
-      transactions.run(async (tx) => {
-        if (at % 2 === 0) await write(tx, pools[1])
-        await (await tx.use(first)).query('update item set id = id + 1')
-        if (at % 2 === 1) await write(tx, pools[1])
-      })
-    expect(await failuresOf(30, buy)).toEqual([])
-  },
-)
+  const buy = (at) =>
+    transactions.run(async (tx) => {
+      if (at % 2 === 0) await write(tx, pools[1])
+      await (await tx.use(first)).query('update item set id = id + 1')
+      if (at % 2 === 1) await write(tx, pools[1])
+    })
+  expect(await failuresOf(30, buy)).toEqual([])
+})
 
 it.each(['manager', 'inbox'])(
   'a guarded function of the %s tells the pool how long it may wait',
@@ -149,6 +142,8 @@ it.each([
   ['any other function', 2, (guarded) => () => guarded()],
 ])('if %s gets no connection as an action, its cancel writes %i barrier rows', async (_, rows, actionOf) => {
   const pool = await pgPool(1)
+  // The action then waits, instead of failing at once.
+  declarePoolReserve(pool, 0)
   const transactions = await closing(connect({ log: pool.options.connectionString, databases: { pool } }))
   const work = vi.fn(async () => {})
   const guarded = transactions.guarded(pool, work)

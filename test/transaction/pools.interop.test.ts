@@ -2,7 +2,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { connect, declarePoolSize, openInbox } from '../../src/transaction/index.ts'
+import { connect, declarePoolReserve, declarePoolSize, openInbox } from '../../src/transaction/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
@@ -20,11 +20,13 @@ const ENGINES = {
 }
 
 /** Both pools lead to one new database. */
-async function shopOn(engine, size, options = {}) {
+async function shopOn(engine, size, { reserve, ...options } = {}) {
   const [openDatabase, openPool] = ENGINES[engine]
   const { url } = await openDatabase()
   const log = engine === 'PostgreSQL' ? url : (await sharedPostgres()).url
-  const shop = await openShop(log, await openPool(url, size), await openPool(url, size), options)
+  const pools = [await openPool(url, size), await openPool(url, size)]
+  if (reserve !== undefined) for (const pool of pools) declarePoolReserve(pool, reserve)
+  const shop = await openShop(log, ...pools, options)
   await shop.first.query('create table item (id int)')
   return shop
 }
@@ -113,7 +115,7 @@ describe('a pool of one connection', () => {
   it.each(KINDS.filter(({ kind }) => /^(a keyed saga$|an independent transaction$|a call)/.test(kind)))(
     'refuses $kind, and names the pool',
     async ({ prepare }) => {
-      const shop = await shopOn('PostgreSQL', 1, { timeoutMs: 3_000 })
+      const shop = await shopOn('PostgreSQL', 1, { timeoutMs: 3_600_000 })
       const refusal = {
         code: 'TX_POOL_EXHAUSTED',
         message: expect.stringContaining('the pool of first (size 1)'),
@@ -123,8 +125,8 @@ describe('a pool of one connection', () => {
     },
   )
 
-  it('runs an independent transaction that the enclosing one does not wait for', async () => {
-    const { transactions, write, first } = await shopOn('PostgreSQL', 1)
+  it('runs an independent transaction that the enclosing one does not wait for, with a reserve of 0', async () => {
+    const { transactions, write, first } = await shopOn('PostgreSQL', 1, { reserve: 0 })
     let audit: Promise<unknown>
     await transactions.run(async (tx) => {
       await write(tx)
@@ -206,9 +208,10 @@ describe('a pool of one connection', () => {
   })
 })
 
-it('gives the whole pool to plain transactions that wait for each other', async () => {
+it('a reserve of 0 gives the whole pool to plain transactions that wait for each other', async () => {
   const { url } = await sharedPostgres()
   const pool = await openPgPool({ connectionString: url, max: 10 })
+  declarePoolReserve(pool, 0)
   const transactions = await connect({ log: url, databases: { pool } })
   onTestFinished(() => transactions.close())
   const meet = meetingOf(10)
@@ -216,28 +219,25 @@ it('gives the whole pool to plain transactions that wait for each other', async 
   expect(await failuresOf(10, () => transactions.run((tx) => tx.use(pool).then(meet)))).toEqual([])
 })
 
-it('gives the whole pool to inbox handlers that wait for each other', async () => {
-  const inbox = await closing(
-    openInbox(await openPgPool({ connectionString: (await sharedPostgres()).url, max: 3 })),
-  )
-  const handle = inbox.idempotent('consumer', meetingOf(3))
-  expect(await failuresOf(3, (at) => handle(at, { messageId: `${at}` }))).toEqual([])
-})
+describe('a burst that nests four deep', () => {
+  const burstOn = ({ transactions, write }) => {
+    const nest = (depth) =>
+      transactions.run({ independent: true }, (tx) => write(tx).then(() => depth > 1 && nest(depth - 1)))
+    return failuresOf(30, () => nest(4))
+  }
 
-it('lends the reserve to transactions and guarded steps that wait for each other', async () => {
-  const { transactions, write, step, first } = await shopOn('PostgreSQL', 3, { timeoutMs: 6_000 })
-  const meet = meetingOf(3)
-  const guarded = step((await closing(openInbox(first))).guarded(meet))
-  const work = (at) => (tx) => (at < 2 ? write(tx).then(meet) : tx.call(guarded, null))
-  expect(await failuresOf(3, (at) => transactions.run(work(at)))).toEqual([])
-})
+  it('completes with a reserve of 3', async () => {
+    expect(await burstOn(await shopOn('PostgreSQL', 6, { reserve: 3 }))).toEqual([])
+  })
 
-it('completes a burst that nests four deep, once a transaction has nested three deep', async () => {
-  const { transactions, write } = await shopOn('PostgreSQL', 6)
-  const nest = (depth) =>
-    transactions.run({ independent: true }, (tx) => write(tx).then(() => depth > 1 && nest(depth - 1)))
-  await nest(3)
-  expect(await failuresOf(60, () => nest(4))).toEqual([])
+  it('otherwise completes in part, and the rest fails without a timeout and names the remedy', async () => {
+    const shop = await shopOn('PostgreSQL', 6, { timeoutMs: 3_600_000 })
+    const failures = await burstOn(shop)
+    expect(failures[0].message).toMatch(/pool of first \(size 6\).*reserve is 2.*declarePoolReserve/)
+    expect(new Set(failures.map(({ code }) => code))).toEqual(new Set(['TX_POOL_EXHAUSTED']))
+    expect(failures.length).toBeLessThan(30)
+    expect(await itemsIn(shop.first)).toBe(4 * (30 - failures.length))
+  })
 })
 
 it.each([2, ...repeatsInDeepRun(3, 10)])(
@@ -256,7 +256,7 @@ it.each([2, ...repeatsInDeepRun(3, 10)])(
 // The pause is the input here. The tests of the admission cover longer ones, on virtual time.
 describe.each([1_200, ...repeatsInDeepRun(8_000)])('a pause of %i ms', (pauseMs) => {
   it('refuses none of the independent transactions that those which fill the pool do not await', async () => {
-    const { transactions, write, first } = await shopOn('PostgreSQL', 3)
+    const { transactions, write, first } = await shopOn('PostgreSQL', 5)
     const meet = meetingOf(3)
     const audits = []
     const work = async (tx) => {
@@ -281,11 +281,8 @@ describe.each([1_200, ...repeatsInDeepRun(8_000)])('a pause of %i ms', (pauseMs)
   it('does not deadlock inbox handlers that also query the pool', async () => {
     const pool = await openPgPool({ connectionString: (await sharedPostgres()).url, max: 4 })
     const inbox = await closing(openInbox(pool))
-    let pause = Promise.resolve()
+    const pause = sleep(pauseMs)
     const handle = inbox.idempotent('consumer', () => pause.then(() => pool.query('select 1')))
-    await handle(0, { messageId: 'before' })
-
-    pause = sleep(pauseMs)
     expect(await failuresOf(4, (at) => handle(at, { messageId: `${at}` }))).toEqual([])
   })
 })
@@ -304,11 +301,7 @@ describe('declarePoolSize', () => {
       const inbox = await closing(openInbox(client))
       expect(() => declarePoolSize(client, 6)).toThrow(INVALID)
 
-      // The real pool has ten connections. Nested work keeps the reserve at two.
-      const inner = inbox.idempotent('inner', async () => {})
-      await inbox.idempotent('outer', (message, _, context) => inner(message, context))(0, {
-        messageId: 'first',
-      })
+      // The real pool has ten connections.
       let running = 0
       let most = 0
       const three = gate()

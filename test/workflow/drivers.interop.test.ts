@@ -127,7 +127,6 @@ it('transactions that wait for a full pool leave its last connection to the rene
   await job.start('first', HOUR_MS)
   await expect.poll(() => begun).toEqual(['first'])
 
-  // Admission would lend the connection in the last third of this time.
   await job.start('second', 1_500)
   await expect(job.result('second')).rejects.toThrow('pool')
   ended.resolve()

@@ -6,7 +6,7 @@ import { Test } from '@nestjs/testing'
 import type { App } from 'fenbu'
 import { FENBU_APP, FENBU_OUTBOX, FENBU_WORKFLOWS } from 'fenbu/nestjs'
 import { startServer, type TestServer, type TestWorkflows, testWorkflows } from 'fenbu/testing'
-import { declarePoolReserve, type Outbox } from 'fenbu/transaction'
+import type { Outbox } from 'fenbu/transaction'
 import request from 'supertest'
 import { DataSource } from 'typeorm'
 import type { Deliveries, Stock } from '../src/contract'
@@ -133,12 +133,6 @@ test('a busy service refuses the call that its pool has no room for, and finishe
     expectOneRefusal(stock, () => stocks.release(randomUUID(), { item: 'keyboard', quantity: 1 })),
     expectOneRefusal(delivery, () => deliveries.trackingNumberOf(randomUUID())),
   ])
-})
-
-test('the pool of the orders service has a reserve of one connection', () => {
-  // A pool that is in use accepts only the reserve that it already has.
-  expect(() => declarePoolReserve(orders.get(DataSource), 2)).toThrow('declarePoolReserve')
-  expect(() => declarePoolReserve(orders.get(DataSource), 1)).not.toThrow()
 })
 
 test('a keep-alive connection gets one more response during the shutdown', async () => {

@@ -50,7 +50,6 @@ export class SourceConnections {
       { timers: nodeTimers, clock: nodeClock },
       { size, reserve, refusal: () => this.#timedOut() },
     )
-    this.#admission.seesOtherWork = true
   }
 
   /** Declares that one holder may use both sources. */
@@ -74,13 +73,6 @@ export class SourceConnections {
 
   /** Fails with `DAL_UNAVAILABLE`. `holder` is given if the caller may use other sources before it releases the session. */
   acquire(holder?: ConnectionHolder): Promise<Session> {
-    // A local transaction has no time limit, but each of its waits has one, which ends a deadlock just as well.
-    if (holder) holder.timeLimit = { startMs: nodeClock.monotonicMs(), timeoutMs: this.waitMs }
-    else this.#admission.noteOtherWork()
-
-    // That limit ends with the wait, so a holder that is admitted late can still finish.
-    if (holder) holder.keepsTurn = true
-
     const permit = holder && this.#admission.request(holder, this.#label)
     const isFirst = holder === undefined || holder.permits.length === 1
     if (isFirst && !permit?.granted && this.#limits.local.tryAcquire()) return this.#connect(permit)
@@ -89,8 +81,13 @@ export class SourceConnections {
 
   /** The waits for the permit, for the limit and for a new connection have one `connectTimeoutMs` together. */
   async #acquireInTime(permit: Permit | undefined): Promise<Session> {
-    let deadlineMs = performance.now() + this.waitMs
-    if (permit?.granted) deadlineMs = await this.#admitted(permit, permit.granted, deadlineMs)
+    const deadlineMs = performance.now() + this.waitMs
+    if (permit?.granted)
+      await withTimeout(nodeTimers, this.waitMs, permit.granted, () => {
+        const error = this.#timedOut()
+        permit.cancel(error)
+        if (!permit.isGranted) throw error
+      })
 
     if (!this.#limits.local.tryAcquire())
       await this.#wait('local', deadlineMs - performance.now()).catch((error) => {
@@ -106,17 +103,6 @@ export class SourceConnections {
       )
       throw this.#timedOut()
     })
-  }
-
-  /** Returns the new deadline. It is extended while the pool has room, and only the reserve keeps the request waiting. */
-  async #admitted(permit: Permit, granted: Promise<void>, deadlineMs: number): Promise<number> {
-    let extendedMs = deadlineMs
-    while (!permit.isGranted)
-      await withTimeout(nodeTimers, this.waitMs, granted, () => {
-        if (this.#admission.isOverloaded) permit.cancel(this.#timedOut())
-        extendedMs += this.waitMs
-      })
-    return extendedMs
   }
 
   async #wait(user: User, timeoutMs: number): Promise<void> {

@@ -7,7 +7,6 @@ import {
   shownError,
   sleep,
 } from '../../platform/base/index.ts'
-import { reportedStall } from '../../platform/base/internal.ts'
 import { log, warn } from '../../platform/telemetry/index.ts'
 import type { FieldTable } from '../../protocols/amqp/index.ts'
 import type { RecoveringConnection } from '../connection/recovering-connection.ts'
@@ -140,12 +139,7 @@ export class DeliveryProcessor {
   }
 
   get problem(): string | undefined {
-    return this.#failed.held.problem ?? this.#blocked.problem ?? this.#markers.problem ?? this.#poolProblem
-  }
-
-  get #poolProblem(): string | undefined {
-    const signals = new Set([...this.#executing.values()].map(({ delivery }) => delivery.signal))
-    return [...signals].map(reportedStall).find((text) => text !== undefined)
+    return this.#failed.held.problem ?? this.#blocked.problem ?? this.#markers.problem
   }
 
   /** Messages that stay unacknowledged because their copy cannot be published. */

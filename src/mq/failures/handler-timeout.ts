@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { abortableWait, onAbort, withTimeout } from '../../platform/base/index.ts'
-import { AttemptTimer, shareStallReports } from '../../platform/base/internal.ts'
+import { AttemptTimer } from '../../platform/base/internal.ts'
 import { guardListeners, warn } from '../../platform/telemetry/index.ts'
 import type { MessageContext } from '../consuming/delivery.ts'
 import { mqClientError } from '../errors.ts'
@@ -106,7 +106,6 @@ class AttemptSignals {
     setMaxListeners(0, controller.signal)
     this.#controllers.set(source, controller)
     this.timer?.attachTo(controller.signal)
-    shareStallReports(controller.signal, source)
 
     if (this.#timeout) controller.abort(this.#timeout)
     else if (!this.#isReleased) this.#removers.push(onAbort(source, (reason) => controller.abort(reason)))

@@ -2,5 +2,4 @@
 export { AttemptTimer } from './admission/attempt-timer.ts'
 export { ConnectionHolder, type Permit } from './admission/holder.ts'
 export { PoolAdmission } from './admission/pool-admission.ts'
-export { addStallReport, reportedStall, shareStallReports } from './admission/stall-reports.ts'
 export { type CommandFlags, commandHint, shellCommand } from './shell-command.ts'

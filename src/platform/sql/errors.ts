@@ -91,7 +91,7 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_POOL_EXHAUSTED: {
     outcome: 'not-executed',
     meaning:
-      "A transaction got no connection: together with its nested work it needed more than the whole pool, or the pool's connectionTimeoutMillis had passed.",
+      "A transaction got no connection: all transactions of its pool were waiting for a further one and it was the youngest, or the pool's connectionTimeoutMillis had passed.",
     remedy:
       'The message names the pool. It needs one connection for a transaction, and one more for each level of steps or nested transactions. declarePoolReserve keeps those free.',
   },

@@ -155,8 +155,8 @@ export const WARNING_TYPES = {
     remedy: 'Set the limit that the message names, or add capacity.',
   },
   FenbuPool: {
-    meaning: 'A connection pool is stalled, or keeps much of its size in reserve.',
-    remedy: 'Query through the transaction, raise the size of the pool, or call `declarePoolReserve`.',
+    meaning: 'A caller gave up while its transaction was waiting for admission to a connection pool.',
+    remedy: 'Raise the size of the pool, or shorten its transactions.',
   },
   FenbuPromise: {
     meaning: 'A function that must be synchronous returned a promise.',

@@ -112,12 +112,7 @@ class LocalInbox<Client> implements Inbox<Client> {
     this.#transactions = new HandlerTransactions(database)
     this.#database = database
     this.#barrier = barrier
-    this.#bypass = new HandlerBypassWarning(
-      database.client,
-      database.orm,
-      this.#transactions.pool,
-      BYPASS_WARNING,
-    )
+    this.#bypass = new HandlerBypassWarning(database.client, database.orm, BYPASS_WARNING)
   }
 
   idempotent<Message, Context extends { readonly messageId: string | undefined }>(

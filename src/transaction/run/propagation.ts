@@ -2,7 +2,7 @@
 
 import { AsyncContext } from '../../platform/async-context/index.ts'
 import type { Method } from '../../platform/orm/internal.ts'
-import type { ApplicationPool, TableDatabase } from '../../platform/sql/internal.ts'
+import type { TableDatabase } from '../../platform/sql/internal.ts'
 import { currentContext, inContext, observeCheckouts, txError } from '../../platform/sql/internal.ts'
 import { warn, warnOfUnfinishedWork } from '../../platform/telemetry/index.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
@@ -74,14 +74,9 @@ export function checkNotHeld({ name, file }: TableDatabase): void {
  * Warns once if the function of one of `owner`'s transactions takes a connection from the pool: its statements there
  * commit by themselves. Returns a function that removes the check.
  */
-export function warnOfBypass(
-  owner: object,
-  database: string,
-  checkout: Method,
-  pool: ApplicationPool | undefined,
-): () => void {
+export function warnOfBypass(owner: object, database: string, checkout: Method): () => void {
   let hasWarned = false
-  return observeCheckouts(checkout, pool, () => {
+  return observeCheckouts(checkout, () => {
     const { joinable }: TransactionContext = currentContext()
     if (hasWarned || joinable?.owner !== owner || !joinable.transaction.isWorking) return
     hasWarned = true

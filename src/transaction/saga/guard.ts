@@ -27,11 +27,12 @@ export async function passesBarrier(
 /** The limits of the transaction of a guarded function. */
 export function limitsOf({ attempt, operation }: RunningStep): WorkLimits {
   // A later caller with the same idempotency key extends the deadline of an RPC call.
-  const remainingMs = attempt?.idempotencyKey === undefined ? attempt?.remainingMs?.() : undefined
+  const leftMs = attempt?.remainingMs?.()
+  const deadline = attempt?.idempotencyKey === undefined ? { remainingMs: leftMs } : { extensibleMs: leftMs }
   return {
     signal: signalOf(attempt),
     timeoutMs: attempt?.timeoutMs,
-    remainingMs,
+    ...deadline,
     outlivesCaller: operation !== 'action',
   }
 }

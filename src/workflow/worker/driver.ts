@@ -77,7 +77,6 @@ export class Driver {
   /** Resolves with the row that the execution has left, or with undefined if it has parked, lost or abandoned the run. */
   async run(): Promise<Run | undefined> {
     const { signal } = this.#abandoned
-    const freeConnection = this.#tools.transactions.keepConnectionFree()
     let timeLimit: Timer | undefined
     try {
       if (needsAdmission(this.claimed, this.#definition) && !(await this.#admit())) return undefined
@@ -96,7 +95,6 @@ export class Driver {
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
-      freeConnection?.()
       timeLimit?.cancel()
       this.#waitWarning?.cancel()
     }

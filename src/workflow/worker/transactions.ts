@@ -33,7 +33,7 @@ export class Transactions {
     this.#store = store
     this.#leaseMs = leaseMs
     this.#handlers = new HandlerTransactions(store.database.local)
-    this.#bypass = new HandlerBypassWarning(client, orm, this.#handlers.pool, BYPASS_WARNING)
+    this.#bypass = new HandlerBypassWarning(client, orm, BYPASS_WARNING)
   }
 
   /** Fails with `TX_CONFLICT` if `writeOf` has no write for the row as it was `found`. Once `signal` has aborted, `writeOf` is not called. */
@@ -61,15 +61,7 @@ export class Transactions {
       throw txError('TX_CONFLICT', 'the run was signalled, cancelled or taken over during its transaction')
     }
 
-    return this.#handlers.run(
-      { ...attempt, refusesCommit: true, inTurn: (begin) => database.inTurn(begin, signal) },
-      handler,
-    )
-  }
-
-  /** Keeps transactions from filling the pool, through which leases are renewed. Returns the function that ends this. */
-  keepConnectionFree(): (() => void) | undefined {
-    return this.#handlers.pool?.admission.keepLastConnection()
+    return this.#handlers.run({ ...attempt, inTurn: (begin) => database.inTurn(begin, signal) }, handler)
   }
 
   close(): void {

@@ -10,10 +10,9 @@ const NEVER = 600_000
 
 function openPools(...sizes: number[]) {
   const time = new VirtualTime()
-  const refusal = (label: string, size: number) => new Error(`${label} of ${size} is exhausted`)
+  const refusal = (label: string) => new Error(`${label} is exhausted`)
   const world = { timers: time.timers, clock: { monotonicMs: () => time.nowMs } }
   const pools = sizes.map((size) => new PoolAdmission(world, { size, refusal }))
-  for (const pool of pools) pool.seesOtherWork = true
   const ask = (holder = new ConnectionHolder(), pool = pools[0]) => {
     const permit = pool.request(holder, 'pool')
     permit.granted?.catch(() => {})
@@ -50,87 +49,32 @@ describe('the reserve', () => {
     expect([1, 2, 3, 4, 10].map(running)).toEqual([1, 1, 1, 2, 8])
   })
 
-  it('rises to the deepest nesting, and never falls', () => {
-    const { ask, askFor } = openPools(10)
-    const chain = [ask()]
-    while (chain.length < 4) chain.push(chain.at(-1).nest())
-    for (const permit of chain) permit.release()
-    for (let count = 0; count < 5_000; count++) ask().release()
-    expect(granted(askFor(8))).toBe('11111100')
-  })
-
-  it('of a pool without nested work is given up after half a second, until the pool is idle', () => {
-    const { askFor, timeOf } = openPools(3)
-    const first = askFor(3)
-    expect(first.map(timeOf)).toEqual([0, 500, 500])
-    for (const permit of first) permit.release()
-    expect(granted(askFor(3))).toBe('100')
-  })
-
-  it('of an overloaded pool keeps one connection for the first nested work', () => {
-    const { askFor, timeOf } = openPools(3)
-    const roots = askFor(4)
-    expect(roots.map(timeOf)).toEqual([0, 500, NEVER, NEVER])
-    expect(roots[0].nest().isGranted).toBe(true)
-  })
-
-  it('is not given up while a holder is connecting', () => {
-    const { askFor, runUntil, timeOf } = openPools(2)
-    const [first, second] = askFor(2)
-    first.isConnecting = true
-    runUntil(5_000)
-    first.isConnecting = false
-    expect(timeOf(second)).toBe(5_500)
-  })
-
   it.each([
-    ['a step is defined', (pool) => pool.expectNesting()],
-    ['the pool was queried directly', (pool) => pool.noteOtherWork()],
-    ['direct queries cannot be seen', (pool) => Object.assign(pool, { seesOtherWork: false })],
-  ])('keeps one connection after 3 s if no chain has needed a second one, but %s', (_, prepare) => {
-    const { pools, ask, askFor, timeOf } = openPools(3)
-    ask()
-    prepare(pools[0])
-    expect(askFor(2).map(timeOf)).toEqual([3_000, NEVER])
-  })
+    [undefined, '1100'],
+    [0, '1111'],
+    [1, '1110'],
+    [2, '1100'],
+    [9, '1000'],
+  ])('that is declared as %s does not rise, and is neither given up nor lent', (reserve, expected) => {
+    for (const hasNested of [false, true]) {
+      const { pools, ask, askLimited, runUntil } = openPools(4)
+      if (reserve !== undefined) pools[0].declareReserve(reserve)
+      const chain = [ask()]
+      while (hasNested && chain.length < 4) chain.push(chain.at(-1).nest())
+      for (const permit of chain) permit.release()
 
-  it.each([
-    ['nested', 0],
-    ['used another pool', 1],
-  ])('is kept until a request is about to time out if a chain has %s', (_, index) => {
-    const { pools, ask, askLimited, timeOf } = openPools(3, 3)
-    ask().nest(pools[index]).release()
-    expect([askLimited(), ask()].map(timeOf)).toEqual([20_000, NEVER])
-  })
-
-  it('is lent only after a third of the time limit without a release, except that of a loan', () => {
-    const { pools, askFor, askLimited, runUntil, timeOf } = openPools(2)
-    pools[0].expectNesting()
-    const [first] = askFor(2)
-    const waiters = [askLimited(), askLimited()]
-    runUntil(15_000)
-    first.release()
-    for (const waiter of waiters) {
-      expect(timeOf(waiter)).toBe(25_000)
-      waiter.release()
+      const roots = Array.from({ length: 5 }, askLimited)
+      expect(granted(roots)).toBe(`${expected}0`)
+      runUntil(29_000)
+      expect(granted(roots)).toBe(`${expected}0`)
     }
   })
 
-  it.each([
-    ['no nested work', [9, 9, 10]],
-    ['direct queries', [8, 9, 9]],
-    ['nesting', [8, 8, 8]],
-  ])('of a pool of 10 with a backlog and %s leaves room for %j after 0.5, 3 and 20 s', (kind, running) => {
-    const { time, pools, askLimited } = openPools(10)
-    const permits = Array.from({ length: 200 }, askLimited)
-    if (kind === 'direct queries') pools[0].noteOtherWork()
-    if (kind === 'nesting') permits[0].nest().release()
-
-    const runningAt = (atMs) => {
-      for (; time.nowMs < atMs; time.runNext()) permits.shift().release()
-      return pools[0].granted.size
-    }
-    expect([500, 3_000, 20_000].map(runningAt)).toEqual(running)
+  it('of 0 does not tie the pools of a group to each other', () => {
+    const { pools, askFor } = openPools(2, 2)
+    pools[0].link(pools[1])
+    for (const pool of pools) pool.declareReserve(0)
+    expect(pools.map((pool) => granted(askFor(3, pool)))).toEqual(['110', '110'])
   })
 
   it('runs one call of another process ahead of the queue, and no more', () => {
@@ -151,24 +95,11 @@ describe('several pools', () => {
   })
 
   it('let a chain reach its second pool when new work has filled both', () => {
-    const { pools, ask, askFor } = openPools(10, 10)
-    ask().nest(pools[1])
-    const [first, second] = pools.map((pool) => askFor(10, pool))
-    expect(pools.map((pool) => pool.granted.size)).toEqual([8, 8])
-    expect(granted([second[0].nest(pools[0]), first[0].nest(pools[1])])).toBe('11')
-  })
-
-  it.each([2, 3])('of %i admit work beside a long transaction, and both can reach the other pool', (size) => {
-    const { pools, ask, timeOf } = openPools(size, size)
+    const { pools, askFor } = openPools(10, 10)
     pools[0].link(pools[1])
-    for (const pool of pools) pool.expectNesting()
-    const [long, short] = pools.map((pool) => ask(undefined, pool))
-    expect(timeOf(short)).toBe(3_000)
-
-    const crossing = [long.nest(pools[1]), short.nest(pools[0])]
-    expect(crossing[0].isGranted).toBe(true)
-    for (const permit of [crossing[0], long]) permit.release()
-    expect(crossing[1].isGranted).toBe(true)
+    const [first, second] = pools.map((pool) => askFor(10, pool))
+    expect(pools.map((pool) => pool.granted.size)).toEqual([8, 7])
+    expect(granted([second[0].nest(pools[0]), first[0].nest(pools[1])])).toBe('11')
   })
 
   it('take turns in the order of arrival if they are linked', () => {
@@ -181,25 +112,78 @@ describe('several pools', () => {
   })
 })
 
-describe('a refusal', () => {
-  it.each(['ask', 'askLimited'])(
-    'ends a chain that needs more than the pool, once its parent has had time to end: %s',
-    async (how) => {
-      const opened = openPools(1)
-      const nested = opened[how]().nest()
-      opened.runUntil(19_750)
-      expect(opened.pools[0].waiting.size).toBe(1)
-      opened.runUntil(20_000)
-      await expect(nested.granted).rejects.toThrow('pool of 1 is exhausted')
-    },
-  )
+describe('a deadlock', () => {
+  /** Two chains on a pool of four, of which the first has taken the reserve. */
+  function fillPool(opened = openPools(4)) {
+    const [older, younger] = opened.askFor(2)
+    return { ...opened, younger, deepest: older.nest().nest() }
+  }
 
-  it('spares nested work that fits, however long the pool is full', () => {
-    const { askFor, timeOf, pools } = openPools(2)
-    const roots = askFor(2)
-    timeOf(roots[1])
-    const nested = roots.map((root) => root.nest())
-    expect([timeOf(nested[1]), pools[0].waiting.size]).toEqual([NEVER, 2])
+  it('of one chain that needs more than the pool ends at once', async () => {
+    await expect(openPools(1).ask().nest().granted).rejects.toThrow('pool is exhausted')
+  })
+
+  it.each([
+    ['older', ({ deepest, younger }) => ({ ofYounger: younger.nest(), ofOlder: deepest.nest() })],
+    ['younger', ({ deepest, younger }) => ({ ofOlder: deepest.nest(), ofYounger: younger.nest() })],
+  ])('fails only the youngest chain, if the %s one asks last', async (_, askBoth) => {
+    const filled = fillPool()
+    const { ofOlder, ofYounger } = askBoth(filled)
+    await expect(ofYounger.granted).rejects.toThrow('pool is exhausted')
+    filled.younger.release()
+    expect(ofOlder.isGranted).toBe(true)
+  })
+
+  it('refuses all requests of that chain', () => {
+    const { deepest, younger, pools } = fillPool()
+    for (let count = 0; count < 3; count++) younger.nest()
+    const ofOlder = deepest.nest()
+    expect([...pools[0].waiting]).toEqual([ofOlder])
+  })
+
+  it('is not assumed while a holder does not wait', () => {
+    const { deepest, timeOf, pools } = fillPool()
+    expect([timeOf(deepest.nest()), pools[0].waiting.size]).toEqual([NEVER, 1])
+  })
+
+  it('ends although another pool of the group makes progress, and spares a chain that holds nothing awaited', async () => {
+    const opened = openPools(4, 10)
+    const { deepest, younger, ask, pools } = fillPool(opened)
+    ask(undefined, pools[1])
+    const bystander = ask(undefined, pools[1]).nest(pools[0])
+    const [ofOlder, ofYounger] = [deepest.nest(), younger.nest()]
+
+    await expect(ofYounger.granted).rejects.toThrow('pool is exhausted')
+    expect([...pools[0].waiting]).toEqual([bystander, ofOlder])
+  })
+
+  it('ends after 3 s with a declared reserve of 0, whose holders need not await their nested work', async () => {
+    const { pools, askFor, runUntil } = openPools(2)
+    pools[0].declareReserve(0)
+    const nested = askFor(2).map((root) => root.nest())
+    runUntil(2_750)
+    expect(pools[0].waiting.size).toBe(2)
+    runUntil(3_000)
+    expect([...pools[0].waiting]).toEqual([nested[0]])
+    await expect(nested[1].granted).rejects.toThrow('pool is exhausted')
+  })
+
+  it.each([
+    [2_000, true],
+    [NEVER, false],
+  ])('on a measured pool whose second connection takes %i ms is avoided: %s', async (delayMs, isGranted) => {
+    const { time, world } = openPools()
+    const refusal = () => new Error('exhausted')
+    const pool = new PoolAdmission(world, { size: 1, refusal, onWait: () => probe.measure() })
+    const occupy = (work) => new Promise((resolve) => time.timers.after(delayMs, resolve)).then(work)
+    const probe = new PoolSizeProbe(pool, occupy, time.timers)
+    const holder = new ConnectionHolder()
+    probe.connected(pool.request(holder, 'pool'))
+
+    const nested = pool.request(new ConnectionHolder(holder), 'pool')
+    nested.granted.catch(() => {})
+    for (; pool.waiting.size > 0; await new Promise(setImmediate)) time.runNext()
+    expect([nested.isGranted, time.nowMs]).toEqual([isGranted, Math.min(delayMs, 3_000)])
   })
 })
 
@@ -247,97 +231,68 @@ it('measures a hidden size within a few seconds of the end of a long busy start'
   expect(pool.size).toBe(10)
 })
 
-describe('a declared reserve', () => {
-  it.each([
-    [0, '1111'],
-    [1, '1110'],
-    [2, '1100'],
-    [9, '1000'],
-  ])('of %i does not rise, and is neither given up nor lent', (reserve, expected) => {
-    for (const hasNested of [false, true]) {
-      const { pools, ask, askLimited, runUntil } = openPools(4)
-      pools[0].declareReserve(reserve)
-      const chain = [ask()]
-      while (hasNested && chain.length < 4) chain.push(chain.at(-1).nest())
-      for (const permit of chain) permit.release()
-
-      const roots = Array.from({ length: 5 }, askLimited)
-      expect(granted(roots)).toBe(`${expected}0`)
-      runUntil(29_000)
-      expect(granted(roots)).toBe(`${expected}0`)
-    }
-  })
-
-  it('of 0 does not tie the pools of a group to each other', () => {
-    const { pools, askFor } = openPools(2, 2)
-    pools[0].link(pools[1])
-    for (const pool of pools) pool.declareReserve(0)
-    expect(pools.map((pool) => granted(askFor(3, pool)))).toEqual(['110', '110'])
-  })
-})
-
 it.each([
-  ['opposite orders', undefined, 500],
-  ['opposite orders', 2, 0],
-  ['one order', undefined, NEVER],
-  ['one order', 2, NEVER],
-])('with steps, pools in %s and the reserve %s, grants a second pool after %i ms', (orders, reserve, ms) => {
+  ['opposite orders', 0],
+  ['one order', NEVER],
+])('full pools in %s grant a second pool after %i ms', (orders, ms) => {
   const { pools, askFor, timeOf } = openPools(5, 5)
-  for (const pool of pools) {
-    pool.link(pools[0])
-    pool.expectNesting()
-    if (reserve) pool.declareReserve(reserve)
-  }
+  pools[0].link(pools[1])
   const [waitsForRow] = askFor(3, pools[0])
   const [holdsRow] = askFor(2, pools[1])
   if (orders === 'opposite orders') waitsForRow.nest(pools[1])
   expect(timeOf(holdsRow.nest(pools[0]))).toBe(ms)
 })
 
-it.each(['default', 'declared'])(
-  'completes random chains that fit into %s reserves without a refusal, a stall or an excess connection',
-  async (reserves) => {
-    for (let seed = firstSeed; seed < firstSeed + 200 * effort; seed++) {
-      const random = seededRandom(seed)
-      const { pools } = openPools(...Array.from({ length: 1 + below(random, 3) }, () => 1 + below(random, 9)))
-      const isDeclared = below(random, 2) === 1
-      for (const pool of pools) {
-        pool.link(pools[0])
-        if (isDeclared) pool.expectNesting()
-        // Opposite orders count as one more level.
-        if (reserves === 'declared') pool.declareReserve(isDeclared && pools.length > 1 ? 3 : 2)
-      }
-      // No timer runs, so only releases can end a wait.
-      const paused = []
-      const pause = () => new Promise((resume) => paused.push(resume))
-
-      const work = async (parent, used: PoolAdmission[]) => {
-        const holder = new ConnectionHolder(parent)
-        const fitting = pools.filter(
-          (pool) =>
-            used.filter((each) => each === pool).length <
-            Math.min(pool.size, isDeclared || pools.length === 1 ? 3 : 2),
-        )
-        const own = []
-        while (fitting.length > 0 && below(random, 3) > 0) {
-          const [pool] = fitting.splice(below(random, fitting.length), 1)
-          own.push(pool.request(holder, 'pool'))
-          await own.at(-1).granted
-          expect(pool.granted.size, `seed ${seed}`).toBeLessThanOrEqual(pool.size)
-          await pause()
-        }
-        const children = own.length === 0 ? 0 : below(random, 3)
-        const chain = [...used, ...own.map(({ pool }) => pool)]
-        await Promise.all(Array.from({ length: children }, () => work(holder, chain)))
-        holder.end()
-        for (const permit of own) permit.release()
-      }
-
-      let left = 20
-      for (let caller = 0; caller < 20; caller++) void work(undefined, []).then(() => left--)
-      for (await new Promise(setImmediate); paused.length > 0; await new Promise(setImmediate))
-        paused.splice(below(random, paused.length), 1)[0]()
-      expect(left, `seed ${seed}`).toBe(0)
+it.each([
+  ['completes random chains that fit into the reserves without a refusal', true],
+  ['ends random chains that do not fit into the reserves', false],
+])('%s, without a stall or an excess connection', async (_, fits) => {
+  let refusals = 0
+  for (let seed = firstSeed; seed < firstSeed + 200 * effort; seed++) {
+    const random = seededRandom(seed)
+    const { pools, time } = openPools(
+      ...Array.from({ length: 1 + below(random, 3) }, () => 1 + below(random, 9)),
+    )
+    const isDeclared = below(random, 2) === 1
+    for (const pool of pools) {
+      pool.link(pools[0])
+      // Opposite orders count as one more level.
+      if (isDeclared) pool.declareReserve(pools.length > 1 ? 3 : 2)
     }
-  },
-)
+    const paused = []
+    const pause = () => new Promise((resume) => paused.push(resume))
+
+    const work = async (parent, used: PoolAdmission[]) => {
+      const holder = new ConnectionHolder(parent)
+      const fitting = pools.filter(
+        (pool) =>
+          used.filter((each) => each === pool).length <
+          (fits ? Math.min(pool.size, isDeclared || pools.length === 1 ? 3 : 2) : 5),
+      )
+      const own = []
+      while (fitting.length > 0 && below(random, 3) > 0) {
+        const [pool] = fitting.splice(below(random, fitting.length), 1)
+        own.push(pool.request(holder, 'pool'))
+        if (await own.at(-1).granted?.catch(() => ++refusals)) break
+        expect(pool.granted.size, `seed ${seed}`).toBeLessThanOrEqual(pool.size)
+        await pause()
+      }
+      const children = !own.at(-1)?.isGranted ? 0 : below(random, 3)
+      const chain = [...used, ...own.map(({ pool }) => pool)]
+      await Promise.all(Array.from({ length: children }, () => work(holder, chain)))
+      holder.end()
+      for (const permit of own) permit.release()
+    }
+
+    let left = 20
+    for (let caller = 0; caller < 20; caller++) void work(undefined, []).then(() => left--)
+    // For chains that fit, no timer runs, so only releases can end a wait.
+    for (await new Promise(setImmediate); left > 0; await new Promise(setImmediate)) {
+      if (paused.length > 0) paused.splice(below(random, paused.length), 1)[0]()
+      else if (!fits && time.nowMs < NEVER) time.runNext()
+      else break
+    }
+    expect(left, `seed ${seed}`).toBe(0)
+  }
+  expect(refusals === 0).toBe(fits)
+})

@@ -10,10 +10,7 @@ function openPools(sizes: number[], isDeclared = true) {
   const time = new VirtualTime()
   const world = { timers: time.timers, clock: { monotonicMs: () => time.nowMs } }
   const pools = sizes.map((size) => new PoolAdmission(world, { size, refusal: () => new Error('refused') }))
-  for (const pool of pools) {
-    pool.seesOtherWork = true
-    if (isDeclared) pool.declareReserve(0)
-  }
+  if (isDeclared) for (const pool of pools) pool.declareReserve(0)
 
   const sleep = (ms: number) => new Promise<void>((resolve) => time.timers.after(ms, resolve))
   const limited = (holder = new ConnectionHolder()) =>
@@ -62,7 +59,7 @@ function openOneFreeConnection() {
 describe('at twice its capacity of 50 a second, a pool completes at least 0.8 of it', () => {
   it.each([
     ['one step', [10], true, (step) => step(200)],
-    ['one step, with the default reserve', [10], false, (step) => step(200)],
+    ['one step, with the default reserve', [12], false, (step) => step(200)],
     ['steps in sequence', [10], true, (step) => step(100).then(() => step(100))],
     ['parallel steps', [10], true, (step) => Promise.all([45, 50, 51, 54].map((ms) => step(ms)))],
     ['a step in a free pool first', [100, 10], true, (step) => step(100).then(() => step(200, 1))],

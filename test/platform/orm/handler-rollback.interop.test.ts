@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import pg from 'pg'
 import { describe, expect, it } from 'vitest'
 import { connect, openInbox, openOutbox } from '../../../src/transaction/index.ts'
+import { repeatsInDeepRun } from '../../effort.ts'
 import { closing, expectFailure, openShop, recordingTopic } from './databases.ts'
 
 const DELIVERY = { messageId: 'm' }
@@ -41,6 +42,42 @@ describe.each([
   })
 })
 
+it.each([
+  ['driver', 'postgres', 'commit'],
+  ['driver', 'mysql', 'begin'],
+  ['driver', 'mysql', 'create table other (id int)'],
+  ['kysely', 'sqlite', 'commit'],
+  ...repeatsInDeepRun(
+    ...['kysely', 'knex', 'drizzle', 'typeorm', 'sequelize', 'prisma'].flatMap((name) => [
+      [name, 'postgres', 'commit'],
+      [name, 'mysql', 'commit'],
+    ]),
+    ['drizzlePostgresJs', 'postgres', 'commit'],
+  ),
+])('a handler of %s on %s is refused "%s", and its redelivery takes effect', async (name, dialect, text) => {
+  const { client, insert, raw, ids } = await openShop(name, dialect)
+  const inbox = await closing(openInbox(client))
+  const committing = inbox.idempotent('c', (_, tx) => insert(tx, 1).then(() => raw(tx, text)))
+
+  await expectFailure(committing({}, DELIVERY), /would commit the transaction early/)
+  await inbox.idempotent('c', (_, tx) => insert(tx, 2))({}, DELIVERY)
+  expect(await ids()).toEqual([2])
+})
+
+it.each([
+  ['knex', (tx) => tx.commit()],
+  ['sequelize', (tx) => tx.commit()],
+  ['typeorm', (tx) => tx.queryRunner.commitTransaction()],
+])('a handler that calls the commit method of %s leaves nothing behind', async (name, commit) => {
+  const { client, insert, ids } = await openShop(name, 'postgres')
+  const inbox = await closing(openInbox(client))
+  const committing = inbox.idempotent('c', (_, tx) => insert(tx, 1).then(() => commit(tx)))
+
+  await expectFailure(committing({}, DELIVERY), /would commit the transaction early/)
+  await inbox.idempotent('c', (_, tx) => insert(tx, 2))({}, DELIVERY)
+  expect(await ids()).toEqual([2])
+})
+
 it('a handler that commits a failed transaction of PostgreSQL fails', async () => {
   const { client, insert, ids } = await openShop('knex', 'postgres')
   const inbox = await closing(openInbox(client))
@@ -49,7 +86,7 @@ it('a handler that commits a failed transaction of PostgreSQL fails', async () =
     await expectFailure(insert(tx, 1), /duplicate key/)
     await tx.commit()
   })
-  await expect(handler({}, DELIVERY)).rejects.toThrow('already complete')
+  await expect(handler({}, DELIVERY)).rejects.toThrow('would commit the transaction early')
   expect(await ids()).toEqual([])
 })
 

@@ -10,13 +10,13 @@ import { closing, openDatabase, openShop, recordingTopic } from '../orm/database
 import { startFaultyProxy } from '../orm/faulty-proxy.ts'
 
 it.each([
-  ['driver', { steps: 8, transaction: 12, message: 6 }],
+  ['driver', { steps: 8, transaction: 12, message: 8 }],
   ...repeatsInDeepRun(
-    ['drizzle', { steps: 8, transaction: 12, message: 6 }],
-    ['typeorm', { steps: 8, transaction: 12, message: 6 }],
-    ['knex', { steps: 8, transaction: 12, message: 6 }],
-    ['sequelize', { steps: 8, transaction: 12, message: 6 }],
-    ['kysely', { steps: 12, transaction: 15, message: 6 }],
+    ['drizzle', { steps: 8, transaction: 12, message: 8 }],
+    ['typeorm', { steps: 8, transaction: 12, message: 8 }],
+    ['knex', { steps: 8, transaction: 12, message: 8 }],
+    ['sequelize', { steps: 8, transaction: 12, message: 8 }],
+    ['kysely', { steps: 12, transaction: 15, message: 8 }],
     ['prisma', { steps: 24, transaction: 26, message: 10 }],
   ),
 ])('%s sends these numbers of statements: %o', async (name, expected) => {

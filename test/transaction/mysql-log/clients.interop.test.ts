@@ -1,7 +1,6 @@
 import callbackMysql from 'mysql2'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { PoolAdmission } from '../../../src/platform/base/admission/pool-admission.ts'
 import { connect, listInDoubt } from '../../../src/transaction/index.ts'
 import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
 import { load, openClient } from '../../platform/orm/clients.mjs'
@@ -78,24 +77,6 @@ describe('a pool that is the log and one of the databases', () => {
         ...INVALID,
         message: expect.stringContaining('more than one connection'),
       })
-  })
-
-  it('keeps its last connection for the log only until the manager closes, or fails to open', async () => {
-    let keepers = 0
-    const keep = vi.spyOn(PoolAdmission.prototype, 'keepLastConnection').mockImplementation(() => {
-      keepers++
-      return () => void keepers--
-    })
-    onTestFinished(() => keep.mockRestore())
-    const [orders, other] = [await openMysqlPool(), await openMysqlPool()]
-    const transactions = await closing(connect({ log: orders, databases: { orders } }))
-    expect(keepers).toBe(1)
-
-    const swapped = connect({ log: orders, databases: { orders: other, stock: orders } })
-    await expect(swapped).rejects.toMatchObject({ code: 'TX_WRONG_DATABASE' })
-    expect(keepers).toBe(1)
-    await transactions.close()
-    expect(keepers).toBe(0)
   })
 })
 

@@ -9,7 +9,7 @@ import { sleep, VirtualTime } from './virtual-time.js'
 import { WORKLOADS } from './workloads.js'
 
 /** A workload that has not ended after this virtual time is deadlocked. */
-const DEADLOCK_MS = 150_000
+const DEADLOCK_MS = 3_600_000
 
 const [directory, ...urls] = process.argv.slice(2)
 // The decision log uses the package's own copy of the driver, and the clock must wait for its statements too.
@@ -41,7 +41,7 @@ async function runRow(row) {
   return time.run({ client: admins[0], schema }, async () => {
     await app.open(fenbu, withSchema(urls[0], schema).href, row)
     const startMs = performance.now()
-    await Promise.race([row.run(app), sleep(DEADLOCK_MS)])
+    const hasEnded = await Promise.race([row.run(app).then(() => true), sleep(DEADLOCK_MS).then(() => false)])
     const durationMs = performance.now() - startMs
 
     let stored = 0
@@ -50,7 +50,7 @@ async function runRow(row) {
     const { jobs, finished, errors } = app
     const passed = jobs > 0 && finished === jobs && stored === jobs
     if (passed) await app.close()
-    return { passed, jobs, finished, stored, errors: [...errors], durationMs }
+    return { hasEnded, passed, jobs, finished, stored, errors: [...errors], durationMs }
   })
 }
 

@@ -1,6 +1,5 @@
-// Workloads on small pools, on PostgreSQL and virtual time. No default admission serves all of them, so a change
-// that repairs one row tends to break another. `failsIn` has the measured outcomes of two releases, which decide the
-// rows that must pass.
+// Workloads on small pools, on PostgreSQL and virtual time. Each must pass with its declared reserve, and must at least
+// end with the default one.
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -24,21 +23,17 @@ beforeAll(async () => {
 afterAll(() => postgres?.stop())
 
 describe.each([
-  ['undeclared', ['0.4.0']],
-  ['declared', ['0.3.0', '0.4.0']],
-])('the current code, with the reserve %s, passes the rows of %j', (reserve, releases) => {
+  ['its declared reserve', true],
+  ['the default reserve', false],
+])('with %s', (_, isDeclared) => {
   const run = rowRunner()
-  const rows = ROWS.filter(([name, size]) => releases.some((release) => passesIn(release, name, size)))
 
-  it.each(rows)('%s, pool of %i', async (name, size) => {
-    const outcome = await run({ name, size, isDeclared: reserve === 'declared' })
-    expect(outcome.passed, JSON.stringify(outcome)).toBe(true)
+  it.each(ROWS)('%s, pool of %i', async (name, size) => {
+    const { hasEnded, passed, ...rest } = await run({ name, size, isDeclared })
+    const mustPass = isDeclared || !WORKLOADS[name].needsDeclaration?.includes(size)
+    expect(mustPass ? passed : hasEnded, JSON.stringify(rest)).toBe(true)
   })
 })
-
-function passesIn(release, name, size) {
-  return !WORKLOADS[name].failsIn?.[release]?.includes(size)
-}
 
 /** Returns a function that runs a row. Rows share a process until one fails. */
 function rowRunner() {

@@ -2,7 +2,6 @@ import { Module } from '@nestjs/common'
 import { TerminusModule } from '@nestjs/terminus'
 import { TypeOrmModule } from '@nestjs/typeorm'
 import { FenbuModule } from 'fenbu/nestjs'
-import { declarePoolReserve } from 'fenbu/transaction'
 import { DataSource } from 'typeorm'
 import { CALL_TIMEOUT_MS, ORDER_PAID } from '../contract'
 import { databases } from '../databases'
@@ -17,16 +16,7 @@ import { ReportsService } from './reports.service'
 @Module({
   imports: [
     TerminusModule,
-    TypeOrmModule.forRootAsync({
-      useFactory: () => databases.orders,
-      async dataSourceFactory() {
-        const source = await new DataSource(databases.orders).initialize()
-        // A saga with a key holds a connection from its start, and workflows need one to renew their leases.
-        // New transactions therefore leave one connection free.
-        declarePoolReserve(source, 1)
-        return source
-      },
-    }),
+    TypeOrmModule.forRoot(databases.orders),
     FenbuModule.forRootAsync({
       inject: [DataSource],
       useFactory: (orders: DataSource) => ({

@@ -7,8 +7,6 @@ export interface Permit {
   /** The name by which the requester knows the pool, for messages. */
   readonly label: string
   readonly isGranted: boolean
-  /** Set by an owner that knows that the driver has not yet provided the connection. */
-  isConnecting: boolean
   /** Undefined if it was granted at once. Rejects if the request is refused or cancelled. */
   readonly granted: Promise<void> | undefined
   /** Returns a granted permit. Further calls do nothing. */
@@ -32,7 +30,7 @@ export class ConnectionHolder {
   readonly permits: Permit[] = []
   /** True if its caller may hold connections that no chain shows, as one in another process does. */
   readonly hasRemoteCaller: boolean
-  /** Undefined if it may wait, and keep its connections, for ever. */
+  /** The limit of its wait and its work together, if it has one. It affects only the order of an overloaded queue. */
   timeLimit: TimeLimit | undefined
   /** The time at which an RPC caller gives up. It affects only the order of an overloaded queue. */
   callerDeadlineMs: number | undefined
@@ -58,6 +56,11 @@ export class ConnectionHolder {
   /** The holder of the transaction that it is a part of. */
   get root(): ConnectionHolder {
     return this.isPartOfParent && this.parent ? this.parent.root : this
+  }
+
+  /** The first holder of its chain. */
+  get outermost(): ConnectionHolder {
+    return this.parent?.outermost ?? this
   }
 
   get hasEnded(): boolean {

@@ -1,24 +1,20 @@
 import type { Clock } from '../world/clock.ts'
 import type { Timer, Timers } from '../world/timers.ts'
+import { byAgeOfChain, deadlockVictimOf } from './deadlock.ts'
 import type { ConnectionHolder, Permit } from './holder.ts'
 import { PoolRequest } from './request.ts'
 import { RequestQueue } from './request-queue.ts'
-import { FULL_CLAIM, freeIn, isSafe, KNOWN_DEPTH, type PoolState, safeClaimIn } from './safety.ts'
-import { isLate, LATE_SHARE } from './wait-queue.ts'
+import { FULL_CLAIM, freeIn, isSafe, LEAST_CLAIM, type PoolState, safeClaimIn } from './safety.ts'
 
 export interface AdmissionOptions {
   /** The number of connections of the pool. */
   readonly size: number
-  /** Creates the error of a chain that needs more than the whole pool. */
-  refusal(label: string, size: number): Error
+  /** Creates the error of the request that is refused to end a deadlock. */
+  refusal(label: string): Error
   /** Present if `size` is only a lower bound. Called repeatedly while requests wait, so that the owner can `grow` it. */
   readonly onWait?: (() => void) | undefined
-  /** The reserve before any nesting. Default `RESERVE`. */
+  /** The reserve unless one is declared. Default `RESERVE`. */
   readonly reserve?: number | undefined
-  /** Called, perhaps repeatedly, when a request without a time limit has waited for `stalledMs` without a release. */
-  onLongStall?(label: string, stalledMs: number): void
-  /** Called, perhaps repeatedly, when deep nesting has raised the reserve to half of the pool or more. */
-  onLargeReserve?(label: string): void
 }
 
 interface World {
@@ -29,16 +25,12 @@ interface World {
 type Request = PoolRequest<PoolAdmission>
 
 const RESERVE = 2
-/** Interval at which a pool with waiting requests applies the rules that depend on time, in ms. */
+/** The claim against which a chain is checked if others use its pools in the opposite order. */
+const OPPOSED_CLAIM = 2
+/** Interval at which a pool with waiting requests looks for changes of their chains, in ms. */
 const TICK_MS = 250
-/** Wait of a request after which a pool without nested work gives up its reserve, in ms. */
-const GIVE_UP_MS = 500
-/** Wait after which a request may use a reserve that no chain has needed, except for the last connection, in ms. */
-const UNNEEDED_MS = 3_000
-/** Time without a release after which a request without a time limit is reported, in ms. */
-const LONG_STALL_MS = 20_000
-/** Wait of a chain without a time limit that needs more than the whole pool, in ms. */
-const REFUSAL_MS = 20_000
+/** Wait of a request after which it is refused in a deadlock that may end by itself, in ms. */
+const UNCERTAIN_DEADLOCK_MS = 3_000
 
 /** Pools that one chain may use together. */
 interface Group {
@@ -49,35 +41,19 @@ interface Group {
 
 /**
  * Admission control for a connection pool, so that holders which need further connections do not deadlock.
- * docs/internals/connection-pools.md has the reasons for its rules:
- *
- * 1. A connection is granted only if one chain can then still get its claim in every pool of the group.
- * 2. A reserve that has never been needed goes to waiting requests: after `GIVE_UP_MS` if the pool has had no nested work, and
- *    in part after `UNNEEDED_MS` if no chain has needed a second connection.
- * 3. Otherwise the reserve is lent only to a request that is about to time out.
- *
- * A declared reserve follows rule 1 alone. Without one, the rules are frozen, because programs depend on each.
+ * A connection is granted only if one chain can then still get its claim in every pool of the group. If chains need more than
+ * that and wait for each other, the youngest is refused. docs/internals/connection-pools.md has the reasons.
  *
  * A holder asks for a permit before it takes a connection from the driver's pool, and releases both together. Work that
  * holds nothing else and needs nothing more may take a connection without a permit.
  */
 export class PoolAdmission implements PoolState {
   readonly granted: Set<Request> = new Set()
-  /** Set by an owner that calls `noteOtherWork` for each checkout without a permit. Otherwise nested work is assumed. */
-  seesOtherWork = false
   readonly #world: World
   readonly #options: AdmissionOptions
   #size: number
-  #reserve: number
+  #defaultReserve: number
   #declaredReserve: number | undefined
-  #depth = 1
-  #expectsNesting = false
-  #hasNestedWork = false
-  #hasGivenUpReserve = false
-  /** Whether a chain has needed a connection of this pool and a second one, here or elsewhere. */
-  #hasLongChains = false
-  /** Number of callers of `keepLastConnection` that still need it. */
-  #lastConnectionUsers = 0
   #ownGroup: Group = { contended: new Set() }
   readonly #queue = new RequestQueue<Request>(() => this.#size)
   /** Those whose chain has another permit, by the nearest holder of one. Requests under one holder are granted in order. */
@@ -85,43 +61,32 @@ export class PoolAdmission implements PoolState {
   /** Those whose caller is in another process. */
   readonly #remote = new Set<Request>()
   #tick: Timer | undefined
-  /** The time since which requests have waited without a release. */
-  #stalledSinceMs = 0
-  /** Whether requests have waited for `GIVE_UP_MS` without a release since the queue was last empty. */
-  #hasStalled = false
-  /** The latest tick at which a holder was still connecting. */
-  #connectingAtMs = 0
 
   constructor(world: World, options: AdmissionOptions) {
     this.#world = world
     this.#options = options
     this.#size = options.size
-    this.#reserve = options.reserve ?? RESERVE
+    this.#defaultReserve = options.reserve ?? RESERVE
   }
 
   get size(): number {
     return this.#size
   }
 
-  get depth(): number {
-    // One less than the claim, so that a call of another process counts as one level of nesting.
-    return this.#declaredReserve ?? this.#depth
+  /** The number of connections that new chains leave free. */
+  get reserve(): number {
+    return Math.min(this.#declaredReserve ?? this.#defaultReserve, this.#size - 1)
   }
 
-  get declaredReserve(): number | undefined {
-    return this.#declaredReserve
+  get depth(): number {
+    // One less than the claim, so that a call of another process counts as one level of nesting. A declared reserve
+    // that does not fit into the pool still says how deep its chains are, so nothing then overtakes them.
+    return this.#declaredReserve ?? Math.max(this.reserve, 1)
   }
 
   get claim(): number {
     // Without a claim, the pool neither limits the others of its group nor is limited by them.
-    if (this.#declaredReserve === 0) return 0
-    if (this.#declaredReserve !== undefined) return Math.min(this.#size, 1 + this.#declaredReserve)
-
-    const claim = Math.min(this.#size, 1 + this.#reserve)
-    if (!this.#hasGivenUpReserve) return claim
-
-    // An overloaded pool keeps one connection. It would gain little from it, and its holders may yet nest for the first time.
-    return this.isOverloaded ? Math.min(claim, 2) : 1
+    return this.#declaredReserve === 0 ? 0 : 1 + this.reserve
   }
 
   /** Whether requests would have to wait even without a reserve. */
@@ -141,36 +106,17 @@ export class PoolAdmission implements PoolState {
     this.#dispatch()
   }
 
-  /** Fixes the reserve, whatever the pool has seen or will see. */
+  /** Replaces the default reserve. */
   declareReserve(reserve: number): void {
     this.#declaredReserve = reserve
     this.#update()
     this.#dispatch()
   }
 
-  /** Raises an undeclared reserve, if `reserve` is larger. */
+  /** Raises the default reserve, if `reserve` is larger. */
   keepInReserve(reserve: number): void {
-    this.#reserve = Math.max(this.#reserve, reserve)
+    this.#defaultReserve = Math.max(this.#defaultReserve, reserve)
     this.#update()
-  }
-
-  /** Declares that a chain may need two connections of this pool, before the first one does. */
-  expectNesting(): void {
-    this.#expectsNesting = true
-    this.keepInReserve(RESERVE)
-    this.#noteNestedWork()
-  }
-
-  /** Reports work that a holder may be waiting for although no chain shows it, such as a query without a permit. */
-  noteOtherWork(): void {
-    if (this.granted.size > 0) this.#noteNestedWork()
-  }
-
-  /** Keeps the last connection from new holders, for the renewals of a lease. Returns the function that ends this. */
-  keepLastConnection(): () => void {
-    this.#noteNestedWork()
-    this.#lastConnectionUsers++
-    return () => void this.#lastConnectionUsers--
   }
 
   /** Declares that a chain may use both pools, before the first one does. */
@@ -187,8 +133,7 @@ export class PoolAdmission implements PoolState {
   /** Asks for a connection. The caller bounds the wait with `Permit.cancel`. */
   request(holder: ConnectionHolder, label: string): Permit {
     const nearest = holder.nearestWithPermit
-    const request = new PoolRequest<PoolAdmission>(this, holder, label, this.#notePools(holder))
-    this.#noteDepth(holder, label)
+    const request = new PoolRequest<PoolAdmission>(this, holder, label, this.#linkPoolsOf(holder))
     holder.permits.push(request)
 
     if (this.#queue.size === 0 && freeIn(this) > this.claim) this.#grant(request)
@@ -200,14 +145,10 @@ export class PoolAdmission implements PoolState {
   remove(request: Request): void {
     if (request.granted) this.#queue.noteEnd(request, this.granted.has(request), this.#nowMs)
 
-    // The end of a loan does not show that the other holders make progress.
     if (!this.granted.delete(request)) this.#dequeue(request)
-    else if (this.#queue.size > 0 && !request.isLoan) this.#stalledSinceMs = this.#nowMs
-    if (this.granted.size + this.#queue.size === 0) this.#hasGivenUpReserve = false
 
     this.#update()
     this.#dispatch()
-    if (request.isLoan) this.#lendReserve()
   }
 
   get #nowMs(): number {
@@ -219,54 +160,20 @@ export class PoolAdmission implements PoolState {
     return this.#ownGroup
   }
 
-  get #mayHaveNestedWork(): boolean {
-    return this.#hasNestedWork || !this.seesOtherWork
-  }
-
-  #noteLongChain(): void {
-    this.#hasLongChains = true
-    this.#noteNestedWork()
-  }
-
-  #noteNestedWork(): void {
-    if (this.#hasNestedWork) return
-    this.#hasNestedWork = true
-    this.#hasGivenUpReserve = false
-    this.#update()
-  }
-
-  /** Records the pools of a chain that asks for one more connection, and returns those other than this one. */
-  #notePools(holder: ConnectionHolder): readonly PoolAdmission[] {
+  /** Links the pools of a chain that asks for one more connection, and returns those other than this one. */
+  #linkPoolsOf(holder: ConnectionHolder): readonly PoolAdmission[] {
     const others: PoolAdmission[] = []
-    if (holder.hasRemoteCaller || holder.nearestWithPermit) this.#noteLongChain()
     for (let each: ConnectionHolder | undefined = holder; each; each = each.parent)
       for (const permit of each.permits) {
         const pool = permit.pool as PoolAdmission
         this.link(pool)
-        pool.#noteLongChain()
         if (pool !== this) others.push(pool)
       }
     return others
   }
 
-  #noteDepth(holder: ConnectionHolder, label: string): void {
-    const depth = holder.held(this) + 1
-    if (depth <= this.#depth) return
-    this.#depth = depth
-    this.keepInReserve(depth)
-
-    // A size that is only a lower bound is checked when requests have waited, and the owner has had time to raise it.
-    if (!this.#options.onWait) this.#reportLargeReserve(label)
-  }
-
-  #reportLargeReserve(label: string): void {
-    if (this.#declaredReserve !== undefined) return
-    if (this.#reserve > RESERVE && 2 * this.#reserve >= this.#size) this.#options.onLargeReserve?.(label)
-  }
-
   #enqueue(request: Request, nearest: ConnectionHolder | undefined): void {
     request.queuedAtMs = this.#nowMs
-    if (this.#queue.size === 0) this.#stalledSinceMs = request.queuedAtMs
     this.#queue.add(request)
     if (nearest) this.#nest(request, nearest)
     else if (request.holder.hasRemoteCaller) this.#remote.add(request)
@@ -277,6 +184,7 @@ export class PoolAdmission implements PoolState {
     request.wait()
     this.#tick ??= this.#world.timers.after(TICK_MS, () => this.#onTick())
     this.#options.onWait?.()
+    if (nearest) this.#endDeadlocks()
   }
 
   #nest(request: Request, under: ConnectionHolder): void {
@@ -291,7 +199,6 @@ export class PoolAdmission implements PoolState {
     if (siblings?.delete(request) && siblings.size === 0) this.#nested.delete(request.under!)
 
     if (this.#queue.size > 0) return
-    this.#hasStalled = false
     this.#tick?.cancel()
     this.#tick = undefined
   }
@@ -321,24 +228,16 @@ export class PoolAdmission implements PoolState {
         open
           .flatMap((pool) => pool.#queue.next(this.#nowMs) ?? [])
           .sort((a, b) => firstOf(a.pool.#queue).number - firstOf(b.pool.#queue).number)
-          .find((request) => request.pool.#mayGrantInTurn(request))
+          .find((request) => request.pool.#isSafeAfter(request, FULL_CLAIM))
       if (next === undefined) return
       next.pool.#grant(next)
     }
   }
 
-  #mayGrantInTurn(request: Request): boolean {
-    if (this.#isSafeAfter(request, FULL_CLAIM)) return true
-    if (this.#declaredReserve !== undefined || this.#hasLongChains) return false
-    if (this.#nowMs - firstOf(this.#queue).queuedAtMs < UNNEEDED_MS) return false
-
-    // The last connection stays free for the direct queries of the holders, and for their first nested work.
-    return freeIn(this) > 1 || this.#size === 1
-  }
-
   /** A request that may be granted ahead of its turn, if there is one. */
   #overtaking(): Request | undefined {
-    const nested = this.#firstNested()
+    // The oldest chain goes first, so that it gets the connections of the chains that fail in a deadlock.
+    const nested = this.#firstNested().sort(byAgeOfChain)
     if (nested.length > 0) {
       // If no chain can get its claim, waiting protects nothing, and this one may need less.
       const safe = safeClaimIn(this.#group.contended)
@@ -353,29 +252,22 @@ export class PoolAdmission implements PoolState {
     if (this.#remote.size === 0 || [...this.granted].some(({ isRemote }) => isRemote)) return undefined
     const next = this.#queue.next(this.#nowMs)
     const remote = next && this.#remote.has(next) ? next : firstOf(this.#remote)
-    return this.#isSafeAfter(remote, KNOWN_DEPTH) ? remote : undefined
+    return this.#isSafeAfter(remote, LEAST_CLAIM) ? remote : undefined
   }
 
   /**
-   * New work can fill all pools up to their reserves. A chain that comes from another pool may hold the row
-   * locks that this work waits for, so it may use one connection of the reserve. Where steps may need that
-   * connection, the chain gets it only if other chains use the pools in the opposite order.
+   * New work can fill all pools up to their reserves. If it uses the pools in the opposite order, a chain that comes from
+   * another pool may hold the row locks that this work waits for, so that chain may use the reserve.
    */
   #claimMaxFor(request: Request): number {
-    if (this.#declaredReserve === undefined) {
-      if (this.#depth > 1) return FULL_CLAIM
-      if (!this.#expectsNesting) return RESERVE
-      if (!this.#hasStalled) return FULL_CLAIM
-    }
-
     const isOpposed = request.earlierPools.some((pool) =>
       [...pool.granted, ...pool.#firstNested()].some(({ earlierPools }) => earlierPools.includes(this)),
     )
-    return isOpposed && request.holder.held(this) === 0 ? RESERVE : FULL_CLAIM
+    return isOpposed && request.holder.held(this) === 0 ? OPPOSED_CLAIM : FULL_CLAIM
   }
 
   /** The oldest request of each chain that holds a connection. */
-  #firstNested(): readonly Request[] {
+  #firstNested(): Request[] {
     return [...this.#nested.values()].map(firstOf).filter(({ holder }) => holder.held() > 0)
   }
 
@@ -393,60 +285,31 @@ export class PoolAdmission implements PoolState {
       if (nearest) this.#nest(request, nearest)
     }
 
-    // A holder that is still connecting has had no chance to show that it nests.
-    if ([...this.granted].some(({ isConnecting }) => isConnecting)) this.#connectingAtMs = this.#nowMs
-
-    const [oldest] = this.#queue
-    if (oldest && this.#nowMs - Math.max(oldest.queuedAtMs, this.#connectingAtMs) >= GIVE_UP_MS) {
-      this.#hasGivenUpReserve = !this.#mayHaveNestedWork
-      this.#reportLargeReserve(oldest.label)
-    }
-
-    const stalledMs = this.#nowMs - this.#stalledSinceMs
-    if (oldest && stalledMs >= GIVE_UP_MS) this.#hasStalled = true
-    const unlimited = stalledMs >= LONG_STALL_MS && [...this.#queue].find(({ holder }) => !holder.timeLimit)
-    if (unlimited) this.#options.onLongStall?.(unlimited.label, LONG_STALL_MS)
-
     this.#dispatch()
-    this.#lendReserve()
-    this.#refuseOversizedChains()
+    this.#endDeadlocks()
   }
 
-  /** The holders may be waiting for a queued request in a way that no chain shows, such as for a lock or an HTTP call. */
-  #lendReserve(): void {
-    if (this.#declaredReserve !== undefined) return
+  #endDeadlocks(): void {
+    // A chain with several requests stays blocked until all of them have been refused.
+    for (;;) {
+      const pools = [...this.#group.contended]
+      const waiting = pools.flatMap((pool) => pool.#firstNested())
+      const victim = deadlockVictimOf(waiting, pools)
+      if (victim === undefined) return
 
-    const stalledMs = this.#nowMs - this.#stalledSinceMs
-    for (const request of new Set([...this.#firstNested(), ...this.#remote, ...this.#queue])) {
-      if (freeIn(this) <= 0) return
-      if (!this.#mayBorrow(request, stalledMs)) continue
-
-      request.isLoan = true
-      this.#grant(request)
+      const { pool, label, queuedAtMs } = victim
+      const isUncertain = waiting.some((request) => request.pool.#mayEndDeadlock)
+      if (isUncertain && this.#nowMs - queuedAtMs < UNCERTAIN_DEADLOCK_MS) return
+      victim.cancel(pool.#options.refusal(label))
     }
   }
 
-  #mayBorrow(request: Request, stalledMs: number): boolean {
-    const isLastKept = this.#lastConnectionUsers > 0 && this.#size > 1
-    if (isLastKept && freeIn(this) <= 1 && request.holder.held() === 0) return false
-
-    // If the loan causes a deadlock, the time limit of the borrower ends it.
-    const limit = request.holder.timeLimit && request.holder.firstTimeLimit
-    if (!limit || !isLate(limit, this.#nowMs)) return false
-    if (stalledMs >= LATE_SHARE * limit.timeoutMs) return true
-
-    // Under overload, a loan keeps the order of the queue, or each borrower would time out.
-    return !this.#mayHaveNestedWork && (!this.#queue.hasTimedOut || request === this.#queue.next(this.#nowMs))
-  }
-
-  /** The refusal comes late, because a holder that does not await the work that it has started makes room for it by ending. */
-  #refuseOversizedChains(): void {
-    for (const request of this.#firstNested()) {
-      if (request.holder.held(this) < this.#size) continue
-      const limit = request.holder.firstTimeLimit
-      const isDue = limit ? isLate(limit, this.#nowMs) : this.#nowMs - request.queuedAtMs >= REFUSAL_MS
-      if (isDue) request.cancel(this.#options.refusal(request.label, this.#size))
-    }
+  /**
+   * A measured size may still grow. A declared reserve of 0 says that no holder awaits its nested work, so each may still end
+   * and make room for it.
+   */
+  get #mayEndDeadlock(): boolean {
+    return this.#options.onWait !== undefined || this.#declaredReserve === 0
   }
 }
 

@@ -29,11 +29,6 @@ export class RequestQueue<Request extends QueuedRequest> {
     return this.#queue.size
   }
 
-  /** Whether queued work has timed out since the queue was last empty. */
-  get hasTimedOut(): boolean {
-    return this.#queue.hasTimedOut
-  }
-
   /** The requests in the order of their arrival. */
   [Symbol.iterator](): IterableIterator<Request> {
     return this.#queue[Symbol.iterator]()
@@ -58,7 +53,7 @@ export class RequestQueue<Request extends QueuedRequest> {
   next(nowMs: number): Request | undefined {
     const ofOldest = this.#queue.next(nowMs)
     const limit = ofOldest?.holder.root.timeLimit
-    if (this.hasTimedOut || (limit && isLate(limit, nowMs))) return ofOldest
+    if (this.#queue.hasTimedOut || (limit && isLate(limit, nowMs))) return ofOldest
 
     const [first] = this.#queue
     return first && nowMs - first.queuedAtMs >= OVERTAKEN_MS_MAX ? first : ofOldest

@@ -18,10 +18,7 @@ export class PoolRequest<Pool extends { remove(request: PoolRequest<Pool>): void
   queuedAtMs = 0
   /** The time that its holder had left when it was queued. */
   timeLeft: TimeLimit | undefined
-  /** Whether it was granted from the reserve, by rule 3. */
-  isLoan = false
   isHandedOver = false
-  isConnecting = false
   #state: 'waiting' | 'granted' | 'ended' = 'waiting'
   #waiter: { resolve(): void; reject(reason: unknown): void } | undefined
 

@@ -9,7 +9,7 @@ export interface Claimant {
 
 export interface PoolState {
   readonly size: number
-  /** The most connections of this pool that one chain is known to need at once. */
+  /** The connections of this pool that one chain must be able to get while another uses the reserve. */
   readonly depth: number
   /** The connections that one chain must be able to get: its first one and the reserve. At most `size`. */
   readonly claim: number
@@ -18,15 +18,15 @@ export interface PoolState {
 
 /** Values of `claimMax`, which lowers the claim of each pool, but not below its depth. */
 export const FULL_CLAIM: number = Number.POSITIVE_INFINITY
-export const KNOWN_DEPTH = 1
+export const LEAST_CLAIM = 1
 
 /**
- * The largest `claimMax` at which the pools are safe, or undefined if there is none. A reserve that has just risen, or was
- * lent, is incomplete until enough holders have finished.
+ * The largest `claimMax` at which the pools are safe, or undefined if there is none. A reserve is incomplete while a
+ * call of another process uses it, and after it has risen with the size of its pool.
  */
 export function safeClaimIn(pools: ReadonlySet<PoolState>): number | undefined {
   const largest = Math.max(...[...pools].map(({ claim }) => claim))
-  for (let claimMax = largest; claimMax >= KNOWN_DEPTH; claimMax--)
+  for (let claimMax = largest; claimMax >= LEAST_CLAIM; claimMax--)
     if (isSafe(pools, claimMax)) return claimMax
   return undefined
 }

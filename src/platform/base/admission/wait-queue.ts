@@ -7,7 +7,7 @@ export interface TimeLimit {
 }
 
 /** Work is late when at most this share of its time limit is left. */
-export const LATE_SHARE: number = 1 / 3
+const LATE_SHARE = 1 / 3
 
 /**
  * The number of time limits for which one timeout changes the order. A fixed number of callers can keep a

@@ -11,13 +11,13 @@ const ROLLBACK = /^rollback;?$/i
 
 /**
  * The guard of the ORM's transaction around a handler. That transaction is a real one, so its statements are sent unchanged.
- * A ROLLBACK makes the handler fail; a COMMIT is detected by the barrier, or else refused.
+ * A ROLLBACK makes the handler fail; a statement that would commit is refused.
  */
 export class HandlerGuard extends StatementGuard {
   readonly allowsUnchecked = true
   /** Set when the handler has ended and the connection is idle: the statements that the ORM may still send. */
   #ending: RegExp | undefined
-  #refusesCommit = false
+  #hasBegun = false
   readonly #signal: AbortSignal | undefined
 
   /**
@@ -40,9 +40,9 @@ export class HandlerGuard extends StatementGuard {
     return this.syntax === 'mysql' && !this.#signal?.aborted ? abortable(sent, this.#signal) : sent
   }
 
-  /** From now on, refuses the statements that would commit a part of the handler's work. */
-  refuseCommit(): void {
-    this.#refusesCommit = true
+  /** Called after the ORM's own BEGIN, which the guard of a MySQL transaction would refuse. */
+  noteBegun(): void {
+    this.#hasBegun = true
   }
 
   /** Settles like the handler, once the connection is idle. Fails if the transaction must not commit. */
@@ -65,8 +65,10 @@ export class HandlerGuard extends StatementGuard {
   protected async sendInTurn<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     this.checkNotRevoked()
     if (this.rollbackOnly) throw this.rollbackOnly
-    if (this.#refusesCommit && typeof text === 'string' && commits(text, this.syntax))
-      throw this.refusal('the statement would commit the transaction early: leave BEGIN and COMMIT to fenbu')
+    if (this.#hasBegun && typeof text === 'string' && commits(text, this.syntax))
+      throw this.refusal(
+        'the statement would commit the transaction early: leave BEGIN and COMMIT to fenbu, and on MySQL run DDL outside of the transaction',
+      )
     if (typeof text === 'string' && rollsBack(text, this.syntax))
       this.rollbackOnly = txError('TX_ENDED_WITHIN', 'the handler has rolled its transaction back')
 

@@ -1,10 +1,7 @@
 import { identityOf, isSameObject } from '../../frameworks/index.ts'
 import { type Method, type Orm, replaceMethod } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
-import type { ApplicationPool } from '../pool/application-pool.ts'
 import { type Context, currentContext, inContext } from '../pool/context.ts'
-import { noteCheckout } from '../pool/holders.ts'
-import { firstWaiterOf } from '../pool/pool-queue.ts'
 
 interface Observed {
   readonly listeners: Set<() => void>
@@ -30,10 +27,10 @@ export class HandlerBypassWarning {
   #hasWarned = false
 
   /** `warning` follows the name of the client. */
-  constructor(client: unknown, { name, checkout }: Orm, pool: ApplicationPool | undefined, warning: string) {
+  constructor(client: unknown, { name, checkout }: Orm, warning: string) {
     this.client = client
     this.#warning = warning
-    this.#stop = checkout && observeCheckouts(checkout, pool, () => this.#onCheckout(name))
+    this.#stop = checkout && observeCheckouts(checkout, () => this.#onCheckout(name))
   }
 
   /** Runs a function of the application, all of whose queries belong in the handler's transaction. */
@@ -66,16 +63,12 @@ export function isInHandlerOf(client: unknown): boolean {
 }
 
 /**
- * Reports each checkout to `listener`, and to the admission of `pool`. Pools emit their events in the async context of whichever
+ * Reports each checkout to `listener`. Pools emit their events in the async context of whichever
  * caller has released a connection, so the method is wrapped.
  */
-export function observeCheckouts(
-  [target, name]: Method,
-  pool: ApplicationPool | undefined,
-  listener: () => void,
-): () => void {
+export function observeCheckouts([target, name]: Method, listener: () => void): () => void {
   const key = identityOf(target)
-  const entry = observed.get(key) ?? wrap([target, name], pool)
+  const entry = observed.get(key) ?? wrap([target, name])
   observed.set(key, entry)
   entry.listeners.add(listener)
   return () => {
@@ -85,16 +78,11 @@ export function observeCheckouts(
   }
 }
 
-function wrap(checkout: Method, pool: ApplicationPool | undefined): Observed {
-  if (pool) pool.admission.seesOtherWork = true
+function wrap(checkout: Method): Observed {
   const listeners = new Set<() => void>()
   const restore = replaceMethod(checkout, (values, original) => {
-    const isOfApplication = noteCheckout(pool)
     for (const listener of listeners) listener()
-
-    const result = original(...values)
-    if (isOfApplication) pool?.freezeWatch.noteQueue(() => firstWaiterOf(checkout))
-    return result
+    return original(...values)
   })
   return { listeners, restore }
 }

@@ -1,4 +1,4 @@
-import { abortable, onAbort, type Timer } from '../../base/index.ts'
+import { abortable, onAbort, TIMER_MS_MAX, type Timer } from '../../base/index.ts'
 import { AttemptTimer } from '../../base/internal.ts'
 import { nodeUnrefTimers } from '../../engines/index.ts'
 import type { StatementStopper } from '../../orm/internal.ts'
@@ -10,6 +10,8 @@ import { AbandonedAttempts } from './abandoned-attempts.ts'
 import { statementStopperOf } from './blocked-statement.ts'
 import type { LocalDatabase } from './local-database.ts'
 
+/** Time limit of a transaction from its admission, unless its caller or its client allows more, in ms. */
+const TIMEOUT_MS = 60_000
 /** Time for which the transaction of a confirm or a cancel may run after its caller has given up, in ms. */
 const GRACE_MS = 30_000
 
@@ -17,7 +19,6 @@ export interface HandlerAttempt extends WorkLimits {
   /** The same for an attempt and its retries. */
   readonly key: string
   /** See `HandlerOptions`. */
-  readonly refusesCommit?: boolean
   readonly defersBegin?: boolean
   /** SQLite: calls `begin` when no other transaction of the caller's module is open. */
   inTurn<Result>(begin: () => Promise<Result>): Promise<Result>
@@ -28,16 +29,17 @@ export interface HandlerAttempt extends WorkLimits {
  *
  * An attempt whose signal aborts fails at once, and is rolled back without waiting for its function. On a client that hides its
  * connection, that rollback has to wait for a statement in flight. A confirm or a cancel is rolled back only after `GRACE_MS`.
+ * Each transaction also has a time limit of its own, because its caller may have none, or may return without awaiting it.
  */
 export class HandlerTransactions {
   /** Undefined for SQLite. */
-  readonly pool: ApplicationPool | undefined
+  readonly #pool: ApplicationPool | undefined
   readonly #database: LocalDatabase
   readonly #stopper: StatementStopper | undefined
   readonly #abandoned = new AbandonedAttempts()
 
   constructor(database: LocalDatabase) {
-    this.pool = poolOf(database)
+    this.#pool = poolOf(database)
     this.#database = database
     this.#stopper = statementStopperOf(database)
   }
@@ -45,60 +47,80 @@ export class HandlerTransactions {
   async run<Result>(attempt: HandlerAttempt, handler: (tx: object) => Promise<Result>): Promise<Result> {
     const { key, signal, outlivesCaller } = attempt
     if (!outlivesCaller) signal?.throwIfAborted()
-    const running = this.#abandoned.after(key, signal, () => this.#admit(attempt, handler))
 
-    // A shared connection stays in the transaction until the function ends, so the caller must not go on to use it.
-    return abortable(running, outlivesCaller || this.#database.orm.sharesConnection ? undefined : signal)
-  }
-
-  #admit<Result>(attempt: HandlerAttempt, handler: (tx: object) => Promise<Result>): Promise<Result> {
-    const { signal, outlivesCaller, refusesCommit = false, defersBegin } = attempt
-    const stopper = signal && this.#stopper
-
-    const begin = (onConnected?: () => void): Promise<Result> => {
-      const rollbackMs = rollbackMsOf(attempt)
-
-      const connected = (tx: object): Promise<Result> => {
+    const rollback = new AbortController()
+    const removeListener = onAbort(outlivesCaller ? undefined : signal, (reason) => rollback.abort(reason))
+    const begin = (onConnected?: () => void): Promise<Result> =>
+      this.#transact(attempt, rollback, (tx) => {
         onConnected?.()
         return handler(tx)
-      }
-      const transact = (limit: AbortSignal | undefined): Promise<Result> =>
-        this.#database.transaction(connected, {
-          signal: limit,
-          rollbackMs,
-          refusesCommit,
-          defersBegin,
-          stopper,
-        })
-      return signal && outlivesCaller ? withGrace(signal, transact) : transact(signal)
+      })
+    const { name, sharesConnection } = this.#database.orm
+    const admit = (): Promise<Result> =>
+      this.#pool ? admitted(this.#pool, name, begin, attempt) : attempt.inTurn(begin)
+
+    try {
+      const running = this.#abandoned.after(key, outlivesCaller ? signal : rollback.signal, admit)
+      // A shared connection stays in the transaction until the function ends, so the caller must not go on to use it.
+      return await abortable(running, outlivesCaller || sharesConnection ? undefined : rollback.signal)
+    } finally {
+      removeListener()
     }
-    return this.pool ? admitted(this.pool, this.#database.orm.name, begin, attempt) : attempt.inTurn(begin)
+  }
+
+  /** Runs an attempt that has been admitted, and aborts `rollback` at its time limits. */
+  async #transact<Result>(
+    attempt: HandlerAttempt,
+    rollback: AbortController,
+    handler: (tx: object) => Promise<Result>,
+  ): Promise<Result> {
+    const { signal, outlivesCaller, defersBegin, extensibleMs } = attempt
+    const callerMs = callerMsOf(attempt)
+    const allowedMs = [callerMs, extensibleMs, this.#database.orm.timeoutMs].filter(isLimit)
+    const timeoutMs = Math.min(Math.ceil(Math.max(TIMEOUT_MS, ...allowedMs)), TIMER_MS_MAX)
+
+    const timer = nodeUnrefTimers.after(timeoutMs, () => rollback.abort(timedOut(timeoutMs)))
+    const cancelGrace = signal && outlivesCaller ? abortAfterGrace(signal, rollback) : undefined
+    try {
+      return await this.#database.transaction(handler, {
+        signal: rollback.signal,
+        rollbackMs: callerMs ?? timeoutMs,
+        defersBegin,
+        stopper: this.#stopper,
+      })
+    } finally {
+      timer.cancel()
+      cancelGrace?.()
+    }
   }
 }
 
-/** The time after which the transaction is rolled back. Undefined unless fenbu itself aborts the signal. */
-function rollbackMsOf({ signal, timeoutMs, remainingMs, outlivesCaller }: WorkLimits): number | undefined {
+/** The time after which the caller's limit rolls the transaction back. Undefined unless fenbu itself aborts the signal. */
+function callerMsOf({ signal, timeoutMs, remainingMs, outlivesCaller }: WorkLimits): number | undefined {
   const abortMs = signal && (timeoutMs ?? remainingMs ?? AttemptTimer.of(signal)?.timeoutMs)
-  if (abortMs === undefined) return undefined
+  if (!isLimit(abortMs)) return undefined
   // To the server, a limit of 0 would mean none.
   return outlivesCaller ? abortMs + GRACE_MS : Math.max(abortMs, 1)
 }
 
-/** Gives `work` a signal that aborts `GRACE_MS` after the caller's, or after the start if that one has already aborted. */
-async function withGrace<Result>(
-  caller: AbortSignal,
-  work: (signal: AbortSignal) => Promise<Result>,
-): Promise<Result> {
-  const limit = new AbortController()
+function isLimit(timeMs: number | undefined): timeMs is number {
+  return Number.isFinite(timeMs)
+}
+
+function timedOut(timeoutMs: number): Error {
+  const text = `the transaction of a handler did not finish within ${timeoutMs} ms, and was rolled back: find what it waits for, such as a transaction that is queued for the same pool (declarePoolReserve). For more time, raise the handlerTimeoutMs of its consumer or the timeoutMs of its step or call, or use inbox.once() or inbox.guard() in a transaction of your own`
+  return txError('TX_ABORTED', text)
+}
+
+/** Aborts `rollback` `GRACE_MS` after `caller`, or from now if that has already aborted. Returns the function that cancels this. */
+function abortAfterGrace(caller: AbortSignal, rollback: AbortController): () => void {
   let timer: Timer | undefined
   const removeListener = onAbort(caller, (cause) => {
     const text = `a guarded confirm or cancel still ran ${GRACE_MS} ms after its caller had given up, and was rolled back: raise the caller's time limit`
-    timer = nodeUnrefTimers.after(GRACE_MS, () => limit.abort(txError('TX_ABORTED', text, { cause })))
+    timer = nodeUnrefTimers.after(GRACE_MS, () => rollback.abort(txError('TX_ABORTED', text, { cause })))
   })
 
-  try {
-    return await work(limit.signal)
-  } finally {
+  return () => {
     removeListener()
     timer?.cancel()
   }

@@ -37,7 +37,7 @@ export function limitedTransaction<Result>(
 
 /**
  * Keeps the server from ending the transaction of a function that still runs after `rollbackMs`. Such a
- * function is not aborted if its message handler or RPC method has returned without awaiting it. The idle limit
+ * function is aborted later if its message handler or RPC method has returned without awaiting it. The idle limit
  * is only for a process that has vanished, so this one sends a statement in time.
  */
 export function keepAliveDuring(running: Promise<unknown>, send: Send, rollbackMs: number): void {

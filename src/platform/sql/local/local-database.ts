@@ -59,12 +59,10 @@ export interface LocalOptions {
 /** Options of a handler's transaction. */
 export interface HandlerOptions {
   /** When it aborts, the transaction is rolled back, and later statements of the handler fail. */
-  readonly signal?: AbortSignal | undefined
-  /** The time after which `signal` aborts at the latest, if that is known, in ms. */
-  readonly rollbackMs?: number | undefined
+  readonly signal: AbortSignal
+  /** The time after which `signal` aborts, unless the handler outlives its caller, in ms. */
+  readonly rollbackMs: number
   readonly stopper?: StatementStopper | undefined
-  /** True if a statement of the handler that would commit is refused, because no barrier would detect it. */
-  readonly refusesCommit?: boolean
   /** See `TransactionOptions`. */
   readonly defersBegin?: boolean | undefined
 }
@@ -257,13 +255,7 @@ export class LocalDatabase implements TableDatabase {
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
   async transaction<Result>(
     handler: (transaction: object) => Promise<Result>,
-    {
-      signal,
-      rollbackMs = Number.POSITIVE_INFINITY,
-      stopper,
-      refusesCommit,
-      defersBegin,
-    }: HandlerOptions = {},
+    { signal, rollbackMs, stopper, defersBegin }: HandlerOptions,
   ): Promise<Result> {
     const { orm } = this
     const limited = (running: Promise<Result>): Promise<Result> =>
@@ -276,7 +268,7 @@ export class LocalDatabase implements TableDatabase {
 
     // On a shared connection the rollback waits for the handler, whose later statements would otherwise commit by themselves.
     const untilAborted = async (transaction: object): Promise<Result> => {
-      signal?.throwIfAborted()
+      signal.throwIfAborted()
       return abortable(handler(transaction), orm.sharesConnection ? undefined : signal)
     }
 
@@ -284,18 +276,17 @@ export class LocalDatabase implements TableDatabase {
     let send: Send | undefined
     let enclosed: Promise<Result> | undefined
     const begun = async (transaction: object): Promise<Result> => {
-      if (refusesCommit) guard?.refuseCommit()
+      guard?.noteBegun()
       const running = limited(untilAborted(transaction))
-      if (send && orm.dialect !== 'sqlite' && !this.avoidsSettings && Number.isFinite(rollbackMs))
-        keepAliveDuring(running, send, rollbackMs)
+      if (send && orm.dialect !== 'sqlite' && !this.avoidsSettings) keepAliveDuring(running, send, rollbackMs)
       enclosed = guard ? guard.enclose(running) : running
       const result = await enclosed
-      signal?.throwIfAborted()
+      signal.throwIfAborted()
       return result
     }
     const earliestMs = Math.min(rollbackMs, orm.timeoutMs ?? rollbackMs)
     await limitedTransaction(orm, begun, {
-      idleMs: Number.isFinite(earliestMs) && !this.avoidsSettings ? idleLimitMs(earliestMs) : undefined,
+      idleMs: this.avoidsSettings ? undefined : idleLimitMs(earliestMs),
       avoidsSetConfig: !defersBegin || !this.#maySetConfig,
       signal,
       stopper,

@@ -1,25 +1,14 @@
 import { isFenbuError, onAbort } from '../../base/index.ts'
-import {
-  AttemptTimer,
-  addStallReport,
-  type ConnectionHolder,
-  type Permit,
-  PoolAdmission,
-} from '../../base/internal.ts'
+import { AttemptTimer, type ConnectionHolder, type Permit, PoolAdmission } from '../../base/internal.ts'
 import { nodeClock, nodeUnrefTimers } from '../../engines/index.ts'
 import { identityOf } from '../../frameworks/index.ts'
 import type { Method } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
 import { useDeclaredReserve, useDeclaredSize } from './declarations.ts'
-import { FROZEN_MS, FreezeWatch } from './freeze-watch.ts'
 import { driverPoolOf, type PoolSettings, settingsOf } from './pool-settings.ts'
 import { type Occupy, PoolSizeProbe } from './pool-size-probe.ts'
 import { shareOf } from './shared-pool.ts'
-
-type Problem = 'stall' | 'reserve' | 'abort' | 'frozen'
-
-const FROZEN = `is frozen: every connection has been held for ${FROZEN_MS} ms, and its transactions may be waiting for another. Query through their tx, or keep a connection free with declarePoolReserve`
 
 /** By the driver's pool, or by the client that hides it. Managers, inboxes and database names that share a pool share this. */
 const pools = new WeakMap<object, ApplicationPool>()
@@ -27,37 +16,17 @@ const pools = new WeakMap<object, ApplicationPool>()
 /** A connection pool of the application, with the admission of fenbu's transactions to it. */
 export class ApplicationPool {
   readonly admission: PoolAdmission
-  readonly freezeWatch: FreezeWatch
   readonly #waitMs: number | undefined
   readonly #probe: PoolSizeProbe | undefined
-  readonly #warned = new Set<Problem>()
+  #hasWarned = false
 
   private constructor({ size, waitMs }: PoolSettings, occupy: Occupy, reserve?: number) {
     this.#waitMs = waitMs
     const onWait = size === undefined ? () => this.#probe!.measure() : undefined
     this.admission = new PoolAdmission(
       { timers: nodeUnrefTimers, clock: nodeClock },
-      {
-        size: size ?? 1,
-        refusal: tooSmall,
-        onWait,
-        reserve,
-        onLongStall: (name, stalledMs) =>
-          this.#warnOnce(
-            'stall',
-            name,
-            `has had no connection returned for ${stalledMs} ms, while work without a time limit waits for it: if running transactions query the pool or nest, keep enough connections free with declarePoolReserve; if they await that work, give it a pool of its own; otherwise raise the size, or set handlerTimeoutMs`,
-          ),
-        onLargeReserve: (name) =>
-          this.#warnOnce(
-            'reserve',
-            name,
-            `keeps at least half of its connections in reserve until the process ends, because one transaction has needed ${this.admission.depth} or more at once: raise its size, nest less deeply, set the reserve with declarePoolReserve, or combine the calls that one transaction makes to a participant`,
-          ),
-      },
+      { size: size ?? 1, refusal: (name) => this.#deadlockError(name), onWait, reserve },
     )
-
-    this.freezeWatch = new FreezeWatch(this.admission, (name) => this.#warnOnce('frozen', name, FROZEN))
     this.#probe = onWait && new PoolSizeProbe(this.admission, occupy, nodeUnrefTimers)
   }
 
@@ -83,33 +52,24 @@ export class ApplicationPool {
     const size = share?.size ?? declared ?? settings.size
     // The other user of a shared pool needs no reserve, because it has connections of its own.
     const created = new ApplicationPool({ ...settings, size }, occupy, share ? 0 : undefined)
-    if (share) created.admission.seesOtherWork = true
     pools.set(identityOf(pool), created)
     return created
   }
 
   /** The remedy for a transaction that has waited too long for admission. */
   get #waitRemedy(): string {
-    const { declaredReserve } = this.admission
-    const reserve =
-      declaredReserve === undefined
-        ? 'keep only the connections that nested work needs free with declarePoolReserve'
-        : `check that declarePoolReserve (now ${declaredReserve}) matches their nested work`
-    return `raise its size, or shorten the transactions, or ${reserve}`
+    return `raise its size, or shorten the transactions, or check that its reserve of ${this.admission.reserve} (declarePoolReserve) matches their nested work`
   }
 
   /** Asks for the permit to take a connection. `name` is the database's, for messages. */
   request(holder: ConnectionHolder, name: string): Permit {
     const permit = this.admission.request(holder, name)
-    permit.isConnecting = true
-    if (!permit.isGranted && holder.held(this.admission) > 0) this.freezeWatch.noteNestedRequest()
     if (permit.granted && this.#waitMs) this.#limitWait(permit, this.#waitMs)
     return permit
   }
 
   /** Reports that the holder of a permit has got its connection from the driver. */
   connected(permit: Permit): void {
-    permit.isConnecting = false
     this.#probe?.connected(permit)
   }
 
@@ -131,7 +91,6 @@ export class ApplicationPool {
   ): (() => void) | undefined {
     const [permit] = holder.permits
     if (!signal || !permit) return undefined
-    addStallReport(signal, this.#stallReport)
 
     const timer = AttemptTimer.of(signal)
     if (timer) return timer.track({ admitted: holder.held() === 0 ? permit.granted : undefined, poolWait })
@@ -141,28 +100,21 @@ export class ApplicationPool {
     return onAbort(signal, (reason) => {
       // A consumer without a time limit aborts only because it closes or has lost its broker.
       const isConsumer = isFenbuError(reason) && reason.code.startsWith('MQ_')
-      if (!permit.isGranted && !isConsumer)
-        this.#warnOnce(
-          'abort',
-          permit.label,
-          `had not admitted a transaction when its caller timed out or gave up: ${this.#waitRemedy}`,
-        )
+      if (permit.isGranted || isConsumer || this.#hasWarned) return
+
+      this.#hasWarned = true
+      warn(
+        `the pool of ${permit.label} (size ${this.admission.size}) had not admitted a transaction when its caller timed out or gave up: ${this.#waitRemedy}`,
+        { type: 'FenbuPool' },
+      )
     })
   }
 
-  readonly #stallReport = (): string | undefined => {
-    const name = this.freezeWatch.frozenLabel
-    return name === undefined ? undefined : this.#described(name, FROZEN)
-  }
-
-  #described(name: string, text: string): string {
-    return `the pool of ${name} (size ${this.admission.size}) ${text}`
-  }
-
-  #warnOnce(problem: Problem, name: string, text: string): void {
-    if (this.#warned.has(problem)) return
-    this.#warned.add(problem)
-    warn(this.#described(name, text), { type: 'FenbuPool' })
+  #deadlockError(name: string): Error {
+    const { size, reserve } = this.admission
+    const sizeRemedy = this.#probe ? ' (fenbu has measured it; declarePoolSize declares it)' : ''
+    const text = `the pool of ${name} (size ${size}) is exhausted, and each of its transactions waits for a further connection, for a step or a nested transaction. Its reserve is ${reserve}: keep one connection free for each level of nesting with declarePoolReserve, and make its size${sizeRemedy} larger than that, or give the nested work a pool of its own`
+    return txError('TX_POOL_EXHAUSTED', text)
   }
 
   /** The pool's own time limit of a checkout also applies here, unless the reserve alone keeps the request waiting. */
@@ -176,9 +128,4 @@ export class ApplicationPool {
     const stop = (): void => timer.cancel()
     permit.granted!.then(stop, stop)
   }
-}
-
-function tooSmall(name: string, size: number): Error {
-  const text = `the pool of ${name} (size ${size}) is exhausted by one transaction that needs a further connection, for a step or a nested transaction: raise its size and keep a connection free for each level with declarePoolReserve, or give the nested work a pool of its own`
-  return txError('TX_POOL_EXHAUSTED', text)
 }

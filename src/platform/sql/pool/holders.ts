@@ -5,15 +5,13 @@ import { abortable } from '../../base/index.ts'
 import { ConnectionHolder } from '../../base/internal.ts'
 import { nodeClock } from '../../engines/index.ts'
 import type { ApplicationPool } from './application-pool.ts'
-import { currentContext, inContext, OWN_CHECKOUT } from './context.ts'
+import { currentContext, inContext } from './context.ts'
 
 /** The holders that have made RPC calls, until they end. */
 const byId = new Map<string, TransactionHolder>()
 
 /** The holder of the connections of one transaction. RPC calls carry its id, because the async context ends at a call. */
 export class TransactionHolder extends ConnectionHolder {
-  /** True while `admitted` takes its connection. */
-  isConnecting = false
   #id: string | undefined
 
   /** Creates the holder of a transaction that the running code starts. */
@@ -61,8 +59,10 @@ export interface WorkLimits {
   readonly signal?: AbortSignal | undefined
   /** The time after which `signal` aborts at the latest, if that is known, in ms. */
   readonly timeoutMs?: number | undefined
-  /** Like `timeoutMs`, for the deadline of a remote caller. It permits no loan from the reserve. */
+  /** Like `timeoutMs`, for the deadline of a remote caller. */
   readonly remainingMs?: number | undefined
+  /** Replaces `remainingMs` if a retry of the remote caller can extend the deadline. */
+  readonly extensibleMs?: number | undefined
   /** True for a confirm or a cancel. It must commit eventually, so it continues when `signal` aborts. */
   readonly outlivesCaller?: boolean
 }
@@ -77,18 +77,13 @@ export async function admitted<Result>(
   const { signal, timeoutMs, outlivesCaller } = limits
   const holder = TransactionHolder.inCurrentChain()
   holder.calledWith(limits)
-  // Only a limit that ends the work can end a deadlock, and so permits a loan from the reserve.
   if (timeoutMs !== undefined && !outlivesCaller) holder.limitTo(timeoutMs)
 
   const permit = pool.request(holder, name)
   const reportEnd = pool.reportToCaller(signal, holder, () => pool.waitOf(holder, name))
   try {
     if (permit.granted) await abortable(permit.granted, outlivesCaller ? undefined : signal)
-    holder.isConnecting = true
-    const onConnected = (): void => {
-      holder.isConnecting = false
-      pool.connected(permit)
-    }
+    const onConnected = (): void => pool.connected(permit)
     return await inContext({ ...currentContext(), holder }, () => work(onConnected))
   } finally {
     reportEnd?.()
@@ -110,21 +105,6 @@ export function waitingHolder(): TransactionHolder | undefined {
 /** Whether a transaction of this process holds a connection while it waits for the running code. */
 export function isNested(): boolean {
   return (waitingHolder()?.held() ?? 0) > 0
-}
-
-/** Called at each checkout from the driver's pool. True for one of the application's own, for which a transaction may be waiting. */
-export function noteCheckout(pool: ApplicationPool | undefined): boolean {
-  const holder = currentHolder()
-  if (pool === undefined || currentContext() === OWN_CHECKOUT || holder?.isConnecting) return false
-
-  pool.admission.noteOtherWork()
-
-  // A transaction that has a permit but no connection yet does not wait for a further one.
-  const hasConnection = holder?.permits.some(
-    (permit) => permit.pool === pool.admission && !permit.isConnecting,
-  )
-  if (hasConnection) pool.freezeWatch.noteNestedRequest()
-  return true
 }
 
 function currentHolder(): TransactionHolder | undefined {

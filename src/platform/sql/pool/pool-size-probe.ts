@@ -78,7 +78,11 @@ export class PoolSizeProbe {
     })
 
     const keep = (): Promise<void> => {
-      if (isOver) return givenBack
+      if (isOver) {
+        // A slow server or a busy pool provides connections only after the probe. Each still proves that one more exists.
+        this.#admission.grow(this.#inUse + 1)
+        return givenBack
+      }
       held = Math.max(held, ++taken + this.#inUse)
       if (taken === wanted) giveBack()
       return givenBack
