@@ -89,8 +89,7 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
     const files = all.filter(({ dialect }) => dialect instanceof SqliteDialect)
     await Promise.all(files.map((file) => awaitRecovery(file, coordinators, resolved)))
     for (const handle of Object.values(options.databases)) groupOf(handle)?.attach(transactions)
-    // The members of a group are not the application's pools.
-    transactions.warnOfBypass(Object.values(options.databases))
+    transactions.refuseBypass(Object.values(options.databases))
     return transactions
   } catch (error) {
     await transactions.close()

@@ -27,6 +27,7 @@ export type {
   SessionOf,
 } from './resource/handle.ts'
 export { openSqlite, type SqliteClient, type SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
+export { outsideTransaction } from './run/propagation.ts'
 export type { Transaction } from './run/transaction.ts'
 export { currentStep } from './saga/running-step.ts'
 export type { IdempotentContext, Step, StepCall, StepFunctions } from './saga/step.ts'

@@ -34,7 +34,7 @@ import type { ResourceManager } from './resource/resource-manager.ts'
 import { firstMemberOf } from './run/database-group.ts'
 import { IdempotencyKeys } from './run/idempotency-keys.ts'
 import { OpenTransaction } from './run/open-transaction.ts'
-import { awaitTransactions, transactionToJoin, warnOfBypass } from './run/propagation.ts'
+import { awaitTransactions, refuseBypass, transactionToJoin } from './run/propagation.ts'
 import { Runner, SETTLE_MS } from './run/runner.ts'
 import type { Transaction } from './run/transaction.ts'
 import { Barrier } from './saga/barrier.ts'
@@ -79,7 +79,7 @@ export class Transactions implements AsyncClosable {
   /** By database. Empty if no topics are configured. */
   readonly #outboxes: ReadonlyMap<string, TableRelay>
   readonly #remoteBranches: RemoteBranches[] = []
-  readonly #stopWarnings: (() => void)[] = []
+  #stopRefusing: (() => void) | undefined
   #running = new Map<number, Promise<unknown>>()
   #runs = 0
   #finishing: Promise<void> | undefined
@@ -160,15 +160,12 @@ export class Transactions implements AsyncClosable {
   }
 
   /**
-   * Starts to warn of queries on these handles that bypass an open transaction.
+   * Starts to refuse writes on these handles that bypass an open transaction.
    *
    * @internal
    */
-  warnOfBypass(handles: readonly DatabaseHandle[]): void {
-    for (const handle of handles) {
-      const database = this.#databases.get(handle)
-      if (database?.checkout) this.#stopWarnings.push(warnOfBypass(this, database.name, database.checkout))
-    }
+  refuseBypass(handles: readonly DatabaseHandle[]): void {
+    this.#stopRefusing = refuseBypass(this, handles, this.#databases)
   }
 
   /**
@@ -527,7 +524,7 @@ export class Transactions implements AsyncClosable {
 
   async #finishWork(): Promise<void> {
     await (this.#outboxes.size > 0 ? this.flush() : awaitTransactions(this.#running.values()))
-    for (const stop of this.#stopWarnings) stop()
+    this.#stopRefusing?.()
     await Promise.all(this.#remoteBranches.map((branches) => branches.close()))
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.close()))
     await this.#steps.close()

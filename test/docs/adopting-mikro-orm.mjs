@@ -5,9 +5,6 @@ import { openInbox, openOutbox } from 'fenbu/transaction'
 import { amqpUrl, databaseUrl } from './config.mjs'
 import { db, Mail, orm, Ticket, transactionOf } from './orm.mjs'
 
-const warnings = []
-process.on('warning', ({ name }) => warnings.push(name))
-
 // The topic has no subscriber, so a committed event stays in the table, where it can be counted.
 const app = await connect({ registry: databaseUrl, mq: amqpUrl })
 const topic = app.topic('ticket.checked')
@@ -119,7 +116,7 @@ for (const [name, run] of Object.entries(cases)) {
   const em = orm.em.fork()
   const tickets = (await em.findAll(Ticket)).filter(({ seat }) => isOfCase(seat)).length
   const events = (await em.execute(EVENTS)).filter(({ event }) => isOfCase(JSON.parse(event))).length
-  results[name] = { tickets, events, error, warning: warnings.shift() }
+  results[name] = { tickets, events, error }
 }
 
 const withOptions = await orm.schema.getUpdateSchemaSQL()

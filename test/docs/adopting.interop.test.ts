@@ -143,7 +143,7 @@ it("MikroORM's changes and the event commit together, except in the cases that t
     redeliveryAfterFailedFlush: { tickets: 1, events: 1 },
     requiresNew: { tickets: 0, events: 1, error: 'failed' },
     forkWrites: { tickets: 1, events: 0, error: 'failed' },
-    idempotent: { tickets: 1, events: 0, error: 'failed', warning: 'FenbuBypassedTransaction' },
+    idempotent: { ...nothing, error: 'TX_BYPASSED' },
     schemaUpdate: {
       withOptions: expect.not.stringContaining('fenbu'),
       withoutOptions: expect.stringMatching(/drop table.*fenbu_registry/),

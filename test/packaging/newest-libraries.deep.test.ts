@@ -26,6 +26,7 @@ const OTHERS = [
 const SUITES = [
   ['platform/private-members.interop', '.'],
   ['platform/orm/private-members.interop', 'a client is checked'],
+  ['platform/orm/bypass.interop', '.'],
   [
     'platform/orm/orms.deep',
     'on (postgres|mysql) .*(commits in both|nested trans|commits nothing|that go on after)',

@@ -6,6 +6,7 @@ import { startServer } from '../../src/testing/index.ts'
 import {
   connect,
   listInDoubt,
+  outsideTransaction,
   type Transaction,
   type Transactions,
   type TransactionsOptions,
@@ -289,8 +290,8 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
       await addLeft(tx, left, -10)
       await addRight(tx, right, 10)
       for (const lent of [await tx.use(left), await tx.use(right)]) (lent as pg.PoolClient).release()
-      await left.query('create table note (text text)')
-      await right.query('create table note (text text)')
+      for (const pool of [left, right])
+        await outsideTransaction(() => pool.query('create table note (text text)'))
       throw new Error('sold out')
     })
     await expect(run).rejects.toThrow('sold out')

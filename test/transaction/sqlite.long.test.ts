@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { EventTopic } from '../../src/transaction/index.ts'
+import { type EventTopic, outsideTransaction } from '../../src/transaction/index.ts'
 import { NODE_FILE_WORLD } from '../../src/transaction/resource/sqlite/file-world.ts'
 import { add, move, openFileBank, openFiles } from './file-bank.ts'
 import { connectWithManualTimeout, gate } from './manual-timeout.ts'
@@ -60,7 +60,7 @@ describe('a transaction over two SQLite files', () => {
       await add(tx, bank.left, -10)
       await add(tx, bank.right, 10)
       expect(await bank.balances()).toEqual([100, 100])
-      late = bank.left.query('update account set balance = balance * 2')
+      late = outsideTransaction(() => bank.left.query('update account set balance = balance * 2'))
     })
     await late
     expect(await bank.balances()).toEqual([180, 110])

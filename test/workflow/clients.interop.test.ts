@@ -1,6 +1,8 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+
 import { describe } from 'vitest'
 import { repeatsInDeepRun } from '../effort.ts'
+import { BINARY_ON_MARIADB } from '../platform/orm/clients.mjs'
 import { itRunsWorkflows } from './contract.ts'
 
 const on = (name, ...dialects) => dialects.map((dialect) => [name, dialect])
@@ -14,7 +16,7 @@ describe.each([
   ...on('knex', 'sqlite', ...repeatsInDeepRun('postgres', 'mysql')),
   ...on('sequelize', 'mysql', ...repeatsInDeepRun('postgres', 'sqlite')),
   ...repeatsInDeepRun(
-    ['prismaBinary', 'mysql'],
+    ...BINARY_ON_MARIADB.map((name) => [name, 'mysql']),
     ['drizzlePostgresJs', 'postgres'],
     ['drizzlePostgresJs4', 'postgres'],
   ),

@@ -2,6 +2,15 @@
 // processes, the handler's transaction is admitted as part of the waiting one (docs/internals/connection-pools.md).
 import { AsyncLocalStorage } from 'node:async_hooks'
 
+export {
+  asOwnWork,
+  currentScopes,
+  type HandlerScope,
+  inScopes,
+  type ScopedContext,
+  transactionContexts,
+} from './handler-scopes.ts'
+
 interface IncomingCall {
   readonly metadata: Readonly<Record<string, string>>
   /** True once the handler has returned. */

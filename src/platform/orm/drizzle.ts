@@ -1,5 +1,7 @@
 import { sleep } from '../base/index.ts'
 import { nodeTimers, postgresStatement, type SqlDialect } from '../engines/index.ts'
+import { poolObserver } from './bypass/driver-pool.ts'
+import { libsqlObserver, postgresJsObserver } from './bypass/drizzle.ts'
 import { releasing } from './failed-transaction.ts'
 import { corePoolOf, isMysqlPool } from './mysql2.ts'
 import { TransactionEnded } from './open-check.ts'
@@ -89,19 +91,17 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
       'session.prepareQuery': hasMethods(db.session, 'prepareQuery'),
       'session.client.unsafe': hasMethods(db.session?.client, 'unsafe'),
     })
+  if (checkout)
+    checkPrivateMembers('Drizzle', {
+      'a transaction() that takes its connection at once': takesAtOnce(db, checkout),
+    })
 
-  // Only a transaction shows whether `lending` works.
-  let isChecked = false
-  const checkTaken = (isTaken: boolean): void => {
-    if (!isChecked)
-      checkPrivateMembers('Drizzle', { 'a transaction() that takes its connection at once': isTaken })
-    isChecked = true
-  }
-
+  const observerOf = dialect === 'sqlite' ? libsqlObserver : postgresJsObserver
   return {
     name: 'Drizzle',
     dialect,
     checkout,
+    observer: checkout ? poolObserver(checkout) : observerOf(db.$client),
     queryIn: async (transaction) =>
       kindOf(transaction) !== undefined && hasMethods(transaction, 'rollback')
         ? queryOf(transaction as Drizzle, dialect)
@@ -115,12 +115,7 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
       const config = isolation && { isolationLevel: isolation }
       if (dialect === 'sqlite') return db.transaction(work, config)
       if (!checkout) return onPostgresJs(db, config, options, work)
-      return onOwnConnection(dialect, checkout, options, (isTaken) =>
-        db.transaction((own) => {
-          checkTaken(isTaken())
-          return work(own)
-        }, config),
-      )
+      return onOwnConnection(dialect, checkout, options, () => db.transaction(work, config))
     },
     // A transaction of the relay would make a BEGIN of the application fail with SQLITE_BUSY.
     queryAlone:
@@ -178,7 +173,7 @@ async function onOwnConnection<Result>(
   dialect: Exclude<SqlDialect, 'sqlite'>,
   checkout: Method,
   options: TransactionOptions,
-  transact: (isTaken: () => boolean) => Promise<Result>,
+  transact: () => Promise<Result>,
 ): Promise<Result> {
   const taken = await take(dialect, checkout)
   const { connection } = taken
@@ -262,35 +257,43 @@ async function borrow(db: Drizzle, dialect: SqlDialect, checkout: Method): Promi
     bind: (proxy) =>
       new Promise((resolve, reject) => {
         const keepOpen = (transaction: Drizzle): Promise<never> => new Promise(() => resolve(transaction))
-        lending(checkout, proxy, (isTaken) =>
-          db.transaction(async (transaction) => {
-            if (isTaken()) return keepOpen(transaction)
-            throw unsupported('tx.use: the database', 'this version of Drizzle', 'pass its pool')
-          }),
-        ).catch(reject)
+        lending(checkout, proxy, () => db.transaction(keepOpen)).catch(reject)
       }),
   }
 }
 
 /**
  * Drizzle cannot be given a connection, but `transaction` asks the pool for one before it returns. The pool's method is
- * replaced for the duration of that synchronous call. `isTaken` tells whether Drizzle has called it.
+ * replaced for the duration of that synchronous call.
  */
 function lending<Result>(
   checkout: Method,
   connection: object,
-  transact: (isTaken: () => boolean) => Promise<Result>,
+  transact: () => Promise<Result>,
 ): Promise<Result> {
-  let isTaken = false
-  const restore = replaceMethod(checkout, ([callback]) => {
-    isTaken = true
-    return typeof callback === 'function' ? callback(null, connection) : Promise.resolve(connection)
-  })
+  const restore = replaceMethod(checkout, ([callback]) =>
+    typeof callback === 'function' ? callback(null, connection) : Promise.resolve(connection),
+  )
   try {
-    return transact(() => isTaken)
+    return transact()
   } finally {
     restore()
   }
+}
+
+/** Whether `lending` works. If it does, this transaction waits for ever for its connection, and sends nothing. */
+function takesAtOnce(db: Drizzle, checkout: Method): boolean {
+  let isTaken = false
+  const restore = replaceMethod(checkout, () => {
+    isTaken = true
+    return new Promise(() => {})
+  })
+  try {
+    db.transaction(async () => {}).catch(() => {})
+  } finally {
+    restore()
+  }
+  return isTaken
 }
 
 /** The method with which Drizzle takes a connection. Undefined if the client is no pool of `pg` or `mysql2`. */

@@ -1,3 +1,5 @@
+export { poolObserver } from './bypass/driver-pool.ts'
+export type { ClientObserver, CurrentCheck, WriteCheck, WritingOperation } from './bypass/observer.ts'
 export { driverBeneath, mysqlConnectionOf, releasePgClient } from './driver-beneath.ts'
 export { driverErrorOf, isReadOnlyError } from './driver-error.ts'
 export { untilAnswered } from './failed-transaction.ts'
@@ -9,6 +11,7 @@ export {
   isOpen,
   MYSQL_OPEN_CHECK,
   TransactionEnded,
+  usesBinaryProtocol,
 } from './open-check.ts'
 export type {
   BorrowedConnection,

@@ -1,4 +1,5 @@
 import type { SqlDialect } from '../engines/index.ts'
+import { knexObserver } from './bypass/knex.ts'
 import { releasing } from './failed-transaction.ts'
 import { mysqlQuery } from './mysql2.ts'
 import type { BorrowedConnection, Orm, Query, Send } from './orm.ts'
@@ -20,6 +21,7 @@ export interface Knex {
 interface Client {
   readonly driverName: string
   readonly pool?: object
+  runner?(builder: object): object
   acquireConnection(): Promise<object>
   releaseConnection(connection: object): unknown
   transaction(work: (transaction: Knex) => unknown, ...rest: unknown[]): unknown
@@ -52,7 +54,11 @@ export function knexOrm(where: string, knex: Knex): Orm {
   if (knex.isTransaction) throw unsupported(where, 'a transaction of Knex', 'pass the Knex instance')
   if (client.pool === undefined)
     throw unsupported(where, 'Knex without a connection pool', 'give it the option connection')
-  checkPrivateMembers('Knex', { 'client._query': client._query, 'client.transaction': client.transaction })
+  checkPrivateMembers('Knex', {
+    'client._query': client._query,
+    'client.transaction': client.transaction,
+    'client.runner().ensureConnection': hasMethods(client.runner?.({}), 'ensureConnection'),
+  })
 
   return {
     name: 'Knex',
@@ -94,6 +100,7 @@ export function knexOrm(where: string, knex: Knex): Orm {
     take: () => borrow(knex),
     borrow: () => borrow(knex),
     checkout: [client, 'acquireConnection'],
+    observer: knexObserver(client),
   }
 }
 

@@ -1,5 +1,6 @@
 import { isFenbuError, propertyOf } from '../base/index.ts'
 import { type SqlDialect, withMysqlIdleLimit } from '../engines/index.ts'
+import { kyselyObserver } from './bypass/kysely.ts'
 import { isUnanswered, untilAnswered } from './failed-transaction.ts'
 import type { Orm, Query, TransactionOptions } from './orm.ts'
 import { checkPrivateMembers, replaceMethod } from './private-members.ts'
@@ -86,6 +87,7 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
       return dialect === 'postgres' ? onHeldConnection(kysely, transact) : transact(kysely)
     },
     checkout: [executor, 'provideConnection'],
+    observer: kyselyObserver(executor),
   }
 }
 

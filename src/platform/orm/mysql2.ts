@@ -1,5 +1,6 @@
 import { abortable } from '../base/index.ts'
 import { MYSQL_RESTORE_IDLE_LIMIT, mysqlIdleLimit } from '../engines/index.ts'
+import { poolObserver } from './bypass/driver-pool.ts'
 import { isReadOnlyError } from './driver-error.ts'
 import type { Orm, Query, Send, TransactionOptions } from './orm.ts'
 import { mysqlConnectionProxy } from './proxy/mysql-connection.ts'
@@ -35,10 +36,12 @@ export function isMysqlPool(client: object): boolean {
 /** The adapter for a pool of `mysql2`, with promises or callbacks. A transaction is a connection after BEGIN. */
 export function mysqlOrm(client: object): Orm {
   const pool = withPromises<Pool>(client)
+  const checkout = [corePoolOf(client), 'getConnection'] as const
   return {
     name: 'mysql2',
     dialect: 'mysql',
-    checkout: [corePoolOf(client), 'getConnection'],
+    checkout,
+    observer: poolObserver(checkout),
     queryIn: async (connection) =>
       hasMethods(connection, 'query', 'beginTransaction') ? mysqlQuery(connection) : undefined,
 

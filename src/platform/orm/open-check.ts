@@ -34,8 +34,6 @@ const ATTEMPTS_MAX = 20
 
 /** By transaction: the last of its inserts that are in flight. */
 const lastInserts = new WeakMap<object, Promise<unknown>>()
-/** By client: whether it prepares each statement on MySQL. */
-const usesBinaryProtocol = new WeakMap<Orm, boolean>()
 /** SQLite transactions in whose place `isOpen` has begun another. */
 const replaced = new WeakSet<object>()
 
@@ -61,11 +59,21 @@ export async function hasOpenSavepoint(send: Send): Promise<boolean> {
   return !wasMissing || !(await isMissing())
 }
 
+/**
+ * Whether the client prepares each statement, which MySQL cannot do for SHOW ERRORS. An insert then takes two round trips, so
+ * `insertWhileOpen` cannot tie its check to it. MariaDB prepares every statement, and its driver sends both parts at once.
+ */
+export function usesBinaryProtocol(send: Send): Promise<boolean> {
+  return send('show errors limit 0').then(
+    () => false,
+    // A proxy may not know the statement.
+    (error) => kindOf('mysql', error) === 'not-preparable',
+  )
+}
+
 interface InsertOptions {
   /** MySQL: true to check with `hasOpenSavepoint`. A ROLLBACK can then come between the check and the insert. */
   readonly usesSavepoint: boolean
-  /** Called if the client's protocol has the same effect. */
-  onUnprotected(): void
   /** Called if the server shows that an insert has committed by itself after such a check. */
   onCommitted(): void
 }
@@ -86,9 +94,7 @@ export async function insertWhileOpen(
     }
   if (orm.noticesRollback) return query(text, values)
   const insert = (): ReturnType<Query> =>
-    orm.dialect === 'mysql'
-      ? insertInMysql(orm, query, text, options)
-      : insertInSqlite(transaction, query, text)
+    orm.dialect === 'mysql' ? insertInMysql(query, text, options) : insertInSqlite(transaction, query, text)
   // After the end of the transaction, the connection may soon be in another one.
   const unlessEnded = (error: unknown): ReturnType<Query> =>
     error instanceof TransactionEnded ? Promise.reject(error) : insert()
@@ -104,14 +110,12 @@ export async function insertWhileOpen(
 /**
  * MySQL has no expression that shows an open transaction. The insert is therefore queued directly behind the check, and its
  * key is null unless the statement before it has failed, as the check does in a transaction: `row_count()` is -1 then, and 0
- * after a check that succeeds or a ROLLBACK. Without `autocommit`, the insert may itself begin the transaction. With the binary
- * protocol the insert takes two round trips, and the check cannot be tied to it.
+ * after a check that succeeds or a ROLLBACK. Without `autocommit`, the insert may itself begin the transaction.
  */
 async function insertInMysql(
-  orm: Orm,
   query: Query,
   text: string,
-  { usesSavepoint, onUnprotected, onCommitted }: InsertOptions,
+  { usesSavepoint, onCommitted }: InsertOptions,
 ): ReturnType<Query> {
   const send: Send = (statement) => query(statement, [])
   // Outside of a transaction a proxy may send each statement to another session, so `row_count()` proves nothing.
@@ -122,15 +126,6 @@ async function insertInMysql(
     return rows
   }
 
-  // MySQL cannot prepare SHOW ERRORS. This round trip could delay the insert into the next transaction of a
-  // client that does not refuse it. Those clients all use the text protocol.
-  if (orm.refusesAfterEnd && !usesBinaryProtocol.has(orm))
-    usesBinaryProtocol.set(orm, await failsWith('mysql', 'not-preparable', send('show errors limit 0')))
-  if (usesBinaryProtocol.get(orm)) {
-    onUnprotected()
-    if (await isOpen('mysql', send)) return query(text, [])
-    throw new TransactionEnded()
-  }
   const refused = SEVERAL_ROWS.test(text) ? REFUSED_VALUES.severalRows : REFUSED_VALUES.oneRow
   const guarded = text.replace(
     FIRST_VALUE,

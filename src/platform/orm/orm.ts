@@ -1,4 +1,5 @@
 import type { SqlDialect } from '../engines/index.ts'
+import type { ClientObserver } from './bypass/observer.ts'
 import type { Guard } from './proxy/guard.ts'
 
 /** Runs one statement and returns its rows. Only PostgreSQL statements have values; the others come with literals. */
@@ -77,6 +78,8 @@ export interface Orm {
   hold?(intercept: Interceptor): Promise<HeldConnection>
   /** The method by which the client takes a connection from its pool. Absent if that cannot be observed. */
   readonly checkout?: Method | undefined
+  /** Sees the statements that bypass a transaction. Absent with `sharesConnection`, where they join it. */
+  readonly observer?: ClientObserver | undefined
 }
 
 export type Method = readonly [target: object, name: string]

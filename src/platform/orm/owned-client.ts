@@ -1,4 +1,5 @@
 import type { EventEmitter } from 'node:events'
+import { asOwnWork } from '../async-context/internal.ts'
 import { invalidOption } from '../base/index.ts'
 import { checkoutOf, type Drizzle, drizzleOrm, isDrizzle } from './drizzle.ts'
 import type { Method, Orm } from './orm.ts'
@@ -64,7 +65,9 @@ export function ownedClient<Client extends object>(
     async query(text) {
       adapter ??= await orm()
       const { queryAlone, transaction, queryIn } = adapter
-      return queryAlone?.(text, []) ?? transaction(async (own) => (await queryIn(own))!(text, []))
+      return asOwnWork(
+        () => queryAlone?.(text, []) ?? transaction(async (own) => (await queryIn(own))!(text, [])),
+      )
     },
     close: async () => void (await close()),
   }
@@ -126,13 +129,11 @@ function withCheck(prisma: PrismaClient, check: Check, replicaCheck: Check): Pri
  * does. All clients that were extended from one `PrismaClient` start their operations with its `_request`. Returns a function
  * that restores that method.
  */
-function checkRequests(prisma: PrismaClient, checks: ClientChecks): (() => void) | undefined {
+function checkRequests(prisma: PrismaClient, checks: ClientChecks): () => void {
   const { _originalClient: base } = prisma as { readonly _originalClient?: object }
-  const hasRequest = base !== undefined && hasMethods(base, '_request')
-  checkPrivateMembers('Prisma', { '_originalClient._request': hasRequest })
-  if (!hasRequest) return undefined
+  checkPrivateMembers('Prisma', { '_originalClient._request': hasMethods(base, '_request') })
 
-  return replaceMethod([base, '_request'], (values, original) => {
+  return replaceMethod([base!, '_request'], (values, original) => {
     const { action, transaction } = values[0] as { readonly action: string; readonly transaction?: object }
     const check = !transaction && PRISMA_READS.test(action) ? checks.replica : checks.primary
     return check()?.then(() => original(...values)) ?? original(...values)

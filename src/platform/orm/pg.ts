@@ -1,5 +1,6 @@
 import { abortable } from '../base/index.ts'
 import { postgresStatement } from '../engines/index.ts'
+import { poolObserver } from './bypass/driver-pool.ts'
 import { isReadOnlyError } from './driver-error.ts'
 import type { Orm, Query } from './orm.ts'
 import { pgClientProxy } from './proxy/pg-client.ts'
@@ -29,6 +30,7 @@ export function isPgPool(client: object): client is PgPool {
 
 /** The adapter for a `Pool` of `pg`. A transaction is a client after BEGIN. */
 export function pgOrm(pool: PgPool): Orm {
+  const checkout = [pool, 'connect'] as const
   /** The transactions whose BEGIN has not been sent, each with the function that sends it before a statement. */
   const deferred = new WeakMap<object, Query>()
   const lastStatements = new WeakMap<object, { readonly text: string; explain(error: unknown): unknown }>()
@@ -44,7 +46,8 @@ export function pgOrm(pool: PgPool): Orm {
     name: 'pg',
     dialect: 'postgres',
     sendsBegin: true,
-    checkout: [pool, 'connect'],
+    checkout,
+    observer: poolObserver(checkout),
     queryIn: async (client) => (hasMethods(client, 'query', 'escapeLiteral') ? queryOf(client) : undefined),
     insertIn: async (client) => pgInsert(client),
     sendWithCommit: (client, text, values, explain) =>

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { setImmediate as inNextTurn } from 'node:timers/promises'
 import { optionError, shownError, TIMER_MS_MAX } from '../base/index.ts'
 import { type SqlDialect, withMysqlIdleLimit } from '../engines/index.ts'
+import { type PrismaBase, prismaObserver, rawTextOf } from './bypass/prisma.ts'
 import { driverErrorOf } from './driver-error.ts'
 import { untilAnswered } from './failed-transaction.ts'
 import type { HeldConnection, Interceptor, Orm, Query } from './orm.ts'
@@ -15,7 +16,7 @@ interface Queryable {
   $executeRawUnsafe(text: string, ...values: readonly unknown[]): Promise<number>
   /** The same client or transaction without its last extension. */
   readonly $parent?: Queryable
-  /** Not public. If it is missing, fenbu's statements pass the application's extensions. */
+  /** Not public. */
   readonly _extensions?: { isEmpty?(): boolean }
   readonly $isInterceptedByFenbu?: true
 }
@@ -23,7 +24,9 @@ interface Queryable {
 export interface PrismaClient extends Queryable {
   $transaction<Result>(work: (transaction: Queryable) => Promise<Result>, options?: object): Promise<Result>
   $extends(extension: object): PrismaClient
-  /** Not public. If it is missing, Prisma enforces its timeout itself, and `shards()` cannot check the schema of the models. */
+  /** Not public. */
+  readonly _originalClient?: PrismaBase
+  /** Not public. Without `adapter` or `runtimeDataModel`, `shards()` cannot check the schema of the models. */
   readonly _engineConfig?: {
     readonly transactionOptions?: { readonly timeout?: number }
     readonly adapter?: { readonly adapterName?: string; readonly options?: { readonly schema?: string } }
@@ -79,6 +82,7 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
     '_extensions.isEmpty': extended._extensions?.isEmpty,
     $parent: extended.$parent,
     __internalParams: hasInternalParams,
+    '_originalClient._requestHandler.request': hasMethods(prisma._originalClient?._requestHandler, 'request'),
   })
 
   return {
@@ -107,8 +111,7 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
       // At its timeout Prisma would roll back between the statements of a nested write, or behind a running statement.
       // On MySQL it would also return the connection to the pool with the idle limit.
       const setsLimit = dialect === 'mysql' && idleMs !== undefined
-      const isLifted =
-        timeoutMs !== undefined && (guardOf !== undefined || dialect === 'postgres' || setsLimit)
+      const isLifted = guardOf !== undefined || dialect === 'postgres' || setsLimit
       const config = isLifted ? { ...options, timeout: TIMER_MS_MAX } : options
       const transact = (
         client: PrismaClient,
@@ -128,6 +131,7 @@ export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
     },
     withConnection: dialect === 'mysql' ? (work) => withMysqlConnection(prisma, work) : undefined,
     hold: (intercept) => hold(prisma, intercept),
+    observer: prismaObserver(prisma._originalClient!),
   }
 }
 
@@ -209,7 +213,7 @@ function hold(prisma: PrismaClient, intercept: Interceptor): Promise<HeldConnect
 function intercepted(prisma: PrismaClient, intercept: Interceptor): PrismaClient {
   const $allOperations = ({ model, args, query, __internalParams }: Operation): Promise<unknown> => {
     if (__internalParams?.transaction?.kind === 'batch') return Promise.reject(movedToBatch())
-    const text = model === undefined ? textOf(args) : undefined
+    const text = model === undefined ? rawTextOf(args) : undefined
     return text?.includes(OWN) ? query(args) : intercept(text, async () => query(args))
   }
   return prisma.$extends({ query: { $allOperations }, client: { $isInterceptedByFenbu: true } })
@@ -243,9 +247,3 @@ function withoutPrismaCode(cause: unknown): never {
 /** Marks fenbu's own statements. */
 const OWN = `/* fenbu ${randomUUID()} */`
 const RELEASED = new Error('fenbu has released the connection')
-
-/** The arguments of a raw query are `[text, ...values]`, or an `Sql` object. */
-function textOf(args: unknown): string | undefined {
-  const text = Array.isArray(args) ? args[0] : (args as { readonly sql?: unknown } | null)?.sql
-  return typeof text === 'string' ? text : undefined
-}

@@ -1,4 +1,5 @@
 import { MYSQL_RESTORE_IDLE_LIMIT, mysqlIdleLimit, type SqlDialect } from '../engines/index.ts'
+import { sequelizeObserver } from './bypass/sequelize.ts'
 import type { Orm, PooledConnection, Query } from './orm.ts'
 import { checkPrivateMembers } from './private-members.ts'
 import type { Guard } from './proxy/guard.ts'
@@ -15,6 +16,7 @@ export interface Sequelize {
   }
   getDialect(): string
   addHook(type: 'beforeQuery', hook: (options: object, statement: Statement) => void): unknown
+  removeHook(type: 'beforeQuery', hook: (options: object, statement: Statement) => void): unknown
   query(text: string, options: object): Promise<readonly [rows: unknown, metadata: unknown]>
   transaction<Result>(options: object, work: (transaction: object) => Promise<Result>): Promise<Result>
 }
@@ -83,6 +85,7 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
     dialect,
     refusesAfterEnd: true,
     checkout: [sequelize.connectionManager, 'getConnection'],
+    observer: sequelizeObserver(sequelize),
     queryIn: async (transaction) =>
       hasMethods(transaction, 'afterCommit', 'rollback') ? queryOf(sequelize, transaction) : undefined,
     // On SQLite, each transaction would open a connection of its own.

@@ -1,4 +1,5 @@
 import type { SqlDialect } from '../engines/index.ts'
+import { typeOrmObserver } from './bypass/typeorm.ts'
 import { releasing } from './failed-transaction.ts'
 import { TransactionEnded } from './open-check.ts'
 import type { BorrowedConnection, Orm, PooledConnection, TransactionOptions } from './orm.ts'
@@ -88,16 +89,21 @@ export async function typeOrm(where: string, source: DataSource): Promise<Orm> {
     take: () => borrow(source),
     borrow: () => borrow(source),
     checkout: [source, 'createQueryRunner'],
+    observer: typeOrmObserver(source),
   }
 }
 
 /** Whether the statements of a query runner follow a replaced `connect`. If they do, this one is never sent. */
 async function usesConnect(source: DataSource): Promise<boolean> {
-  const refusal = new Error('no connection')
-  const runner = Object.assign(source.createQueryRunner(), { connect: () => Promise.reject(refusal) })
-  const result = await runner.query('select 1', [], true).catch((error: unknown) => error)
+  let isCalled = false
+  const connect = (): Promise<never> => {
+    isCalled = true
+    return Promise.reject(new Error('no connection'))
+  }
+  const runner = Object.assign(source.createQueryRunner(), { connect })
+  await runner.query('select 1', [], true).catch(() => {})
   await runner.release()
-  return result === refusal
+  return isCalled
 }
 
 /** A transaction is an `EntityManager`, or its `QueryRunner`. */

@@ -12,6 +12,7 @@ export type TransactionErrorCode =
   | 'TX_EVENT_TOO_LARGE'
   | 'TX_EVENT_UNCONFIRMED'
   | 'TX_NOT_IN_TRANSACTION'
+  | 'TX_BYPASSED'
   | 'TX_NESTED'
   | 'TX_UNAVAILABLE'
   | 'TX_POOL_EXHAUSTED'
@@ -74,6 +75,13 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     meaning:
       "An outbox or inbox was given the ORM's client, or a transaction that had ended, in place of an open transaction.",
     remedy: 'Begin a transaction with the ORM, and pass the object that its callback receives.',
+  },
+  TX_BYPASSED: {
+    outcome: 'not-executed',
+    meaning:
+      'An inbox handler, a guarded function, flow.transaction or the function of run() tried to write through the client instead of its transaction.',
+    remedy:
+      'Write through the transaction that the function receives, or the result of tx.use. Wrap a write that must survive a rollback in outsideTransaction().',
   },
   TX_NESTED: {
     outcome: 'not-executed',

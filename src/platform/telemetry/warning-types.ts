@@ -20,11 +20,6 @@ export const WARNING_TYPES = {
     meaning: 'The function `authorize` of a provider threw, and the call was refused.',
     remedy: 'Correct the function. The warning has its error.',
   },
-  FenbuBinaryProtocol: {
-    meaning:
-      'Prisma uses the binary protocol of MySQL, with which a statement in flight can commit after its transaction has rolled back.',
-    remedy: 'Create the adapter with `useTextProtocol: true`.',
-  },
   FenbuBinding: {
     meaning: 'A binding cannot match what it seems to match, such as a wildcard on a direct exchange.',
     remedy: 'Correct the routing key or the arguments, as the message says.',
@@ -36,11 +31,6 @@ export const WARNING_TYPES = {
   FenbuBrokerWarning: {
     meaning: 'The broker of a fenbu server needs attention, for example because its disk is nearly full.',
     remedy: 'Follow the advice in the message.',
-  },
-  FenbuBypassedTransaction: {
-    meaning:
-      'A database was queried directly inside a transaction or a handler, so that query does not roll back with it.',
-    remedy: 'Query through the transaction that the function receives, or through the result of `tx.use`.',
   },
   FenbuCallbackFailure: {
     meaning:
@@ -267,10 +257,6 @@ export const WARNING_TYPES = {
   FenbuUncommittedWrite: {
     meaning: 'A MySQL connection has returned to its pool with an uncommitted write.',
     remedy: 'Write in `db.transaction()`.',
-  },
-  FenbuUntestedOrm: {
-    meaning: 'This version of an ORM lacks a member on which fenbu relies.',
-    remedy: 'Use a version that the ORM guide lists as tested.',
   },
   FenbuWorkflow: {
     meaning:

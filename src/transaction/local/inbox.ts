@@ -7,7 +7,7 @@ import {
 import type { AnyTransactionOf, TransactionOf } from '../../platform/orm/internal.ts'
 import type { WorkLimits } from '../../platform/sql/internal.ts'
 import {
-  HandlerBypassWarning,
+  BypassCheck,
   HandlerTransactions,
   LOCAL_OPTIONS,
   LocalDatabase,
@@ -98,21 +98,25 @@ export async function openInbox<Client extends object>(
   return new LocalInbox<Client>(database, barrier)
 }
 
-const BYPASS_WARNING =
-  "was queried outside of the transaction of an inbox handler. That query is not rolled back with it, so a redelivery repeats its effect: use the handler's tx. With typeorm-transactional or @nestjs-cls/transactional, let that library begin the transaction, and call inbox.once() or inbox.guard() in it"
+const BYPASS_REMEDY =
+  'write through its tx. With typeorm-transactional or @nestjs-cls/transactional, let that library begin the transaction, and call inbox.once() or inbox.guard() in it'
 
 class LocalInbox<Client> implements Inbox<Client> {
   readonly #database: LocalDatabase
   readonly #barrier: Barrier
   readonly #transactions: HandlerTransactions
-  readonly #bypass: HandlerBypassWarning
+  readonly #bypass: BypassCheck
   #lastTransaction: Promise<unknown> = Promise.resolve()
 
   constructor(database: LocalDatabase, barrier: Barrier) {
     this.#transactions = new HandlerTransactions(database)
     this.#database = database
     this.#barrier = barrier
-    this.#bypass = new HandlerBypassWarning(database.client, database.orm, BYPASS_WARNING)
+    this.#bypass = new BypassCheck([database.orm], {
+      client: database.client,
+      name: 'a handler of the inbox',
+      remedy: BYPASS_REMEDY,
+    })
   }
 
   idempotent<Message, Context extends { readonly messageId: string | undefined }>(

@@ -6,6 +6,7 @@ import {
   kyselyOrm,
   type Orm,
   ormOf,
+  poolObserver,
   unsupported,
 } from '../../platform/orm/internal.ts'
 import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
@@ -107,6 +108,7 @@ export function databaseOf(name: string, handle: DatabaseHandle): ResourceManage
       file: handle.path,
       dialect: new SqliteDialect(handle),
       markers: new CommitMarkers(sqliteMarkers),
+      observer: handle.observer,
       open: async () => sqliteSession(handle),
     }
   if (isKysely(handle)) return databaseOfOrm(name, handle, kyselyOrm(whereOf(name), handle))
@@ -122,12 +124,15 @@ export function databaseOf(name: string, handle: DatabaseHandle): ResourceManage
       }
       return mysqlSession({ getConnection: async () => connection }, pool)
     }
-    return { ...serverOf(name, 'mysql'), open, checkout: [corePoolOf(pool), 'getConnection'] }
+    const checkout = [corePoolOf(pool), 'getConnection'] as const
+    return { ...serverOf(name, 'mysql'), open, checkout, observer: poolObserver(checkout) }
   }
   if (!hasMethods(handle, 'connect')) throw noDatabase(name, handle)
+  const checkout = [handle, 'connect'] as const
   return {
     ...serverOf(name, 'postgres'),
-    checkout: [handle, 'connect'],
+    checkout,
+    observer: poolObserver(checkout),
     open: () =>
       Promise.resolve<PoolClient>((handle as PostgresPool).connect()).then((client) => {
         // Clients of many other libraries have connect(), too.
@@ -138,7 +143,7 @@ export function databaseOf(name: string, handle: DatabaseHandle): ResourceManage
 }
 
 function databaseOfOrm(name: string, handle: DatabaseHandle, orm: Orm): ResourceManager {
-  const { dialect, borrow, checkout } = orm
+  const { dialect, borrow, checkout, observer } = orm
   const refusal = (client: string, alternative: string): Error =>
     unsupported(
       whereOf(name),
@@ -150,7 +155,7 @@ function databaseOfOrm(name: string, handle: DatabaseHandle, orm: Orm): Resource
       `${orm.name} on SQLite`,
       'its connection cannot prepare a transaction; pass the result of openSqlite()',
     )
-  const server = { ...serverOf(name, dialect), checkout }
+  const server = { ...serverOf(name, dialect), checkout, observer }
   if (isKysely(handle)) return { ...server, open: () => kyselySession(dialect, handle as KyselyInstance) }
   if (borrow) return { ...server, open: async () => borrowedSession(dialect, await borrow()) }
   if (orm.hold) return { ...server, open: () => prismaSession(orm) }

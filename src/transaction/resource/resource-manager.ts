@@ -1,4 +1,4 @@
-import type { Method } from '../../platform/orm/internal.ts'
+import type { ClientObserver, Method } from '../../platform/orm/internal.ts'
 import type { Session, SessionDialect, TableDatabase } from '../../platform/sql/internal.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, RowInsert } from './commit-markers.ts'
@@ -8,6 +8,8 @@ export interface ResourceManager extends TableDatabase {
   readonly dialect: Dialect
   /** The method by which the application takes a connection of this database, if its calls can be observed. */
   readonly checkout?: Method | undefined
+  /** Sees the application's statements that bypass a branch. */
+  readonly observer?: ClientObserver | undefined
   /** Undefined for saga steps, whose state is in the saga log. */
   readonly markers?: CommitMarkers
 }

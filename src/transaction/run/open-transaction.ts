@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { asOwnWork } from '../../platform/async-context/internal.ts'
 import { invalidOption, isFenbuError, shownError, withReloadAdvice } from '../../platform/base/index.ts'
 import { isSameObject, valueFor } from '../../platform/frameworks/index.ts'
 import { ISOLATION_LEVELS, isConflict, TransactionHolder, txError } from '../../platform/sql/internal.ts'
@@ -117,7 +118,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     this.#groups ??= new Map()
     let joined = valueFor(this.#groups, handle)
     if (joined === undefined) {
-      joined = group.join(this, (listener) => this.commitListeners.push(listener))
+      joined = asOwnWork(() => group.join(this, (listener) => this.commitListeners.push(listener)))
       this.#groups.set(handle, joined)
     }
     return joined as Promise<SessionOf<Handle>>

@@ -1,13 +1,18 @@
 // Transaction propagation: a nested `run` joins the enclosing transaction, like `REQUIRED` in JTA (ADR 124).
 
 import { AsyncContext } from '../../platform/async-context/index.ts'
-import type { Method } from '../../platform/orm/internal.ts'
-import type { TableDatabase } from '../../platform/sql/internal.ts'
-import { currentContext, inContext, observeCheckouts, txError } from '../../platform/sql/internal.ts'
-import { warn, warnOfUnfinishedWork } from '../../platform/telemetry/index.ts'
+import { assert, checkFunction } from '../../platform/base/index.ts'
+import { isKysely, kyselyOrm } from '../../platform/orm/internal.ts'
+import type { CheckedClient, TableDatabase } from '../../platform/sql/internal.ts'
+import { BypassCheck, currentContext, inContext, txError } from '../../platform/sql/internal.ts'
+import { warnOfUnfinishedWork } from '../../platform/telemetry/index.ts'
+import type { DatabaseHandle } from '../resource/handle.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import type { TransactionContext } from './context.ts'
 import type { AmbientTransaction } from './transaction.ts'
+
+/** By the `Transactions` whose databases it observes. */
+const bypassChecks = new WeakMap<object, BypassCheck>()
 
 /**
  * The transaction that a `run` of `owner` joins, or undefined if it starts a new one. Fails with `TX_NESTED` if it
@@ -43,6 +48,8 @@ export function enclose<Result>(owner: object, transaction: AmbientTransaction, 
     joinable,
     enclosing: [...working, transaction],
     holder: transaction.holder,
+    // A function that is still running after its time limit must not write either.
+    scopes: bypassChecks.get(owner)?.scopesOf(() => !transaction.hasReturned),
   }
   return inContext(context, work)
 }
@@ -71,18 +78,43 @@ export function checkNotHeld({ name, file }: TableDatabase): void {
 }
 
 /**
- * Warns once if the function of one of `owner`'s transactions takes a connection from the pool: its statements there
- * commit by themselves. Returns a function that removes the check.
+ * Starts to refuse writes on these handles that bypass a transaction of `owner`. The members of a group are not the
+ * application's pools, so the group's own Kysely instance is observed. Returns a function that ends this.
  */
-export function warnOfBypass(owner: object, database: string, checkout: Method): () => void {
-  let hasWarned = false
-  return observeCheckouts(checkout, () => {
-    const { joinable }: TransactionContext = currentContext()
-    if (hasWarned || joinable?.owner !== owner || !joinable.transaction.isWorking) return
-    hasWarned = true
-    warn(
-      `${database} was queried directly inside the transaction ${joinable.transaction.gid}. That query is not part of the transaction, and is not rolled back with it: use the result of tx.use()`,
-      { type: 'FenbuBypassedTransaction' },
-    )
+export function refuseBypass(
+  owner: object,
+  handles: readonly DatabaseHandle[],
+  databases: ReadonlyMap<DatabaseHandle, ResourceManager>,
+): () => void {
+  const clients = handles.map((handle): CheckedClient => {
+    const database = databases.get(handle)
+    if (database) return { dialect: database.dialect.tables!.dialect, observer: database.observer }
+    assert(isKysely(handle), 'a group of databases is a Kysely instance')
+    return kyselyOrm('transaction connect: a database', handle)
   })
+
+  const check = new BypassCheck(clients, {
+    name: 'the function of run(), or of a guarded, idempotent or participant method,',
+    remedy: 'write through the result of tx.use()',
+  })
+  bypassChecks.set(owner, check)
+  return () => check.close()
+}
+
+/**
+ * Runs `work` outside of the transaction of the calling inbox handler, guarded function, `flow.transaction` or `run`, and
+ * resolves with its result. A write through the client or pool then commits by itself instead of failing with `TX_BYPASSED`:
+ * it survives a rollback, and a retry repeats it. A `run` in `work` starts a transaction of its own.
+ *
+ * ```ts
+ * await outsideTransaction(() => pool.query('insert into attempt (order_id) values ($1)', [orderId]))
+ * ```
+ *
+ * The write needs a second connection, and must not wait for a row that the transaction has locked.
+ */
+export async function outsideTransaction<Result>(work: () => Result): Promise<Awaited<Result>> {
+  checkFunction('outsideTransaction', 'work', work)
+  const { joinable: _, ...others }: TransactionContext = currentContext()
+  // The queries of Prisma, Drizzle and Knex start only when they are awaited.
+  return await inContext({ ...others, scopes: [] }, async () => await work())
 }

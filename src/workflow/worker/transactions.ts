@@ -1,6 +1,6 @@
 import {
+  BypassCheck,
   currentContext,
-  HandlerBypassWarning,
   HandlerTransactions,
   inContext,
   isInHandlerOf,
@@ -18,22 +18,21 @@ interface FlowContext extends TransactionContext {
 /** Most writes of its run that a transaction tries while signals keep changing the row. */
 const WRITES_MAX = 10
 
-const BYPASS_WARNING =
-  'was queried inside flow.transaction, but not through its tx. That query is not rolled back with the transaction, so a retry repeats its effect: use tx, also with typeorm-transactional or @nestjs-cls/transactional'
+const BYPASS_REMEDY = 'write through its tx, also with typeorm-transactional or @nestjs-cls/transactional'
 
 /** Runs the application's work and the write of its run in one transaction of the application's client. */
 export class Transactions {
   readonly #store: RunStore
   readonly #leaseMs: number
   readonly #handlers: HandlerTransactions
-  readonly #bypass: HandlerBypassWarning
+  readonly #bypass: BypassCheck
 
   constructor(client: object, store: RunStore, leaseMs: number) {
     const { orm } = store.database.local
     this.#store = store
     this.#leaseMs = leaseMs
     this.#handlers = new HandlerTransactions(store.database.local)
-    this.#bypass = new HandlerBypassWarning(client, orm, BYPASS_WARNING)
+    this.#bypass = new BypassCheck([orm], { client, name: 'flow.transaction', remedy: BYPASS_REMEDY })
   }
 
   /** Fails with `TX_CONFLICT` if `writeOf` has no write for the row as it was `found`. Once `signal` has aborted, `writeOf` is not called. */

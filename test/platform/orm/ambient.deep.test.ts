@@ -1,10 +1,10 @@
 // Runs the handlers of the guide's section "Ambient transactions" with the libraries that they are written for.
 import { createRequire } from 'node:module'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { codeBlocks } from '../../docs/markdown.ts'
 import { thirdPartyPackage } from '../../interop/third-party.ts'
-import { closing, openDatabase, recordingTopic } from './databases.ts'
+import { closing, expectFailure, openDatabase, recordingTopic } from './databases.ts'
 
 const load = createRequire(new URL('../../interop/package.json', import.meta.url))
 
@@ -22,11 +22,7 @@ async function openDeliveries(dialect: string) {
   await thirdPartyPackage('typeorm-transactional')
   const database = await openDatabase(dialect)
   await database.query('create table delivery (id varchar(20))')
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
-  const bypasses = () =>
-    warn.mock.calls.filter(([, options]) => options?.type === 'FenbuBypassedTransaction').length
-  return { ...database, bypasses }
+  return database
 }
 
 async function openSource(dialect: string, url: string) {
@@ -39,7 +35,7 @@ async function openSource(dialect: string, url: string) {
 }
 
 /** Delivers a message three times. The first attempt fails after its last write. Returns the inbox. */
-async function expectOneEffect({ query, bypasses }, client, text: string, scope: object) {
+async function expectOneEffect({ query }, client, text: string, scope: object) {
   const shipped = recordingTopic()
   const [inbox, outbox] = [
     await closing(openInbox(client)),
@@ -59,7 +55,7 @@ async function expectOneEffect({ query, bypasses }, client, text: string, scope:
     [{ id: 'a' }],
     [{ orderId: 'a' }],
   ])
-  expect([attempts, bypasses()]).toEqual([2, 0])
+  expect(attempts).toBe(2)
   return inbox
 }
 
@@ -72,8 +68,8 @@ it.each(['postgres', 'mysql'])('typeorm-transactional on %s', async (dialect) =>
   onTestFinished(() => void library.deleteDataSourceByName('default'))
   const deliveries = source.getRepository(Delivery)
   const inbox = await expectOneEffect(database, source, 'runInTransaction', { source, deliveries })
-  await inbox.idempotent('wrong', () => deliveries.insert({ id: 'b' }))(1, { messageId: 'm' })
-  expect(database.bypasses()).toBe(1)
+  const handle = inbox.idempotent('wrong', () => deliveries.insert({ id: 'b' }))
+  await expectFailure(handle(1, { messageId: 'm' }), /TX_BYPASSED.*inbox\.once/)
 })
 
 it.each(['postgres', 'mysql'])('@nestjs-cls/transactional on %s', async (dialect) => {
@@ -95,8 +91,8 @@ it.each(['postgres', 'mysql'])('@nestjs-cls/transactional on %s', async (dialect
   )
   const txHost = app.get(TransactionHost)
   const inbox = await expectOneEffect(database, source, 'txHost', { txHost, Delivery })
-  await inbox.idempotent('wrong', () => txHost.tx.insert(Delivery, { id: 'b' }))(1, { messageId: 'm' })
-  expect(database.bypasses()).toBe(1)
+  const handle = inbox.idempotent('wrong', () => txHost.tx.insert(Delivery, { id: 'b' }))
+  await expectFailure(handle(1, { messageId: 'm' }), /TX_BYPASSED.*inbox\.once/)
 })
 
 it.each(['postgres', 'mysql'])('the CLS of Sequelize on %s', async (dialect) => {

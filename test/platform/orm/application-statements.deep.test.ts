@@ -3,6 +3,7 @@
 import mysql from 'mysql2/promise'
 import { describe, expect, it } from 'vitest'
 import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
+import { BINARY_ON_MARIADB } from './clients.mjs'
 import { closing, expectFailure, openShop, recordingTopic } from './databases.ts'
 
 const DELIVERY = { messageId: 'm' }
@@ -20,74 +21,76 @@ async function loseDeadlock(url: string, victim: () => Promise<unknown>) {
   await rival.end()
 }
 
-describe.each(['prisma', 'prismaBinary', 'drizzle', 'typeorm', 'kysely', 'knex', 'sequelize', 'driver'])(
-  "beside the application's statements: %s on mysql",
-  (name) => {
-    async function open() {
-      const shop = await openShop(name, 'mysql')
-      const topic = recordingTopic()
-      return {
-        ...shop,
-        topic,
-        outbox: await closing(openOutbox(shop.client, { service: 'shop', topics: [topic] })),
-      }
+describe.each([
+  'prisma',
+  ...BINARY_ON_MARIADB,
+  'drizzle',
+  'typeorm',
+  'kysely',
+  'knex',
+  'sequelize',
+  'driver',
+])("beside the application's statements: %s on mysql", (name) => {
+  async function open() {
+    const shop = await openShop(name, 'mysql')
+    const topic = recordingTopic()
+    return {
+      ...shop,
+      topic,
+      outbox: await closing(openOutbox(shop.client, { service: 'shop', topics: [topic] })),
     }
+  }
 
-    // MySQL cannot prepare SAVEPOINT.
-    if (name !== 'prismaBinary')
-      it('publish keeps a savepoint that is set while it runs', async () => {
-        const { transaction, raw, insert, ids, topic, outbox } = await open()
-        for (const before of [0, 1, 2])
-          await transaction(async (tx) => {
-            const setSavepoint = async () => {
-              for (let count = 0; count < before; count++) await raw(tx, 'do 0')
-              await raw(tx, 'savepoint own')
-            }
-            await Promise.all([outbox.publish(tx, topic, before), setSavepoint()])
-            await raw(tx, 'release savepoint own')
-            await insert(tx, before)
-          })
-        await outbox.flush()
-        expect([await ids(), topic.events().sort()]).toEqual(Array(2).fill([0, 1, 2]))
-      })
-
-    it('publish skips no statement that is sent at the same time', async () => {
-      const { transaction, insert, ids, topic, outbox } = await open()
-      const all = Array.from({ length: 30 }, (_, id) => id)
-      const insertLater = async (tx, id) => {
-        for (let count = 0; count < id; count++) await null
-        await insert(tx, id)
-      }
-      await transaction((tx) =>
-        Promise.all([outbox.publish(tx, topic, 1), ...all.map((id) => insertLater(tx, id))]),
-      )
-      await outbox.flush()
-      expect([await ids(), topic.events()]).toEqual([all, [1]])
-    })
-
-    // The binary protocol of MySQL lets a statement come between the check and the insert.
-    if (name !== 'prismaBinary')
-      it('publish stores nothing beside a statement that loses a deadlock', async () => {
-        const { url, transaction, raw, insert, topic, outbox } = await open()
-        for (const isFirst of [true, false]) {
-          const failing = transaction(async (tx) => {
-            await insert(tx, 1)
-            await loseDeadlock(url, async () => {
-              const publish = () => outbox.publish(tx, topic, 1).catch(() => {})
-              const publishing = isFirst && publish()
-              const losing = Promise.resolve(raw(tx, 'insert into item values (2)'))
-              await Promise.allSettled([publishing || publish(), losing])
-              await losing
-            })
-            throw new Error('declined')
-          })
-          await expect(failing).rejects.toThrow('declined')
+  it('publish keeps a savepoint that is set while it runs', async () => {
+    const { transaction, raw, insert, ids, topic, outbox } = await open()
+    for (const before of [0, 1, 2])
+      await transaction(async (tx) => {
+        const setSavepoint = async () => {
+          for (let count = 0; count < before; count++) await raw(tx, 'do 0')
+          await raw(tx, 'savepoint own')
         }
-        await outbox.flush()
-        expect(topic.sent).toEqual([])
+        await Promise.all([outbox.publish(tx, topic, before), setSavepoint()])
+        await raw(tx, 'release savepoint own')
+        await insert(tx, before)
       })
-  },
-)
+    await outbox.flush()
+    expect([await ids(), topic.events().sort()]).toEqual(Array(2).fill([0, 1, 2]))
+  })
+
+  it('publish skips no statement that is sent at the same time', async () => {
+    const { transaction, insert, ids, topic, outbox } = await open()
+    const all = Array.from({ length: 30 }, (_, id) => id)
+    const insertLater = async (tx, id) => {
+      for (let count = 0; count < id; count++) await null
+      await insert(tx, id)
+    }
+    await transaction((tx) =>
+      Promise.all([outbox.publish(tx, topic, 1), ...all.map((id) => insertLater(tx, id))]),
+    )
+    await outbox.flush()
+    expect([await ids(), topic.events()]).toEqual([all, [1]])
+  })
+
+  it('publish stores nothing beside a statement that loses a deadlock', async () => {
+    const { url, transaction, raw, insert, topic, outbox } = await open()
+    for (const isFirst of [true, false]) {
+      const failing = transaction(async (tx) => {
+        await insert(tx, 1)
+        await loseDeadlock(url, async () => {
+          const publish = () => outbox.publish(tx, topic, 1).catch(() => {})
+          const publishing = isFirst && publish()
+          const losing = Promise.resolve(raw(tx, 'insert into item values (2)'))
+          await Promise.allSettled([publishing || publish(), losing])
+          await losing
+        })
+        throw new Error('declined')
+      })
+      await expect(failing).rejects.toThrow('declined')
+    }
+    await outbox.flush()
+    expect(topic.sent).toEqual([])
+  })
+})
 
 it('publish may be the first statement of a connection without autocommit', async () => {
   const { client, url } = await openShop('driver', 'mysql')

@@ -17,6 +17,9 @@ export function openClient(name, url) {
   return CLIENTS[name](dialect, dialect === 'sqlite' ? url.slice('sqlite:'.length) : url)
 }
 
+/** The client of Prisma with the binary protocol, on the server that accepts it. fenbu refuses it on MySQL. */
+export const BINARY_ON_MARIADB = process.env.FENBU_ENGINES === 'conda' ? [] : ['prismaBinary']
+
 const CLIENTS = {
   prisma,
   prismaBinary,

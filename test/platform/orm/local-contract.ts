@@ -2,10 +2,9 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import mysql from 'mysql2/promise'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { expect, it } from 'vitest'
 import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { runStep } from '../../../src/transaction/saga/running-step.ts'
-import { defaultBuild } from '../../interop/conda.ts'
 import {
   closing,
   DUPLICATE_KEY,
@@ -177,47 +176,28 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
       expect([await shop.ids(), await shop.query('select * from fenbu_barrier')]).toEqual([[], []])
     })
 
-  // Prisma's ROLLBACK can come between the prepare and the execution of a statement. To MariaDB the driver sends both at once.
-  const isUnprotected = name === 'prismaBinary' && defaultBuild !== 'debian'
-
-  if (name.startsWith('prisma') && dialect === 'mysql')
-    it('warns once, and only if the protocol lets an insert commit after the rollback', async () => {
-      const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-      onTestFinished(() => warn.mockRestore())
-      const { client, transaction } = await open()
-      const topic = recordingTopic()
-      const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
-      for (const event of [1, 2]) await transaction((tx) => outbox.publish(tx, topic, event))
-      await outbox.flush()
-      expect(topic.events().toSorted()).toEqual([1, 2])
-      expect(warn.mock.calls.filter(([, options]) => options?.type === 'FenbuBinaryProtocol')).toEqual(
-        isUnprotected ? [[expect.stringContaining('useTextProtocol'), expect.anything()]] : [],
-      )
-    })
-
-  if (!isUnprotected)
-    it('stores no event and no inbox row that is in flight when the transaction fails', async () => {
-      const { client, transaction, query } = await open()
-      const topic = recordingTopic()
-      const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
-      const inbox = await closing(openInbox(client))
-      for (let ticks = 0; ticks < 30; ticks++) {
-        let writing: Promise<unknown>
-        const failing = transaction(async (tx) => {
-          const write = async () => {
-            if (ticks % 2) await inbox.once(tx, { consumer: 'c', messageId: 'm' }, async () => {})
-            for (const event of [1, 2]) await outbox.publish(tx, topic, event)
-          }
-          writing = write().catch(() => {})
-          for (let tick = 0; tick < Math.floor(ticks / 2) ** 2; tick++) await setImmediate()
-          throw DECLINED
-        })
-        await expect(failing).rejects.toBe(DECLINED)
-        await writing
-      }
-      await outbox.flush()
-      expect([topic.sent, await query('select * from fenbu_barrier')]).toEqual([[], []])
-    })
+  it('stores no event and no inbox row that is in flight when the transaction fails', async () => {
+    const { client, transaction, query } = await open()
+    const topic = recordingTopic()
+    const outbox = await closing(openOutbox(client, { service: 'shop', topics: [topic] }))
+    const inbox = await closing(openInbox(client))
+    for (let ticks = 0; ticks < 30; ticks++) {
+      let writing: Promise<unknown>
+      const failing = transaction(async (tx) => {
+        const write = async () => {
+          if (ticks % 2) await inbox.once(tx, { consumer: 'c', messageId: 'm' }, async () => {})
+          for (const event of [1, 2]) await outbox.publish(tx, topic, event)
+        }
+        writing = write().catch(() => {})
+        for (let tick = 0; tick < Math.floor(ticks / 2) ** 2; tick++) await setImmediate()
+        throw DECLINED
+      })
+      await expect(failing).rejects.toBe(DECLINED)
+      await writing
+    }
+    await outbox.flush()
+    expect([topic.sent, await query('select * from fenbu_barrier')]).toEqual([[], []])
+  })
 
   itFailsAfterServerRollback(name, dialect)
   if (dialect === 'postgres') itChecksCommitAndRollback(name)

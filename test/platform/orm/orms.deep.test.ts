@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest'
 import { connect, openInbox } from '../../../src/transaction/index.ts'
 import { defaultBuild } from '../../interop/conda.ts'
-import { openClient } from './clients.mjs'
+import { BINARY_ON_MARIADB, openClient } from './clients.mjs'
 import { closing, openDatabase, openShop } from './databases.ts'
 import { itWorksInLocalTransactions } from './local-contract.ts'
 import { itJoinsDistributedTransactions } from './xa-contract.ts'
@@ -14,7 +14,7 @@ const on = (names, dialects) => names.flatMap((name) => dialects.map((dialect) =
 
 describe.each([
   ...on([...ORMS, 'sequelize', 'driver'], ['postgres', 'mysql', 'sqlite']),
-  ['prismaBinary', 'mysql'],
+  ...on(BINARY_ON_MARIADB, ['mysql']),
   ['drizzlePostgresJs', 'postgres'],
 ])('outbox and inbox: %s on %s', itWorksInLocalTransactions)
 

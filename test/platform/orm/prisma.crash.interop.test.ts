@@ -1,9 +1,9 @@
 import { createRequire } from 'node:module'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connect, openInbox, openOutbox } from '../../../src/transaction/index.ts'
+import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { closing, openShop, recordingTopic } from './databases.ts'
 import { itFailsAfterServerRollback, itWorksInLocalTransactions } from './local-contract.ts'
-import { bypassWarnings, itJoinsDistributedTransactions } from './xa-contract.ts'
+import { itJoinsDistributedTransactions } from './xa-contract.ts'
 
 describe('Prisma on PostgreSQL', () => {
   itWorksInLocalTransactions('prisma', 'postgres')
@@ -60,16 +60,4 @@ it('recognises the transaction of a pg client', async () => {
   await outbox.publish(client, topic, 2)
   await client.query('commit').finally(() => client.release())
   await expect.poll(topic.events).toEqual([2])
-})
-
-it('warns of a query on a pool that bypasses the open transaction, and restores the pool at close', async () => {
-  const { client: pool, url } = await openShop('driver', 'postgres')
-  const transactions = await closing(connect({ log: url, databases: { pool } }))
-  const warnings = bypassWarnings()
-  await transactions.run(async (tx) => (await tx.use(pool)).query('select'))
-  expect(warnings).toEqual([])
-  await transactions.run(() => pool.query('select'))
-  expect(warnings).toHaveLength(1)
-  await transactions.close()
-  expect(Object.hasOwn(pool, 'connect')).toBe(false)
 })

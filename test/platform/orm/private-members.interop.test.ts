@@ -1,18 +1,11 @@
 import { readFileSync } from 'node:fs'
-import { setImmediate } from 'node:timers/promises'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { ormOf, replaceMethod } from '../../../src/platform/orm/internal.ts'
-import { openInbox } from '../../../src/transaction/index.ts'
+import { describe, expect, it } from 'vitest'
+import { replaceMethod } from '../../../src/platform/orm/internal.ts'
+import { connect, openInbox, openOutbox } from '../../../src/transaction/index.ts'
+import { openWorkflows } from '../../../src/workflow/index.ts'
+import { isMySql } from '../../interop/real-mariadb.ts'
 import { load } from './clients.mjs'
-import { closing, openShop } from './databases.ts'
-
-/** Returns a function that lists the warnings of a missing member. */
-function recordWarnings() {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
-  return () =>
-    warn.mock.calls.filter(([, options]) => options?.type === 'FenbuUntestedOrm').map(([text]) => text)
-}
+import { closing, openShop, recordingTopic } from './databases.ts'
 
 /** A view of an object in which some members have other values. */
 const changed = (target, members) =>
@@ -32,6 +25,10 @@ const withoutConnect = (source) =>
   changed(source, {
     createQueryRunner: () => changed(source.createQueryRunner(), { query: (text) => source.query(text) }),
   })
+
+/** As if Drizzle's transaction took its connection later. */
+const withLateCheckout = (db) =>
+  changed(db, { transaction: (work) => Promise.resolve().then(() => db.transaction(work)) })
 
 describe('a client is checked for the private members that fenbu uses', () => {
   it.each([
@@ -54,30 +51,41 @@ describe('a client is checked for the private members that fenbu uses', () => {
       (knex) => changed(knex, { client: changed(knex.client, { _query: undefined }) }),
     ],
     ['sequelize', 'Query.run', (db) => changed(db, { dialect: {} })],
-  ])('%s warns only without %s', async (name, member, change) => {
-    const { client } = await openShop(name, 'postgres')
-    const warnings = recordWarnings()
-    await ormOf('the client', client)
-    expect(warnings()).toEqual([])
+    [
+      'prisma',
+      '_requestHandler',
+      (prisma) =>
+        changed(prisma, { _originalClient: {}, $extends: (extension) => prisma.$extends(extension) }),
+    ],
+    ['knex', 'runner', (knex) => changed(knex, { client: changed(knex.client, { runner: () => ({}) }) })],
+    ['drizzle', 'transaction()', withLateCheckout],
+  ])('%s is refused only without %s', async (name, member, change) => {
+    const { client, url } = await openShop(name, 'postgres')
+    await closing(openInbox(client))
 
-    await ormOf('the client', change(client))
-    expect(warnings()).toEqual([expect.stringContaining(member)])
+    const refusal = { code: 'OPTION_INVALID', message: expect.stringContaining(member) }
+    await expect(openInbox(change(client))).rejects.toMatchObject(refusal)
+    await expect(connect({ log: url, databases: { client: change(client) } })).rejects.toMatchObject(refusal)
   })
+})
 
-  it('Drizzle warns once if its transaction takes the connection later', async () => {
-    const { client, insert, ids } = await openShop('drizzle', 'postgres')
-    const warnings = recordWarnings()
-    const deliver = async (db, ...messages) => {
-      const handle = (await closing(openInbox(db))).idempotent('c', (id, tx) => insert(tx, id))
-      for (const id of messages) await handle(id, { messageId: `m${id}` })
-    }
-    await deliver(client, 1)
-    expect(warnings()).toEqual([])
+it('Prisma is refused at the start if the server cannot prepare its statements', async () => {
+  const { client } = await openShop('prismaBinary', 'mysql')
+  // MariaDB prepares every statement, so the error of MySQL is simulated there.
+  if (!isMySql) {
+    await closing(openInbox(client))
+    const unsupported = Object.assign(new Error('not supported yet'), { errno: 1295, sqlState: 'HY000' })
+    replaceMethod([client._requestHandler, 'request'], ([request], original) =>
+      request.args.query.startsWith('show errors') ? Promise.reject(unsupported) : original(request),
+    )
+  }
 
-    const transaction = (work) => setImmediate().then(() => client.transaction(work))
-    await deliver(changed(client, { transaction }), 2, 3)
-    expect([warnings(), await ids()]).toEqual([[expect.stringContaining('transaction()')], [1, 2, 3]])
-  })
+  const refusal = { code: 'OPTION_INVALID', message: expect.stringContaining('useTextProtocol: true') }
+  await expect(openInbox(client)).rejects.toMatchObject(refusal)
+  await expect(openOutbox(client, { service: 'shop', topics: [recordingTopic()] })).rejects.toMatchObject(
+    refusal,
+  )
+  await expect(openWorkflows(client)).rejects.toMatchObject(refusal)
 })
 
 it.each(['docs', 'docs/zh-CN'])('the ORM guide in %s lists the versions that the tests use', (folder) => {

@@ -1,6 +1,6 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
 import { connect, listInDoubt } from '../../../src/transaction/index.ts'
 import {
   closing,
@@ -198,26 +198,18 @@ export function itJoinsDistributedTransactions(name: string, dialect: string): v
     expect(await ids()).toEqual([expected, expected])
   })
 
-  // A Prisma client has no member through which its queries could be observed.
-  if (!name.startsWith('prisma'))
-    it('warns once of a query that bypasses the open transaction', async () => {
-      const { start, insertInBoth, left } = await open()
-      const transactions = await start()
-      const warnings = bypassWarnings()
-      await left.insert(left.client, 1)
-      await transactions.run((tx) => insertInBoth(tx, 2))
-      expect(warnings).toEqual([])
-      await transactions.run(async () => {
-        for (const id of [3, 4]) await left.insert(left.client, id)
-      })
-      expect(warnings).toEqual([expect.stringMatching(/^left was queried directly.*tx\.use/)])
+  it('refuses a write that bypasses the open transaction', async () => {
+    const { start, insertInBoth, ids, left, right } = await open()
+    const transactions = await start()
+    await transactions.run(async (tx) => {
+      await expectFailure(left.insert(left.client, 1), /TX_BYPASSED.*tx\.use/)
+      await insertInBoth(tx, 2)
+      await expectFailure(
+        right.transaction((second) => right.insert(second, 3)),
+        /TX_BYPASSED/,
+      )
     })
-}
-
-export function bypassWarnings(): string[] {
-  const messages: string[] = []
-  const listener = ({ name, message }: Error) => name === 'FenbuBypassedTransaction' && messages.push(message)
-  process.on('warning', listener)
-  onTestFinished(() => void process.off('warning', listener))
-  return messages
+    await left.insert(left.client, 4)
+    expect(await ids()).toEqual([[2, 4], [2]])
+  })
 }

@@ -1,6 +1,7 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
 import { describe, expect, it } from 'vitest'
 import { LocalDatabase } from '../../../src/platform/sql/internal.ts'
+import { BINARY_ON_MARIADB } from '../orm/clients.mjs'
 import { openShop } from '../orm/databases.ts'
 import { itLimitsIdleTransactions, itSurvivesItsLimit } from './idle-contract.ts'
 
@@ -8,13 +9,13 @@ const CLIENTS = ['driver', 'kysely', 'prisma', 'drizzle', 'typeorm', 'knex', 'se
 
 describe.each([
   ...[...CLIENTS, 'drizzlePostgresJs', 'drizzlePostgresJs4'].map((name) => [name, 'postgres']),
-  ...[...CLIENTS, 'prismaBinary'].map((name) => [name, 'mysql']),
+  ...[...CLIENTS, ...BINARY_ON_MARIADB].map((name) => [name, 'mysql']),
 ])('%s on %s', (name, dialect) => {
   itLimitsIdleTransactions(name, dialect)
   itSurvivesItsLimit(name, dialect)
 })
 
-it.each([...CLIENTS, 'prismaBinary'])(
+it.each([...CLIENTS, ...BINARY_ON_MARIADB])(
   'a statement that commits by itself reads no uncommitted row with %s on MySQL',
   async (name) => {
     const shop = await openShop(name, 'mysql')

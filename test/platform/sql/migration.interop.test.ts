@@ -1,4 +1,5 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+
 import { randomUUID } from 'node:crypto'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
@@ -7,7 +8,7 @@ import { ensureTables, LocalDatabase } from '../../../src/platform/sql/internal.
 import { MIGRATION_WAIT_MS } from '../../../src/platform/sql/tables/migration.ts'
 import { outboxPrivileges, outboxTables } from '../../../src/transaction/outbox/tables.ts'
 import { EXIT, fenbu } from '../../tools/cli/command-line.ts'
-import { openClient } from '../orm/clients.mjs'
+import { BINARY_ON_MARIADB, openClient } from '../orm/clients.mjs'
 import { closing, openDatabase, restrictedUrl } from '../orm/databases.ts'
 import { INSERT_EVENT, layoutOf, openEarlierDatabase, statementsOf } from './earlier-tables.ts'
 
@@ -62,7 +63,7 @@ async function block(dialect, kind, { url, query }) {
 
 describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
   const clients = ['driver', 'prisma', 'drizzle', 'typeorm', 'kysely', 'knex', 'sequelize']
-  const others = { postgres: ['drizzlePostgresJs'], mysql: ['prismaBinary'], sqlite: [] }[dialect]
+  const others = { postgres: ['drizzlePostgresJs'], mysql: BINARY_ON_MARIADB, sqlite: [] }[dialect]
 
   it.each([...clients, ...others])(
     'a table that %s has migrated equals a new one, and keeps its rows',

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { Socket } from 'node:net'
 import { runDetached } from '../../async-context/index.ts'
+import { asOwnWork } from '../../async-context/internal.ts'
 import {
   abortable,
   errorMessage,
@@ -110,7 +111,7 @@ function borrow(client: PostgresClient): PostgresClient {
   return {
     on: client.on.bind(client),
     async query(...args) {
-      const result = await client.query(...args)
+      const result = await asOwnWork(() => client.query(...args))
       if (!hasWarned && client.getTransactionStatus?.() === 'T') {
         hasWarned = true
         process.emitWarning(

@@ -20,7 +20,6 @@ import {
   TransactionEnded,
   writeResultOf,
 } from '../../orm/internal.ts'
-import { warn } from '../../telemetry/index.ts'
 import { TABLE_SQL } from '../dialects/all.ts'
 import { inOwnTransaction } from '../dialects/mysql-queries.ts'
 import { defaultsToReadCommitted } from '../dialects/postgres-queries.ts'
@@ -32,9 +31,11 @@ import type { TableDatabase } from '../table-database.ts'
 import { SCHEMA_NAME } from '../tables/definitions.ts'
 import { checkNoRowsLeftBehind, type StoringModule } from '../tables/schemas.ts'
 import { locateTables } from '../tables/table-names.ts'
+import { uncheckedOrm } from './bypass-check.ts'
 import { keepAliveDuring, limitedTransaction } from './limited-transaction.ts'
 import { commitOf, isSqliteBranch, queryOf, sessionInSqliteBranch, withRoleAdvice } from './local-queries.ts'
 import {
+  checkUsesTextProtocol,
   checkWorksWithoutSettings,
   defersSetTransaction,
   warnOfLateInsert,
@@ -96,7 +97,6 @@ export class LocalDatabase implements TableDatabase {
   /** The adapters that have returned the number of rows of a write. That depends on the driver beneath them. */
   readonly #counting = new Set<Orm>()
   #isClosed = false
-  #hasWarned = false
 
   private constructor(
     client: unknown,
@@ -125,14 +125,15 @@ export class LocalDatabase implements TableDatabase {
   ): Promise<LocalDatabase> {
     const createTables = booleanOption(where, 'createTables', options.createTables, true)
     const sessionSettings = booleanOption(where, 'sessionSettings', options.sessionSettings, true)
-    const orm = await reaching(
+    const found = await reaching(
       where,
       async () => (await ormOf(`${where}: the client`, client)) ?? driverOf(client),
     )
     // A string is probably a URL, which may hold a password.
     if (typeof client === 'string')
       throw optionError('OPTION_INVALID', `${where}: the client is a string; allowed: ${CLIENTS}`)
-    if (orm === undefined) throw invalidOption(where, 'the client', client, CLIENTS)
+    if (found === undefined) throw invalidOption(where, 'the client', client, CLIENTS)
+    const orm = uncheckedOrm(found)
     const { schema } = options
     if (
       schema !== undefined &&
@@ -143,7 +144,7 @@ export class LocalDatabase implements TableDatabase {
     const database = new LocalDatabase(client, orm, own, createTables, schema, sessionSettings)
     await reaching(where, async () => {
       if (orm.dialect === 'postgres') await database.#readPrivileges()
-      if (orm.dialect === 'mysql') await database.#checkProxy(where, options)
+      if (orm.dialect === 'mysql') await database.#checkMysql(where, options)
       if (orm.dialect === 'postgres' && module)
         await checkNoRowsLeftBehind(await database.open(), schema, module)
       await locateTables(database)
@@ -223,7 +224,6 @@ export class LocalDatabase implements TableDatabase {
     const { orm } = this
     const options = {
       usesSavepoint: this.#usesSavepoint,
-      onUnprotected: () => this.#warnOfBinaryProtocol(),
       onCommitted: () => warnOfLateInsert(waiter),
     }
     const refusal = (): Error => {
@@ -312,7 +312,8 @@ export class LocalDatabase implements TableDatabase {
       (await session.query(`select 'yes' as found where ${POSTGRES_MAY_SET_CONFIG}`)).length > 0
   }
 
-  async #checkProxy(where: string, { sessionSettings }: LocalOptions): Promise<void> {
+  async #checkMysql(where: string, { sessionSettings }: LocalOptions): Promise<void> {
+    await checkUsesTextProtocol(where, this.#own)
     if (this.avoidsSettings) await checkWorksWithoutSettings(where, this.#own)
     this.#usesSavepoint = this.avoidsSettings || (await defersSetTransaction(this.#own))
     if (this.#usesSavepoint && sessionSettings === undefined) warnOfProxy(where)
@@ -321,15 +322,6 @@ export class LocalDatabase implements TableDatabase {
   #noteCount<Rows extends readonly unknown[]>(orm: Orm, rows: Rows): Rows {
     if (writeResultOf(rows)) this.#counting.add(orm)
     return rows
-  }
-
-  #warnOfBinaryProtocol(): void {
-    if (this.#hasWarned) return
-    this.#hasWarned = true
-    warn(
-      `${this.orm.name} uses the binary protocol of MySQL, with which a publish(), once(), guard() or start() that is in flight when your transaction rolls back can commit by itself: create its adapter with new PrismaMariaDb(config, { useTextProtocol: true })`,
-      { type: 'FenbuBinaryProtocol' },
-    )
   }
 
   async #queryAlone(

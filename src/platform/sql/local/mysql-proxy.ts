@@ -1,7 +1,6 @@
-// The checks at the start that find out which statements reach a MySQL server behind a proxy.
+// The checks at the start that find out which statements reach a MySQL server, also behind a proxy.
 import { assert, optionError } from '../../base/index.ts'
-import { classifySqlError } from '../../engines/index.ts'
-import { driverErrorOf, hasOpenSavepoint, type Orm, type Query } from '../../orm/internal.ts'
+import { type Orm, type Query, unsupported, usesBinaryProtocol } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
 
 const READS_UNCOMMITTED = `show variables where variable_name in ('transaction_isolation', 'tx_isolation') and value = 'READ-UNCOMMITTED'`
@@ -35,24 +34,25 @@ export function warnOfLateInsert(what: string): void {
   )
 }
 
-/** Fails with `OPTION_INVALID` if fenbu's statements would be wrong or refused with `sessionSettings: false`. */
-export function checkWorksWithoutSettings(where: string, orm: Orm): Promise<void> {
-  const refusal = (text: string): Error =>
-    optionError('OPTION_INVALID', `${where}: sessionSettings is false, ${text}`)
+/** Fails with `OPTION_INVALID` if an insert in flight could commit after its transaction has rolled back. */
+export async function checkUsesTextProtocol(where: string, orm: Orm): Promise<void> {
+  // fenbu itself chooses the protocol on a connection of `mysql2`, also beneath an ORM.
+  if (orm.name === 'mysql2') return
+  if (!(await inEmptyTransaction(orm, (query) => usesBinaryProtocol((text) => query(text, []))))) return
 
-  return inEmptyTransaction(orm, async (query) => {
-    if ((await query(READS_UNCOMMITTED, [])).length > 0)
-      throw refusal(
-        'and the isolation level of the pool is READ UNCOMMITTED, which shows rows that may roll back: use READ COMMITTED or REPEATABLE READ',
-      )
+  throw unsupported(
+    `${where}: the client`,
+    `${orm.name} with the binary protocol of MySQL`,
+    'a statement in flight could commit despite a rollback; create its adapter with new PrismaMariaDb(config, { useTextProtocol: true })',
+  )
+}
 
-    await hasOpenSavepoint((text) => query(text, [])).catch((error) => {
-      if (classifySqlError('mysql', driverErrorOf(error)) !== 'not-preparable') throw error
-      throw refusal(
-        `which needs savepoints, but ${orm.name} uses the binary protocol: create its adapter with useTextProtocol: true`,
-      )
-    })
-  })
+/** Fails with `OPTION_INVALID` if fenbu's statements would be wrong with `sessionSettings: false`. */
+export async function checkWorksWithoutSettings(where: string, orm: Orm): Promise<void> {
+  if ((await inEmptyTransaction(orm, (query) => query(READS_UNCOMMITTED, []))).length === 0) return
+
+  const text = `${where}: sessionSettings is false, and the isolation level of the pool is READ UNCOMMITTED, which shows rows that may roll back: use READ COMMITTED or REPEATABLE READ`
+  throw optionError('OPTION_INVALID', text)
 }
 
 /** It locks nothing, and so needs no idle limit. */

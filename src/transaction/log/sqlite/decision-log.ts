@@ -114,7 +114,7 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
 
   private constructor(file: SqliteFile, isOwn: boolean, databases: readonly string[], leaseMs: number) {
     const table = returningSagaTable(
-      async <Row>(text: string, values: readonly unknown[]) => (await file.query<Row>(text, values)).rows,
+      async <Row>(text: string, values: readonly unknown[]) => (await file.ownQuery<Row>(text, values)).rows,
       {
         nowMs: NOW_MS.sqlite,
         onDisk: 'null',
@@ -175,7 +175,7 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
   }
 
   async coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]> {
-    const { rows } = await this.#file.query<
+    const { rows } = await this.#file.ownQuery<
       CoordinatorRow & { lives: number; finished: number; missing: string }
     >(COORDINATORS, [JSON.stringify(databases)])
     return rows.map(({ name, epoch, lives, finished, missing }) => {
@@ -190,22 +190,22 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
   }
 
   async forgetIdentity(database: string, gone: readonly string[]): Promise<void> {
-    await this.#file.query(FORGET_IDENTITY, [database, JSON.stringify(gone)])
+    await this.#file.ownQuery(FORGET_IDENTITY, [database, JSON.stringify(gone)])
   }
 
   async decided(coordinator: string): Promise<readonly CommitRecord[]> {
-    return (await this.#file.query<DecisionRow>(DECIDED, [coordinator])).rows.map(recordOf)
+    return (await this.#file.ownQuery<DecisionRow>(DECIDED, [coordinator])).rows.map(recordOf)
   }
 
   async committed(transactions: readonly string[]): Promise<readonly string[]> {
     const text = 'select gid from fenbu_decision where gid in (select value from json_each($1))'
-    const { rows } = await this.#file.query<{ gid: string }>(text, [JSON.stringify(transactions)])
+    const { rows } = await this.#file.ownQuery<{ gid: string }>(text, [JSON.stringify(transactions)])
     return rows.map(({ gid }) => gid)
   }
 
   async known(names: readonly string[]): Promise<readonly string[]> {
     const text = 'select name from fenbu_coordinator where name in (select value from json_each($1))'
-    const { rows } = await this.#file.query<{ name: string }>(text, [JSON.stringify(names)])
+    const { rows } = await this.#file.ownQuery<{ name: string }>(text, [JSON.stringify(names)])
     return rows.map(({ name }) => name)
   }
 
@@ -233,7 +233,7 @@ async function createTables(file: SqliteFile): Promise<void> {
     module: 'log',
     tables: LOG_TABLES,
     createsTables: true,
-    read: (work) => work({ query: async <Row>(text: string) => (await file.query<Row>(text)).rows }),
+    read: (work) => work({ query: async <Row>(text: string) => (await file.ownQuery<Row>(text)).rows }),
     change: (work) => work({ query: (text) => file.make(text).then(() => []) }),
   }).run()
 }
@@ -284,12 +284,12 @@ class SqliteLease implements CoordinatorLease {
 
   async renew(): Promise<boolean> {
     const text = `update fenbu_coordinator set lease_ends_ms = ${LEASE_ENDS} where name = $1 and epoch = $3`
-    return (await this.#file.query(text, [this.name, this.#leaseMs, this.#epoch])).rowCount > 0
+    return (await this.#file.ownQuery(text, [this.name, this.#leaseMs, this.#epoch])).rowCount > 0
   }
 
   async release(isFinished: boolean): Promise<void> {
     const text = `update fenbu_coordinator set lease_ends_ms = case when $3 then null else ${NOW_MS.sqlite} end
 where name = $1 and epoch = $2`
-    await this.#file.query(text, [this.name, this.#epoch, isFinished])
+    await this.#file.ownQuery(text, [this.name, this.#epoch, isFinished])
   }
 }

@@ -20,6 +20,6 @@ set id = case when path = $1 or inode = $2 then id else $3 end, path = $1, inode
 export async function identityOfFile(file: SqliteFile): Promise<string> {
   await file.make(SCHEMA)
   const location = [file.path, String((await stat(file.path, { bigint: true })).ino)]
-  const [known] = (await file.query<{ id: string }>(READ, location)).rows
-  return known?.id ?? (await file.query<{ id: string }>(SETTLE, [...location, randomUUID()])).rows[0]!.id
+  const [known] = (await file.ownQuery<{ id: string }>(READ, location)).rows
+  return known?.id ?? (await file.ownQuery<{ id: string }>(SETTLE, [...location, randomUUID()])).rows[0]!.id
 }

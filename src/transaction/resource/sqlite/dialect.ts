@@ -50,7 +50,7 @@ export class SqliteDialect implements Dialect {
     await this.#file.make(IDENTITY_TABLE.create[0]!)
     // The table may have been emptied, or created from a dump of the schema alone.
     if ((await this.identity(session)) === undefined)
-      await this.#file.query(
+      await this.#file.ownQuery(
         'insert into fenbu_identity select hex(randomblob(16)) where not exists (select 1 from fenbu_identity)',
       )
     await this.#file.sync()

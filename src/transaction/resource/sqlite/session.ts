@@ -20,7 +20,7 @@ export class SqliteWork implements SqliteClient {
   async query<Row>(text: string, values?: readonly unknown[]): Promise<SqliteResult<Row>> {
     const { state } = this.#branch
     if (state === 'over') throw txError('TX_OVER', `the transaction in ${this.#file.path} has ended`)
-    return state === 'open' ? this.#file.writer.query(text, values) : this.#file.query(text, values)
+    return state === 'open' ? this.#file.writer.query(text, values) : this.#file.ownQuery(text, values)
   }
 
   /** Fails with `TX_CONFLICT` if other writers hold the file for longer than `timeoutMs`. */

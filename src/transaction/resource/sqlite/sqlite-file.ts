@@ -7,6 +7,7 @@ import {
   sqliteObstacles,
   sqliteOf,
 } from '../../../platform/engines/sqlite/index.ts'
+import type { ClientObserver, CurrentCheck } from '../../../platform/orm/internal.ts'
 import { txError } from '../../../platform/sql/internal.ts'
 import { Busy, FileParticipant, type PreparedStore } from '../../core/index.ts'
 import { toPromise, toWaiter } from '../../waiters.ts'
@@ -70,6 +71,16 @@ export class SqliteFile implements SqliteDatabase {
   readonly #connection: SqliteConnection
   #checksForeignKeys = true
   readonly #wal: ReturnType<FileWorld['walOf']>
+  #currentCheck: CurrentCheck | undefined
+
+  /** @internal */
+  readonly observer: ClientObserver = {
+    target: this,
+    start: (currentCheck) => {
+      this.#currentCheck = currentCheck
+      return () => (this.#currentCheck = undefined)
+    },
+  }
 
   constructor(path: string, connect: () => SqliteConnection, world: FileWorld) {
     this.world = world
@@ -95,7 +106,13 @@ export class SqliteFile implements SqliteDatabase {
     return this.#retryWhileBusy((connection) => connection.exec(`pragma journal_mode = wal; ${schema}`))
   }
 
-  async query<Row>(text: string, values?: readonly unknown[]): Promise<SqliteResult<Row>> {
+  query<Row>(text: string, values?: readonly unknown[]): Promise<SqliteResult<Row>> {
+    const refusal = this.#currentCheck?.()?.(text)
+    return refusal ? Promise.reject(refusal) : this.ownQuery(text, values)
+  }
+
+  /** Like `query`, for fenbu's own statements, which may write while the function of a transaction runs. */
+  async ownQuery<Row>(text: string, values?: readonly unknown[]): Promise<SqliteResult<Row>> {
     if (/foreign_key/i.test(text)) this.#checkForeignKeys(true)
     if (/^\s*(select|pragma)\b/i.test(text))
       return this.#retryWhileBusy((connection) => connection.query<Row>(text, values))

@@ -1,4 +1,4 @@
-import { kafkaTopic, stepHandler } from 'fenbu/transaction'
+import { kafkaTopic, outsideTransaction, stepHandler } from 'fenbu/transaction'
 import { forEach, uniqueName, until } from '../../cell.js'
 import {
   callAndRollBack,
@@ -59,6 +59,10 @@ export const rows = {
   idempotent: awaited(['transaction Transactions.idempotent(handler)'], async (fn) => {
     const { transactions, db } = await openTransactions()
     return delivering(transactions.idempotent('audit', db, fn))
+  }),
+  outsideTransaction: awaited(['transaction outsideTransaction(work)'], async (fn) => {
+    const { transactions } = await openTransactions()
+    return () => transactions.run(() => outsideTransaction(fn))
   }),
   participant: awaited(['transaction Transactions.participant(methods)'], openParticipant, {
     needs: ['postgres'],
