@@ -540,6 +540,7 @@ export class Transactions implements AsyncClosable {
       this.#logging.stop(),
       this.#recovery.close(),
     ])
+    for (const { abandoned } of this.#databases.values()) abandoned?.close()
     await this.#log.close()
   }
 }

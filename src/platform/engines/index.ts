@@ -13,6 +13,7 @@ export {
   type TlsOptions,
   tlsFaultOf,
 } from '../host/index.ts'
+export { AbandonedStatements, LIST_TIMEOUT_MS, listRunningStatements } from './abandoned-statements.ts'
 export { type AccessTarget, accessProblemOf, findAccessProblem, loginRefusalOf } from './access-problem.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole, SqlDialect } from './engine.ts'
 export { engineUrl } from './engine-url.ts'
@@ -77,5 +78,5 @@ export {
   sqlErrorFromCode,
   withMysqlMessage,
 } from './sql-errors.ts'
-export { TimeLimitError, withinTime } from './time-limit.ts'
+export { noAnswerWithin, TimeLimitError, withinTime } from './time-limit.ts'
 export { checkTls, unlessTlsRefused } from './tls-refusal.ts'

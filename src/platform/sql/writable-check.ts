@@ -1,8 +1,6 @@
-import { type Clock, propertyOf, shownError, type TaskReporter } from '../base/index.ts'
+import { type Clock, shownError, type TaskReporter } from '../base/index.ts'
 import { classifySqlError } from '../engines/index.ts'
 import { driverErrorOf, isReadOnlyError } from '../orm/internal.ts'
-import { warn } from '../telemetry/index.ts'
-import { READ_ONLY_SETTING } from './dialects/mysql.ts'
 import { txError } from './errors.ts'
 import { type TableDatabase, withSession } from './table-database.ts'
 
@@ -21,14 +19,12 @@ const REPLACING_MS = 1_000
  * opens a new one. The owner calls `run` before its polls, which costs no further connection.
  */
 export class WritableCheck {
-  /** Set while the server is read-only for this account. */
+  /** Set while the server is read-only. The owner then claims no work, which a privileged account still could. */
   problem: Error | undefined
   readonly #database: TableDatabase
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #reporter: TaskReporter
   #checkedMs: number
-  /** True also if the account may write there, which is no problem. */
-  #isReadOnly = false
   #failures = 0
 
   constructor(database: TableDatabase, clock: Pick<Clock, 'monotonicMs'>, reporter: TaskReporter) {
@@ -44,16 +40,16 @@ export class WritableCheck {
     return isNeeded && this.#clock.monotonicMs() - this.#checkedMs >= intervalMs
   }
 
-  /** Fails only if `signal` aborts, because a privileged account can go on working on a read-only server. */
+  /** Sets or clears `problem`. Fails only if `signal` aborts. */
   async run(table: string, signal: AbortSignal): Promise<void> {
-    const wasWritable = !this.#isReadOnly
+    const wasWritable = !this.problem
     this.#checkedMs = this.#clock.monotonicMs()
     await this.#check(table, signal)
 
     // The other connections of the pool probably lead to the same server.
     const untilMs = this.#clock.monotonicMs() + REPLACING_MS
     for (let replaced = 1; wasWritable && replaced < REPLACED_MAX; replaced++) {
-      if (!this.#isReadOnly || this.#clock.monotonicMs() >= untilMs) break
+      if (!this.problem || this.#clock.monotonicMs() >= untilMs) break
       await this.#check(table, signal)
     }
   }
@@ -71,11 +67,6 @@ export class WritableCheck {
       if (classifySqlError('mysql', driverErrorOf(error)) === 'lock-timeout') return
     }
 
-    this.#isReadOnly = false
-    this.#clearProblem()
-  }
-
-  #clearProblem(): void {
     if (this.problem) this.#reporter.recovered()
     this.problem = undefined
     this.#failures = 0
@@ -83,15 +74,6 @@ export class WritableCheck {
 
   #report(refusal: unknown): void {
     const text = `the server of ${this.#database.name} is read-only (${shownError(refusal)}): point the address of the pool at the primary; with Prisma or Kysely, also close the pool's connections`
-    const isNew = !this.#isReadOnly
-    this.#isReadOnly = true
-
-    // A privileged account goes on working, so the application's health check must not fail.
-    if (propertyOf(refusal, 'message') === READ_ONLY_SETTING) {
-      if (isNew) warn(`${text}. This account can still write there`, { type: 'FenbuReadOnly' })
-      this.#clearProblem()
-      return
-    }
     this.problem = txError('TX_UNAVAILABLE', text)
     this.#reporter.failed(this.problem, ++this.#failures)
   }

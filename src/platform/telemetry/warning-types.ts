@@ -165,10 +165,6 @@ export const WARNING_TYPES = {
       'A subquery in raw SQL may aggregate a column of the outer query, which gives one result for each shard.',
     remedy: 'Move the aggregate into the outer query, or qualify the column.',
   },
-  FenbuReadOnly: {
-    meaning: 'The database server is read-only, but this account can still write there.',
-    remedy: 'Point the address of the pool at the primary.',
-  },
   FenbuRedisDatabase: {
     meaning: 'Redis refused the database number of the URL, so the keys are in database 0.',
     remedy: 'Correct the database number.',

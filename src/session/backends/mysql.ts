@@ -10,6 +10,7 @@ import { openTimedMysqlPool } from '../../platform/engines/mysql/index.ts'
 import { NOW_MS } from '../../platform/sql/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
+import type { OnAbandoned } from './statement-admission.ts'
 import { createTableSql } from './tables.ts'
 
 /** MySQL has no `on conflict do nothing`, so an insert that loses fails with a duplicate key. */
@@ -30,8 +31,8 @@ export async function openMysqlBackend(
     ...(requirePrimary && { notOnStandby }),
     onDuplicate: '',
     sweep: `delete from fenbu_session where delete_at <= ${NOW_MS.mysql} order by delete_at, id limit ${SWEEP_BATCH}`,
-    async run<Result>(text: string, values: readonly unknown[]) {
-      const result = await pool.query(text, values).catch(rethrowAsReadOnly)
+    async run<Result>(text: string, values: readonly unknown[], onAbandoned?: OnAbandoned) {
+      const result = await pool.query(text, values, { onAbandoned }).catch(rethrowAsReadOnly)
       return {
         rows: mysqlRows<Result>(result),
         count: (result as { affectedRows?: number }).affectedRows ?? 0,

@@ -26,9 +26,9 @@ export async function openPostgresBackend(
   select ctid, id from fenbu_session where delete_at <= ${NOW_MS.postgres} order by delete_at limit ${SWEEP_BATCH} for update skip locked
 ) delete from fenbu_session
 where delete_at + 0 <= ${NOW_MS.postgres} and ctid = any(array(select ctid from expired)) and (id in (select id from expired)) is true`,
-    async run(text, values) {
+    async run(text, values, onAbandoned) {
       // A text with several statements has a result for each.
-      const result = await pool.query(text, [...values])
+      const result = await pool.query(text, [...values], onAbandoned)
       const { rows, rowCount } = Array.isArray(result) ? (result.at(-1) as typeof result) : result
       return { rows, count: rowCount ?? 0 }
     },

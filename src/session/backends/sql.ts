@@ -7,7 +7,7 @@ import {
 } from '../../platform/engines/index.ts'
 import { missingTable } from '../../platform/sql/index.ts'
 import type { Backend, Row } from './backend.ts'
-import { StatementAdmission } from './statement-admission.ts'
+import { type OnAbandoned, StatementAdmission } from './statement-admission.ts'
 
 /** Rows per statement of a sweep, which keeps its locks short. */
 export const SWEEP_BATCH = 1_000
@@ -29,7 +29,11 @@ export interface SqlDatabase {
   readonly onDuplicate: string
   /** Deletes up to `SWEEP_BATCH` rows whose `delete_at` has passed. */
   readonly sweep: string
-  run<Result>(text: string, values: readonly unknown[]): Promise<{ rows: readonly Result[]; count: number }>
+  run<Result>(
+    text: string,
+    values: readonly unknown[],
+    onAbandoned?: OnAbandoned,
+  ): Promise<{ rows: readonly Result[]; count: number }>
   createTable(): Promise<void>
   close(): Promise<void>
 }
@@ -46,9 +50,9 @@ where id = $1 and version = $6`
   const isConflict = (error: unknown): boolean =>
     database.conflicts.includes(classifySqlError(database.dialect, error))
   // The table is created only when it is missing, so that a user without the CREATE privilege can use an existing one.
-  const run = async <Result>(text: string, ...values: unknown[]) => {
+  const run = async <Result>(text: string, values: readonly unknown[], onAbandoned?: OnAbandoned) => {
     try {
-      return await database.run<Result>(text, values)
+      return await database.run<Result>(text, values, onAbandoned)
     } catch (error) {
       const kind = classifySqlError(database.dialect, error)
       if (kind === 'missing-table') {
@@ -56,14 +60,14 @@ where id = $1 and version = $6`
         await database.createTable()
       } else if (kind !== 'read-only' && !isConflict(error)) throw error
       // After a failover the pool has left the read-only server.
-      return database.run<Result>(text, values)
+      return database.run<Result>(text, values, onAbandoned)
     }
   }
   const { size = Number.POSITIVE_INFINITY, timeoutMs = 0 } = database.pool ?? {}
   const admission = new StatementAdmission(nodeTimers, size, timeoutMs)
   const change = async (text: string, ...values: unknown[]): Promise<number> => {
     try {
-      return (await admission.write(() => run(text, ...values))).count
+      return (await admission.write((onAbandoned) => run(text, values, onAbandoned))).count
     } catch (error) {
       if (!isConflict(error)) throw error
       return 0
@@ -71,7 +75,7 @@ where id = $1 and version = $6`
   }
   return {
     name: database.name,
-    read: async (key) => (await admission.read(() => run<Row>(read, key))).rows[0],
+    read: async (key) => (await admission.read(() => run<Row>(read, [key]))).rows[0],
     async write(key, ifVersion, { text, ttlMs, user = null }) {
       const version = randomUUID()
       const values = [key, version, text, user, ttlMs]
@@ -81,7 +85,7 @@ where id = $1 and version = $6`
       return count === 1 ? version : undefined
     },
     async keysOf(user) {
-      const { rows } = await admission.read(() => run<{ id: string }>(list, user))
+      const { rows } = await admission.read(() => run<{ id: string }>(list, [user]))
       return rows.map(({ id }) => id)
     },
     sweep: () => change(database.sweep),

@@ -3,6 +3,8 @@ import { Semaphore, type Timers } from '../../platform/base/index.ts'
 /** Connections of a pool that writes leave free, so that reads go on while writes wait for a lock or a standby. */
 const READ_CONNECTIONS = 2
 
+export type OnAbandoned = (ended: Promise<void>) => void
+
 /**
  * Divides the connections of a session store's pool between reads and writes.
  *
@@ -18,6 +20,8 @@ export class StatementAdmission {
   readonly #connections: Semaphore
   /** True from the timeout of a waiting write until a read finds a free connection. */
   #prefersWrites = false
+  /** The number of writes that got no answer, and may still run. */
+  #abandoned = 0
 
   constructor(timers: Timers, poolSize: number, timeoutMs: number) {
     this.#timeoutMs = timeoutMs
@@ -39,22 +43,35 @@ export class StatementAdmission {
     }
   }
 
-  async write<Result>(statement: () => Promise<Result>): Promise<Result> {
+  /** A write that gets no answer passes a promise of its end to `onAbandoned`, and counts until then. */
+  async write<Result>(statement: (onAbandoned: OnAbandoned) => Promise<Result>): Promise<Result> {
     if (!(await this.#writers.acquire(this.#timeoutMs))) {
       this.#prefersWrites = true
       throw this.#timedOut()
     }
 
     this.#connections.forceAcquire()
-    try {
-      return await statement()
-    } finally {
+    const release = (): void => {
       this.#writers.release()
       this.#connections.release()
+    }
+    let isAbandoned = false
+    try {
+      return await statement((ended) => {
+        isAbandoned = true
+        this.#abandoned++
+        void ended.then(() => {
+          this.#abandoned--
+          release()
+        })
+      })
+    } finally {
+      if (!isAbandoned) release()
     }
   }
 
   #timedOut(): Error {
-    return new Error(`no connection within ${this.#timeoutMs} ms`)
+    const cause = `; ${this.#abandoned} writes got no answer and may still run on the server; check that it is up, that its replica acknowledges commits, and for locks`
+    return new Error(`no connection within ${this.#timeoutMs} ms${this.#abandoned > 0 ? cause : ''}`)
   }
 }

@@ -223,6 +223,7 @@ export class TableRelay {
     signal: AbortSignal,
   ): Promise<readonly KeyBatch[]> {
     if (this.#writable.isDue) await this.#writable.run(this.#store.name, signal)
+    if (this.#writable.problem) throw this.#writable.problem
     const selection: Selection = {
       ...this.#select(
         (topic) => !skipped.includes(topic.name) && (isFlushing || !connectionProblemOf(topic)),

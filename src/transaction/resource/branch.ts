@@ -1,5 +1,5 @@
 import { describeError, isFenbuError } from '../../platform/base/index.ts'
-import type { ConnectionHolder, Permit } from '../../platform/base/internal.ts'
+import { ConnectionHolder, type Permit } from '../../platform/base/internal.ts'
 import type { Session } from '../../platform/sql/internal.ts'
 import { isSingleDml, txError } from '../../platform/sql/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
@@ -358,7 +358,19 @@ export class Branch {
     this.#seenAtMs ??= nowMs
     if (nowMs - this.#seenAtMs < limitMs) return
     this.hasTimedOut = true
+    this.#keepPermitWhileRunning(nowMs - this.#seenAtMs)
     this.#release(true)
+  }
+
+  /** A commit that waits for a replica keeps its server connection after the close, so it still counts against the pool. */
+  #keepPermitWhileRunning(ageMs: number): void {
+    const permit = this.#permit
+    const { abandoned } = this.#database
+    if (!permit?.isGranted || !abandoned) return
+
+    this.#permit = undefined
+    permit.handOver(new ConnectionHolder())
+    void abandoned.untilEnded(ageMs).then(() => permit.release())
   }
 
   get #knownChanges(): BranchChanges | undefined {

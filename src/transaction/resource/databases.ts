@@ -18,6 +18,7 @@ import {
   withinShare,
   withSession,
 } from '../../platform/sql/internal.ts'
+import { AbandonedCommits } from './abandoned-commits.ts'
 import { CommitMarkers } from './commit-markers.ts'
 import type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool } from './handle.ts'
 import { mysqlMarkers } from './mysql/commit-markers.ts'
@@ -94,7 +95,9 @@ export function databasesOf(
         )
     const open = withinShare(handle, database.open)
     // A pooled connection outlives the transaction, and its callbacks run in the async context in which it was created.
-    databases.set(handle, { ...database, pool, open: () => inContext(OWN_CHECKOUT, open) })
+    const pooled = { ...database, pool, open: () => inContext(OWN_CHECKOUT, open) }
+    const abandoned = pool && new AbandonedCommits(pooled, isPostgres(database) ? 'postgres' : 'mysql')
+    databases.set(handle, { ...pooled, abandoned })
   }
   return databases
 }

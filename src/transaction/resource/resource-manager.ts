@@ -1,5 +1,6 @@
 import type { ClientObserver, Method } from '../../platform/orm/internal.ts'
 import type { Session, SessionDialect, TableDatabase } from '../../platform/sql/internal.ts'
+import type { AbandonedCommits } from './abandoned-commits.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, RowInsert } from './commit-markers.ts'
 
@@ -12,6 +13,8 @@ export interface ResourceManager extends TableDatabase {
   readonly observer?: ClientObserver | undefined
   /** Undefined for saga steps, whose state is in the saga log. */
   readonly markers?: CommitMarkers
+  /** Undefined without a database server. */
+  readonly abandoned?: AbandonedCommits | undefined
 }
 
 /** A prepared branch, as `Dialect.recover` lists it. */

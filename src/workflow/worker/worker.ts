@@ -328,7 +328,7 @@ export class Worker {
   /** Resolves with the number of runs that it has claimed. */
   async #claim(share: Share, queue: string, slots: number, signal: AbortSignal): Promise<number> {
     const limit = Math.min(slots, this.#freeSlots, roomOf(share))
-    if (limit === 0 || !this.#canClaim) return 0
+    if (limit === 0 || !this.#canClaim || this.#writable.problem) return 0
 
     return this.#withSlots(share, limit, async () => {
       const permitted = queue === share.throttledQueue ? await this.#takePermits(share, limit, signal) : limit

@@ -48,11 +48,15 @@ describe('PostgreSQL with a synchronous standby that does not answer', () => {
     const engine = await openPostgres(url)
     await engine.ready()
     await requireStandby()
-    const insert = (timeoutMs) => engine.query('insert into taken values (1)', [], { timeoutMs })
-    await expect(insert(500)).rejects.toMatchObject({ outcome: 'unknown' })
-    const inserted = insert(600_000).catch((error) => error)
+    await expect(engine.query('insert into taken values (1)', [], { timeoutMs: 500 })).rejects.toMatchObject({
+      outcome: 'unknown',
+    })
+    const second = await openPostgres(url)
+    const inserted = second
+      .query('insert into taken values (1)', [], { timeoutMs: 600_000 })
+      .catch((error) => error)
     await expect.poll(standbyWaits, PATIENT).toBe(2)
-    await engine.close()
+    await Promise.all([engine.close(), second.close()])
     expect(await inserted).toMatchObject({ outcome: 'unknown' })
     expect([await standbyWaits(), await count('taken')]).toEqual([2, 0])
   }, 120_000)

@@ -2,13 +2,13 @@
 
 import mysql from 'mysql2/promise'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { openRecordTable } from '../../../src/lock/engines/mysql/index.ts'
 import { nodeClock } from '../../../src/platform/engines/index.ts'
 import { IN_PROBLEM_LIST, LocalDatabase, WritableCheck } from '../../../src/platform/sql/internal.ts'
 import { openOutbox } from '../../../src/transaction/index.ts'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../../effort.ts'
 import { type RealMariaDb, startRealMariaDb } from '../../interop/real-mariadb.ts'
-import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { openClient } from '../orm/clients.mjs'
 import { closing, recordingTopic } from '../orm/databases.ts'
 
@@ -84,15 +84,36 @@ describe('on a read-only server', () => {
     },
   )
 
-  it('a privileged account gets a warning, has no problem and keeps publishing', async () => {
-    const warnings = emittedWarnings()
-    const { problems, outbox, topic, transaction } = await openWorker('driver', await openDatabase())
+  it('a privileged account reports it too, and publishes and runs nothing until it ends', async () => {
+    const { problems, outbox, topic, transaction, client } = await openWorker('driver', await openDatabase())
     await query('set global read_only = 1')
-    await expect.poll(() => warnings.map(({ type }) => type)).toContain('FenbuReadOnly')
-    expect(problems()).toEqual([[], []])
+    await expect.poll(problems).toEqual([READ_ONLY, READ_ONLY])
 
+    // Work that only the demoted primary has, or that the new primary does too.
+    const other = await closing(openWorkflows(client, { concurrency: 0 }))
+    const job = other.define('job', () => 'done')
+    await job.start(1)
     await transaction((tx) => outbox.publish(tx, topic, 'placed'))
+    const checks = vi.spyOn(WritableCheck.prototype, 'run')
+    onTestFinished(() => checks.mockRestore())
+    await expect.poll(() => checks.mock.calls.length).toBeGreaterThan(10)
+    expect(topic.events()).toEqual([])
+    expect((await job.status(1)).state).not.toBe('completed')
+
+    await query('set global read_only = 0')
     await expect.poll(topic.events).toEqual(['placed'])
+    expect(await job.result(1)).toBe('done')
+  })
+
+  it('a privileged account takes no numbers', async () => {
+    const table = await openRecordTable(await openDatabase(), true, (why) => new Error(why))
+    onTestFinished(() => table.close())
+    await table.read('counter')
+    await table.swap('counter', undefined, '1')
+    await query('set global read_only = 1')
+    await expect(table.add('counter', 1)).rejects.toThrow('read-only')
+    await expect(table.swap('counter', '1', '2')).rejects.toThrow('read-only')
+    expect(await table.read('counter')).toBe('1')
   })
 
   it.each(['driver', ...repeatsInDeepRun('drizzle', 'typeorm', 'knex', 'sequelize')])(
@@ -159,21 +180,6 @@ describe('the check for a read-only server', () => {
     await backup.query('lock tables fenbu_event read')
     await check.run('fenbu_event', AbortSignal.timeout(60_000))
     expect(check.problem?.message).toContain('read-only')
-  })
-
-  it('ends its problem when the account may write again on a server that stays read-only', async () => {
-    const url = await openDatabase(WRITER)
-    const pool = mysql.createPool(url)
-    onTestFinished(() => pool.end())
-    const check = new WritableCheck(await LocalDatabase.open('test', pool, {}), nodeClock, IN_PROBLEM_LIST)
-    await query('set global read_only = 1')
-    await check.run('fenbu_event', AbortSignal.timeout(60_000))
-    expect(check.problem?.message).toContain('read-only')
-
-    // The refused check has destroyed its connection, and a new one has the new privileges.
-    await query(`grant all on *.* to ${new URL(url).username}@'127.0.0.1'`)
-    await check.run('fenbu_event', AbortSignal.timeout(60_000))
-    expect(check.problem).toBeUndefined()
   })
 
   it('is no problem for an account that is denied it', async () => {

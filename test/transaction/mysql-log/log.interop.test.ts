@@ -71,6 +71,27 @@ describe('the log on MariaDB', () => {
     await expect(openDecisionLog(connection, [], 10_000)).rejects.toMatchObject({ code: 'OPTION_INVALID' })
   })
 
+  it.each([
+    ['is refused', 'a-group', 'OFF', /multi-primary mode.*group_replication_single_primary_mode = ON/],
+    ['is accepted', 'a-group', 'ON', /^opened$/],
+    ['is accepted', '', 'OFF', /^opened$/],
+  ])('%s with the replication group %j and single-primary mode %s', async (_, group, mode, outcome) => {
+    // MariaDB has no Group Replication. The deep run asks MySQL.
+    const connection = await mysql.createConnection(await newUrl())
+    onTestFinished(() => connection.end())
+    const settings = `select 'group_replication_group_name' as Variable_name, '${group}' as Value
+      union select 'group_replication_single_primary_mode', '${mode}'`
+    const query = connection.query.bind(connection)
+    connection.query = (statement, values) =>
+      query(
+        statement.sql?.includes('group_replication') ? { ...statement, sql: settings } : statement,
+        values,
+      )
+
+    const opening = closing(openDecisionLog(connection, [], 10_000))
+    expect(await opening.then(() => 'opened', String)).toMatch(outcome)
+  })
+
   it('stores steps in Chinese, also a batch that exceeds max_allowed_packet', async () => {
     const url = await newUrl()
     const { sagas } = await join(url)

@@ -3,6 +3,7 @@ import {
   classifySqlError,
   MYSQL_FAILS_IF_READ_ONLY,
   mysqlDiskFindings,
+  mysqlReadOnlyError,
   mysqlRows,
 } from '../../../platform/engines/index.ts'
 import { openTimedMysqlPool } from '../../../platform/engines/mysql/index.ts'
@@ -53,22 +54,25 @@ export async function openRecordTable(
   // A proxy that splits reads sends a query to the primary if it has one line, and ends in `for update`.
   const ask = async <Row>(text: string, ...values: string[]) =>
     mysqlRows<Row>(await run(`${text.replace(/\n */g, ' ')} for update`, ...values))
-  // A privileged account could go on counting on a demoted primary. The failure makes the pool replace its connections. If the
-  // address still leads to a read-only server, the call continues there.
-  const askLeavingReadOnly = <Row>(text: string): Promise<readonly Row[]> =>
+  // A privileged account could go on counting on a demoted primary. The failure makes the pool replace its connections.
+  const askPrimary = <Row>(text: string): Promise<readonly Row[]> =>
     ask<Row>(`select ${MYSQL_FAILS_IF_READ_ONLY} as is_writable, state.* from (${text}) as state`).catch(
       (error) => {
         if (classifySqlError('mysql', error) !== 'subquery-rows') throw error
-        return ask<Row>(text)
+        throw mysqlReadOnlyError('the server is read-only, and not the primary')
       },
     )
-  const check = async (): Promise<void> => {
-    const [found] = await mysqlDiskFindings(askLeavingReadOnly)
+  /** If the address still leads to a read-only server, a read continues there, and a write fails. */
+  const check = async (access: 'read' | 'write'): Promise<void> => {
+    const [found] = await mysqlDiskFindings(askPrimary).catch((error) => {
+      if (classifySqlError('mysql', error) !== 'read-only') throw error
+      return mysqlDiskFindings(access === 'read' ? ask : askPrimary)
+    })
     if (found) throw unsafe(`${found.what}; ${found.todo}`)
   }
   return {
     async read(key) {
-      await check()
+      await check('read')
       try {
         return (await ask<{ text: string }>(READ, key))[0]?.text
       } catch (error) {
@@ -80,7 +84,7 @@ export async function openRecordTable(
       }
     },
     async swap(key, before, text) {
-      await check()
+      await check('write')
       try {
         const result = await (before === undefined
           ? run('insert into fenbu_id values ($1, $2)', key, text)
@@ -92,7 +96,7 @@ export async function openRecordTable(
       }
     },
     async add(key, by) {
-      await check()
+      await check('write')
       try {
         const reply = (await run(ADD, key, by)) as {
           affectedRows: number

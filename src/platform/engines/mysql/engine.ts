@@ -22,7 +22,11 @@ const ALL_ROWS = `limit ${Number.MAX_SAFE_INTEGER}`
 
 /** The connections of an engine. `query` resolves with a list of rows or with an OK packet. */
 export interface MysqlTransport extends Pick<TimedPool, 'end' | 'problem'> {
-  query(text: string, values: readonly unknown[], limits: Required<QueryLimits>): Promise<unknown>
+  query(
+    text: string,
+    values: readonly unknown[],
+    limits: Required<Omit<QueryLimits, 'onAbandoned'>>,
+  ): Promise<unknown>
 }
 
 /**

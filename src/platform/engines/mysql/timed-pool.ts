@@ -1,11 +1,13 @@
-import { backoffMs, sleep, withoutCredentials, withTimeout } from '../../base/index.ts'
+import { backoffMs, Semaphore, sleep, withoutCredentials, withTimeout } from '../../base/index.ts'
 import { nodeTimers, peerTimers } from '../../host/index.ts'
+import { AbandonedStatements, LIST_TIMEOUT_MS } from '../abandoned-statements.ts'
 import { ConnectionLog } from '../connection-log.ts'
 import { OwnedSockets } from '../owned-sockets.ts'
 import { PoolHealth } from '../pool-health.ts'
-import { isConnectionLimit, retryConflicts, sqlLoginFaultOf } from '../sql-errors.ts'
+import { isConnectionLimit, isSqlRefusal, retryConflicts, sqlLoginFaultOf } from '../sql-errors.ts'
 import { withinTime } from '../time-limit.ts'
 import { type MysqlConnection, type MysqlPool, mysqlQuery, mysqlSetup, openMysqlPool } from './mysql.ts'
+import { runningOnMysql } from './running-statements.ts'
 import { mysqlStatement } from './statements.ts'
 import { parseMysqlUrl } from './url.ts'
 
@@ -22,6 +24,8 @@ export interface QueryLimits {
   readonly waitsAtLimit?: boolean
   /** Called once there is a connection. If it throws, the statement is not sent. */
   beforeSend?(): void
+  /** Called if the statement gets no answer, with a promise of its end on the server. */
+  onAbandoned?: ((ended: Promise<void>) => void) | undefined
 }
 
 export interface TimedPool {
@@ -38,7 +42,8 @@ export interface TimedPool {
 
 /**
  * A pool with a time limit for connecting and for each statement. `setup` says when `setupSql` is sent: once
- * for each connection, or before each statement, which then fails with it.
+ * for each connection, or before each statement, which then fails with it. A statement that gets no answer keeps
+ * its place in the pool until it has ended on the server.
  */
 export async function openTimedMysqlPool(
   url: string,
@@ -66,6 +71,11 @@ export async function openTimedMysqlPool(
   let isEnded = false
   const health = new PoolHealth('mysql')
   const poolSize = pool.pool.config.connectionLimit || Number.POSITIVE_INFINITY
+  /** The driver stops counting a connection when it is closed. */
+  const places = new Semaphore(peerTimers, poolSize)
+  const abandoned = new AbandonedStatements(() =>
+    runningOnMysql(url, sockets, Math.max(timeoutMs, LIST_TIMEOUT_MS)),
+  )
   let running = 0
 
   /** With `ssl-mode=PREFERRED`, a pool that was opened during an outage insists on TLS, which the server may then lack. */
@@ -88,16 +98,29 @@ export async function openTimedMysqlPool(
     }
   }
 
+  const noConnection = (limitMs: number): Error => {
+    const isBusy = running + abandoned.count >= poolSize
+    const reason = isBusy ? `, because fenbu's pool (size ${poolSize}) was busy` : ''
+    return new Error(`no connection within ${limitMs} ms${reason}${abandoned.explanation}`)
+  }
+
+  /** Takes a place, which the caller releases after the connection. */
   const connect = async (limitMs: number): Promise<MysqlConnection> => {
-    for (;;) {
-      const waiting = getConnection()
-      const pooled = await withTimeout(peerTimers, limitMs, waiting, () => {
-        waiting.then((late) => late.release()).catch(() => {})
-        const reason = running >= poolSize ? `, because fenbu's pool (size ${poolSize}) was busy` : ''
-        throw new Error(`no connection within ${limitMs} ms${reason}`)
-      })
-      if (!health.isRetired(pooled.connection)) return pooled
-      pooled.destroy()
+    const deadlineMs = performance.now() + limitMs
+    if (!places.tryAcquire() && !(await places.acquire(limitMs))) throw noConnection(limitMs)
+    try {
+      for (let leftMs = Math.max(0, deadlineMs - performance.now()); ; leftMs = limitMs) {
+        const waiting = getConnection()
+        const pooled = await withTimeout(peerTimers, leftMs, waiting, () => {
+          waiting.then((late) => late.release()).catch(() => {})
+          throw noConnection(limitMs)
+        })
+        if (!health.isRetired(pooled.connection)) return pooled
+        pooled.destroy()
+      }
+    } catch (error) {
+      places.release()
+      throw error
     }
   }
 
@@ -119,7 +142,8 @@ export async function openTimedMysqlPool(
     get problem() {
       return log.problem
     },
-    async query(text, values = [], { timeoutMs: limitMs = timeoutMs, waitsAtLimit, beforeSend } = {}) {
+    async query(text, values = [], limits = {}) {
+      const { timeoutMs: limitMs = timeoutMs, waitsAtLimit, beforeSend, onAbandoned } = limits
       const connecting = (waitsAtLimit ? connectAtLimit : connect)(Math.min(limitMs, timeoutMs))
       const pooled = await connecting.catch((error: unknown) => {
         log.failed(error)
@@ -129,12 +153,22 @@ export async function openTimedMysqlPool(
         beforeSend?.()
       } catch (error) {
         pooled.release()
+        places.release()
         throw error
       }
 
       // Not the driver's timeout, whose timer outlasts a destroyed connection and keeps the process alive.
-      const run = (sql: string) =>
-        withinTime(pooled.query(mysqlQuery(sql, 0)), { timeoutMs: limitMs, signal: undefined })
+      const run = async (sql: string) => {
+        const sentMs = performance.now()
+        try {
+          return await withinTime(pooled.query(mysqlQuery(sql, 0)), { timeoutMs: limitMs, signal: undefined })
+        } catch (error) {
+          if (!isSqlRefusal('mysql', error))
+            ended = abandoned.untilEnded((listed) => sql.includes(listed), sentMs)
+          throw error
+        }
+      }
+      let ended: Promise<void> | undefined
       running++
       try {
         if (setup === 'statement') await run(setupSql)
@@ -144,14 +178,18 @@ export async function openTimedMysqlPool(
       } catch (error) {
         if (health.survives(pooled.connection, error)) pooled.release()
         else pooled.destroy()
+        if (ended) onAbandoned?.(ended)
         throw error
       } finally {
         running--
+        if (ended) void ended.then(() => places.release())
+        else places.release()
       }
     },
     bytesRead: () => sockets.bytesRead,
     end(silentMs) {
       isEnded = true
+      abandoned.close()
       return sockets.close(reopening ? reopening.then(() => pool.end()) : pool.end(), silentMs)
     },
   }

@@ -1,12 +1,15 @@
 import { Socket } from 'node:net'
 import { withoutCredentials } from '../../base/index.ts'
+import { AbandonedStatements, LIST_TIMEOUT_MS } from '../abandoned-statements.ts'
 import { ConnectionLog } from '../connection-log.ts'
 import { loadPg } from '../driver.ts'
 import { OwnedSockets } from '../owned-sockets.ts'
 import { PoolHealth } from '../pool-health.ts'
+import { isSqlRefusal } from '../sql-errors.ts'
 import { withinTime } from '../time-limit.ts'
 import { CancellableClient, type PostgresResult } from './cancellable-client.ts'
 import { privilegeAdvice } from './privileges.ts'
+import { runningOnPostgres } from './running-statements.ts'
 import { type ClientClass, checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
@@ -24,8 +27,15 @@ interface PooledClient {
 }
 
 interface TimedPool {
-  /** Runs a statement as a transaction of its own. Rejects with the driver's error, or at the time limit. */
-  query(text: string, values?: unknown[]): Promise<PostgresResult>
+  /**
+   * Runs a statement as a transaction of its own. Rejects with the driver's error, or at the time limit. If the
+   * statement gets no answer, `onAbandoned` first gets a promise of its end on the server.
+   */
+  query(
+    text: string,
+    values?: unknown[],
+    onAbandoned?: (ended: Promise<void>) => void,
+  ): Promise<PostgresResult>
   end(): Promise<void>
 }
 
@@ -67,8 +77,8 @@ export async function openInterruptiblePostgresPool(
 }
 
 /**
- * A pool with a time limit for connecting and for each statement. A statement that passes it keeps its place in the pool
- * until `CancellableClient` has dealt with it.
+ * A pool with a time limit for connecting and for each statement. A statement that gets no answer keeps its place in the
+ * pool until it has ended on the server.
  */
 export async function openTimedPostgresPool(
   url: string,
@@ -82,6 +92,8 @@ export async function openTimedPostgresPool(
   const log = new ConnectionLog('postgres', withoutCredentials(url))
   pool.on('connect', () => log.connected())
   const health = new PoolHealth('postgres')
+  const settings = { connectionTimeoutMillis: Math.max(timeoutMs, LIST_TIMEOUT_MS) }
+  const abandoned = new AbandonedStatements(() => runningOnPostgres(url, sockets, settings))
   const connect = async (): Promise<PooledClient> => {
     for (;;) {
       const pooled = (await pool.connect()) as PooledClient
@@ -90,25 +102,40 @@ export async function openTimedPostgresPool(
     }
   }
   return {
-    async query(text, values) {
+    async query(text, values, onAbandoned) {
       const pooled = await connect().catch((error: unknown) => {
         log.failed(error)
+        if (abandoned.count > 0)
+          (error as Error).message += ` (fenbu's pool has size ${size}${abandoned.explanation})`
         throw error
       })
       const client = new CancellableClient(pooled, url, sockets)
+      const sentMs = performance.now()
       try {
         const result = await withinTime(client.query(text, values), { timeoutMs, signal: undefined })
         pooled.release()
         return result
       } catch (error) {
         if (health.survives(pooled, error)) pooled.release()
-        else void client.cancel().then(() => pooled.release(true))
+        else if (isSqlRefusal('postgres', error)) pooled.release(true)
+        else {
+          const ended = abandoned.untilEnded((listed) => text.includes(listed), sentMs)
+          onAbandoned?.(ended)
+          // The driver counts a closed client until it is released.
+          const closed = client.cancel().then(() => void pooled.end())
+          void Promise.all([ended, closed]).then(() => pooled.release(true))
+        }
         const advice = privilegeAdvice(error, text)
         if (advice !== '') (error as Error).message += advice
         throw error
       }
     },
-    end: () => sockets.close(pool.end()),
+    end() {
+      // The pool ends first, or it would give the places that become free to its waiters.
+      const ending = pool.end()
+      abandoned.close()
+      return sockets.close(ending)
+    },
   }
 }
 

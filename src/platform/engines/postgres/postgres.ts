@@ -9,8 +9,10 @@ import {
   shownError,
   sleep,
   withoutCredentials,
+  withTimeout,
 } from '../../base/index.ts'
-import { nodeTimers } from '../../host/index.ts'
+import { nodeTimers, peerTimers } from '../../host/index.ts'
+import { AbandonedStatements } from '../abandoned-statements.ts'
 import { ConnectionLog } from '../connection-log.ts'
 import { loadPg } from '../driver.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
@@ -23,6 +25,7 @@ import { CancellableClient, type NamedStatement } from './cancellable-client.ts'
 import { POSTGRES_BY_INDEX } from './fragments.ts'
 import { postgresStatement } from './literals.ts'
 import { privilegeAdvice } from './privileges.ts'
+import { runningOnPostgres } from './running-statements.ts'
 import { checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
@@ -51,6 +54,12 @@ interface OwnClient extends PostgresClient {
   end(isOverdue?: boolean): Promise<void>
 }
 
+/** The state of an engine that opens its connections itself. */
+interface Owned {
+  readonly sockets: OwnedSockets
+  readonly abandoned: AbandonedStatements
+}
+
 export interface PostgresEngine extends Engine {
   /**
    * Runs statements one after the other, each as a transaction of its own; one that a stricter default isolation level aborts
@@ -69,8 +78,8 @@ export interface PostgresEngine extends Engine {
 
 /**
  * One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A statement that times out is
- * cancelled, unless the server has a synchronous standby. A client that is handed in stays as it is: a cancellation could
- * hit the application's statement.
+ * cancelled, unless the server has a synchronous standby, and no new connection is opened until it has ended. A client that is
+ * handed in stays as it is: a cancellation could hit the application's statement.
  */
 export async function openPostgres(to: string | PostgresClient): Promise<PostgresEngine> {
   if (typeof to !== 'string') {
@@ -101,7 +110,7 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
         },
       }
     },
-    sockets,
+    { sockets, abandoned: new AbandonedStatements(() => runningOnPostgres(to, sockets)) },
   )
 }
 
@@ -148,7 +157,9 @@ class Postgres implements PostgresEngine {
   /** Settles when the connections that were replaced have ended. */
   #ended: Promise<unknown> = Promise.resolve()
   /** Undefined for the application's client. */
-  readonly #sockets: OwnedSockets | undefined
+  readonly #owned: Owned | undefined
+  /** Resolves when the last statement that got no answer has ended on the server. */
+  #abandonedEnded: Promise<void> = Promise.resolve()
   /** Monotonic time of the first statement since the server's last answer, in ms. */
   #unansweredSinceMs: number | undefined
   #isClosed = false
@@ -157,11 +168,11 @@ class Postgres implements PostgresEngine {
   constructor(
     url: string,
     open: () => Promise<PostgresClient & Partial<OwnClient>>,
-    sockets: OwnedSockets | undefined,
+    owned: Owned | undefined,
   ) {
     this.url = url
-    this.#usesNamedStatements = sockets !== undefined
-    this.#sockets = sockets
+    this.#usesNamedStatements = owned !== undefined
+    this.#owned = owned
     this.#open = open
     this.#log = new ConnectionLog(this.name, url)
   }
@@ -240,8 +251,10 @@ class Postgres implements PostgresEngine {
     // The caller may give up while the statement is queued, or while the connection is opened.
     signal?.throwIfAborted()
     this.#unansweredSinceMs ??= performance.now()
+    if (this.#owned?.abandoned.count) await this.#waitForAbandoned(this.#owned.abandoned)
     const client = await this.#connected()
     signal?.throwIfAborted()
+    const sentMs = performance.now()
     try {
       // Without values the text may have several statements.
       const asked = values.length > 0 ? client.query(text, [...values]) : client.query(text)
@@ -262,14 +275,25 @@ class Postgres implements PostgresEngine {
         this.#client = undefined
         this.#ended = Promise.all([this.#ended, client.end(true)]).then(() => {})
       }
+      const sql = typeof text === 'string' ? text : text.text
       if (isRefusal) {
         this.#unansweredSinceMs = undefined
-        const advice = privilegeAdvice(cause, typeof text === 'string' ? text : text.text)
+        const advice = privilegeAdvice(cause, sql)
         throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message} (${code})${advice}`, { cause })
       }
+
+      if (this.#owned)
+        this.#abandonedEnded = this.#owned.abandoned.untilEnded((listed) => sql.includes(listed), sentMs)
       const details = { cause, outcome: 'unknown' } as const
       throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${message}`, details)
     }
+  }
+
+  #waitForAbandoned(abandoned: AbandonedStatements): Promise<void> {
+    return withTimeout(peerTimers, CALL_TIMEOUT_MS, this.#abandonedEnded, () => {
+      const text = `${this.url} cannot be reached: no connection within ${CALL_TIMEOUT_MS} ms, because fenbu's pool (size 1) was busy`
+      throw engineError('ENGINE_UNREACHABLE', `${text}${abandoned.explanation}`)
+    })
   }
 
   async ready(options?: EngineCallOptions): Promise<void> {
@@ -288,7 +312,8 @@ class Postgres implements PostgresEngine {
   async close(): Promise<void> {
     this.#isClosed = true
     const nowMs = performance.now()
-    await this.#sockets?.close(this.#end(), nowMs - (this.#unansweredSinceMs ?? nowMs))
+    this.#owned?.abandoned.close()
+    await this.#owned?.sockets.close(this.#end(), nowMs - (this.#unansweredSinceMs ?? nowMs))
   }
 
   async #end(): Promise<void> {

@@ -110,9 +110,6 @@ async function insertAll(
   }
 }
 
-/** The message of `checkWritable` for an account that may write although the server is read-only. */
-export const READ_ONLY_SETTING = 'the server has the setting read_only'
-
 /**
  * A read-only server refuses a locking read, also of no row. It exempts privileged accounts, so the setting is read too.
  * The read must not wait for the table lock of a backup. NOWAIT prevents that on MariaDB, and the hint on MySQL.
@@ -122,7 +119,7 @@ async function checkWritable(session: StatementSession, table: string): Promise<
   const locking = `select if(${isReadOnly}, 'yes', null) as is_read_only, count(*) as found from ${table} where 1 = 0 limit 1 for update nowait`
   const text = onPrimary(locking).replace('select', 'select /*+ set_var(lock_wait_timeout = 1) */')
   const [row] = await inOwnTransaction<{ is_read_only: string | null }>(session, text)
-  if (row?.is_read_only) throw mysqlReadOnlyError(READ_ONLY_SETTING)
+  if (row?.is_read_only) throw mysqlReadOnlyError('the server has the setting read_only')
 }
 
 async function exists(session: Session, table: string): Promise<boolean> {

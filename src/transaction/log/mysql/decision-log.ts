@@ -7,7 +7,7 @@ import type { SagaLog } from '../saga-log.ts'
 import { type LeaseRows, SqlLease } from '../sql-lease.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
 import { confirmOnPrimary, ignoresReadOnly } from './demoted-primary.ts'
-import { checkMayDelete, openLogEngine } from './engine.ts'
+import { checkMayDelete, checkSinglePrimary, openLogEngine } from './engine.ts'
 import { MysqlLogView, type StoredCoordinator } from './log-view.ts'
 import { ReplicationWarning } from './replication-warning.ts'
 import { mysqlSagaTable } from './saga-table.ts'
@@ -91,6 +91,7 @@ export class MysqlDecisionLog implements DecisionLog {
   ): Promise<MysqlDecisionLog> {
     const engine = await openLogEngine(to, LEASE_CONNECTIONS)
     try {
+      await checkSinglePrimary(engine)
       await ensureMysqlTables(engine, { module: 'log', tables: LOG_TABLES, createsTables })
       if (typeof to !== 'string') await checkMayDelete(engine)
       const isPrivileged = await ignoresReadOnly(engine)

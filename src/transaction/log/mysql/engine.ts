@@ -1,7 +1,10 @@
 import { optionError } from '../../../platform/base/index.ts'
 import {
+  AbandonedStatements,
   classifySqlError,
   isSqlRefusal,
+  LIST_TIMEOUT_MS,
+  listRunningStatements,
   mysqlRows,
   mysqlStatement,
   withinTime,
@@ -13,11 +16,13 @@ import {
   openMysql,
 } from '../../../platform/engines/mysql/index.ts'
 import { mysqlRowsOf, writeResultOf } from '../../../platform/orm/internal.ts'
-import { inContext, inOwnTransaction, OWN_CHECKOUT } from '../../../platform/sql/internal.ts'
+import { COMMIT, inContext, inOwnTransaction, OWN_CHECKOUT } from '../../../platform/sql/internal.ts'
 import type { MysqlClient } from '../../resource/handle.ts'
 
 /** Longest wait for a lock, in seconds. It is below the time limit of a statement, so that the outcome is known. */
 const LOCK_WAIT_SECONDS = 4
+/** On the application's pool, the log sends nothing while so many of its statements got no answer and may still run. */
+const ABANDONED_MAX = 8
 
 interface Lent {
   query(statement: object, values: readonly []): Promise<readonly [result: unknown, fields: unknown]>
@@ -40,43 +45,88 @@ export async function checkMayDelete(engine: MysqlEngine): Promise<void> {
   throw optionError('OPTION_INVALID', `transaction connect: ${text}`)
 }
 
+/**
+ * Fails with `OPTION_INVALID` on Group Replication with several primaries. A decision is fenced by a shared lock on its
+ * coordinator's row, which the other members do not see.
+ */
+export async function checkSinglePrimary(engine: MysqlEngine): Promise<void> {
+  const rows = await engine.show<{ Variable_name: string; Value: string }>(
+    `show global variables where variable_name in ('group_replication_group_name', 'group_replication_single_primary_mode')`,
+  )
+  const setting = (name: string): string | undefined =>
+    rows.find((row) => row.Variable_name === `group_replication_${name}`)?.Value
+  if (!setting('group_name') || setting('single_primary_mode') !== 'OFF') return
+
+  const text = `the server of the log (${engine.url}) uses Group Replication in multi-primary mode, where recovery could roll back a committed transaction; run "select group_replication_switch_to_single_primary_mode()" and set group_replication_single_primary_mode = ON, or keep the log on another server`
+  throw optionError('OPTION_INVALID', `transaction connect: ${text}`)
+}
+
 /** The application's connections may have any settings. Each statement therefore gets a transaction with fenbu's own. */
 function transportOf(client: MysqlClient): MysqlTransport {
-  const borrow = lenderOf(client)
+  const lend = lenderOf(client)
+  const borrow = (timeoutMs: number): Promise<Lent> => {
+    const borrowing = inContext(OWN_CHECKOUT, lend)
+    return withinTime(borrowing, { timeoutMs, signal: undefined }).catch((error: unknown) => {
+      borrowing.then((unused) => unused.release()).catch(() => {})
+      throw error
+    })
+  }
+
+  const abandoned = new AbandonedStatements(async () => {
+    const connection = await borrow(LIST_TIMEOUT_MS)
+    try {
+      const listed = await listRunningStatements('mysql', queryOn(connection))
+      connection.release()
+      return listed
+    } catch (error) {
+      connection.destroy(Promise.resolve())
+      throw error
+    }
+  })
+
   return {
     problem: undefined,
     async query(text, values = [], { timeoutMs, beforeSend }) {
-      const limits = { timeoutMs, signal: undefined }
-      const borrowing = inContext(OWN_CHECKOUT, borrow)
-      let connection: Lent
+      const connection = await borrow(timeoutMs)
       try {
-        connection = await withinTime(borrowing, limits)
+        if (abandoned.count >= ABANDONED_MAX)
+          throw new Error(`the log takes no further connection of the pool${abandoned.explanation}`)
         beforeSend()
       } catch (error) {
-        borrowing.then((unused) => unused.release()).catch(() => {})
+        connection.release()
         throw error
       }
 
-      // A list of values turns `namedPlaceholders` off.
-      const query = async <Row>(sql: string) => {
-        const [result] = await connection.query({ ...mysqlQuery(sql, 0), typeCast: PLAIN_VALUES }, [])
-        return mysqlRows<Row>(mysqlRowsOf(result))
-      }
-      const running = inOwnTransaction({ origin: client, query }, mysqlStatement(text, values))
+      const sql = mysqlStatement(text, values)
+      const sentMs = performance.now()
+      const running = inOwnTransaction({ origin: client, query: queryOn(connection) }, sql)
       try {
-        const rows = await withinTime(running, limits)
+        const rows = await withinTime(running, { timeoutMs, signal: undefined })
         connection.release()
         const written = writeResultOf(rows)
         return written ? { affectedRows: written.count } : rows
       } catch (error) {
         // After a failover, a connection that is refused as read-only still leads to the demoted primary.
         const isDemoted = ['read-only', 'subquery-rows'].includes(classifySqlError('mysql', error))
-        if (isDemoted || !isSqlRefusal('mysql', error)) connection.destroy(running)
+        const isUnanswered = !isSqlRefusal('mysql', error)
+        if (isDemoted || isUnanswered) connection.destroy(running)
         else connection.release()
+
+        // Without `autocommit`, the wait for a replica is in the COMMIT.
+        if (isUnanswered && 'getConnection' in client)
+          void abandoned.untilEnded((listed) => listed === COMMIT || sql.includes(listed), sentMs)
         throw error
       }
     },
-    async end() {},
+    end: async () => abandoned.close(),
+  }
+}
+
+function queryOn(connection: Lent): <Row>(sql: string) => Promise<readonly Row[]> {
+  return async <Row>(sql: string) => {
+    // A list of values turns `namedPlaceholders` off.
+    const [result] = await connection.query({ ...mysqlQuery(sql, 0), typeCast: PLAIN_VALUES }, [])
+    return mysqlRows<Row>(mysqlRowsOf(result))
   }
 }
 

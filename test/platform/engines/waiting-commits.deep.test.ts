@@ -1,0 +1,24 @@
+import { describe, onTestFinished } from 'vitest'
+import { startRealPgBouncer } from '../../interop/real-pgbouncer.ts'
+import {
+  startMysql,
+  startPostgres,
+  waitingCommits,
+  waitingCommitsOfMysqlLog,
+  waitingCommitsOnOneServer,
+} from './waiting-commits.ts'
+
+describe('PostgreSQL without its synchronous standby, behind PgBouncer', () => {
+  waitingCommits(startPostgres, async (url) => {
+    const pooler = await startRealPgBouncer(url)
+    onTestFinished(() => pooler.stop())
+    return pooler.url
+  })
+})
+
+describe('MySQL without its semi-synchronous replica', () => {
+  const start = () => startMysql('conda')
+  const serverOf = waitingCommits(start)
+  waitingCommitsOnOneServer(serverOf, start)
+  waitingCommitsOfMysqlLog(serverOf)
+})
