@@ -7,7 +7,10 @@ export const reasons = {
     ...of('lock', 'callFence fenceMetadata Lease.isHeld Lease.remainingMs'),
     ...of('registry', 'Registry.onInstanceFailure Registry.status'),
     ...of('session', 'Sessions.handleOf'),
-    ...of('transaction', 'currentStep declarePoolReserve kafka* Outbox.metrics Transactions.metrics'),
+    ...of(
+      'transaction',
+      'currentStep declarePoolReserve kafka* Outbox.metrics outsideTransaction Transactions.metrics',
+    ),
     ...of('workflow', 'Workflows.handle Workflows.metrics'),
   ],
   'It only reads, and locks no row.': [
