@@ -4,6 +4,7 @@ export { tlsTargetsOf } from './connection/tls-targets.ts'
 export { parseMqUrl } from './connection/url.ts'
 export { flushAcks, UNBUFFERED_ACKS_MAX } from './consuming/acknowledgements.ts'
 export type { Delivery } from './consuming/delivery.ts'
+export { inSubscription, runningSubscription } from './consuming/running-subscription.ts'
 export { MQ_CLIENT_ERRORS, mqClientError } from './errors.ts'
 export { POSTPONE_DELAYS_MS, retryQueueName } from './failures/retry-policy.ts'
 export {

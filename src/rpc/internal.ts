@@ -13,6 +13,13 @@ export type { CallSummary } from './core/index.ts'
 export { rpcError, STATISTICS_SERVICE } from './core/shared.ts'
 export { withCertificates } from './provider-tls.ts'
 export type { RecentStatistics } from './server/built-in/statistics.ts'
-export { checkCallsOfStep, STEP_KEY, type StepCallCheck } from './step-calls.ts'
+export {
+  type CountedCall,
+  checkCallsOfStep,
+  countStepCallsWith,
+  FURTHER_CALL_KEY,
+  STEP_KEY,
+  type StepCallCheck,
+} from './step-calls.ts'
 export { codecNamed, UNTAGGED_MESSAGEPACK } from './transport/codecs.ts'
 export { destroyNodeStream, iteratorOf } from './transport/stream-kinds.ts'

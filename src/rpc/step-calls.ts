@@ -20,3 +20,32 @@ export function checkCallsOfStep(step: string, check: StepCallCheck): () => void
 export function stepCallCheckOf(metadata: Readonly<Record<string, string>>): StepCallCheck | undefined {
   return checks.size === 0 ? undefined : checks.get(metadata[STEP_KEY])
 }
+
+/** Metadata key of a call whose method the same run of a step has called before. A barrier refuses such a call. */
+export const FURTHER_CALL_KEY = 'fenbu-further-call'
+
+/** A call that a run of a step makes. */
+export interface CountedCall {
+  readonly isFurther: boolean
+  /** Lets the step retry the call. */
+  failed(): void
+}
+
+/** `step` is the value of `STEP_KEY`. Returns undefined unless that step is running. */
+type CallCounter = (step: string, method: string) => CountedCall | undefined
+
+let counter: CallCounter | undefined
+
+/** Sets the function that counts the outgoing calls of the running step. */
+export function countStepCallsWith(count: CallCounter): void {
+  counter = count
+}
+
+export function countStepCall(
+  metadata: Readonly<Record<string, string>>,
+  { group, service }: { readonly group: string; readonly service: string },
+  method: string,
+): CountedCall | undefined {
+  const step = metadata[STEP_KEY]
+  return step === undefined ? undefined : counter?.(step, `${group}/${service}.${method}`)
+}

@@ -56,6 +56,18 @@ const POLL_MS = 20
  * table, and with another `ENGINE_…` if the log is unreachable.
  */
 export async function connect(options: TransactionsOptions): Promise<Transactions> {
+  const transactions = await connectForRecovery(options)
+  try {
+    await transactions.upgradeBarriers()
+    return transactions
+  } catch (error) {
+    await transactions.close()
+    throw error
+  }
+}
+
+/** Like `connect`, for `fenbu tx resolve`, which must also work while a prepared branch blocks the upgrade of a barrier table. */
+export async function connectForRecovery(options: TransactionsOptions): Promise<Transactions> {
   const resolved = resolveTransactionsOptions(await withMembers(options))
   const { createTables, schema } = resolved
   const setup = { createsTables: createTables, schema, recoveryMs: recoveryMsOf(resolved) }

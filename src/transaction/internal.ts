@@ -1,3 +1,4 @@
+export { connectForRecovery } from './connect.ts'
 export {
   commitUnknown,
   databasesLeftOut,

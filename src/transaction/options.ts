@@ -16,6 +16,7 @@ import { type OutboxDestination, resolveTopics } from './outbox/queue-topic.ts'
 import { RELAY_OPTIONS, resolveRelayOptions } from './outbox/relay-options.ts'
 import type { DatabaseHandle, MysqlClient } from './resource/handle.ts'
 import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
+import { checkKey } from './run/stored-results.ts'
 
 /** Options of `connect`. Times are in milliseconds. */
 export interface TransactionsOptions {
@@ -131,7 +132,6 @@ const TIMES = { timeoutMs: 30_000, lockTimeoutMs: 3_000, commitTimeoutMs: 10_000
 /** PostgreSQL limits the name of a prepared transaction to 200 bytes. */
 const NAME = /^[\w-]{1,60}$/
 /** Excludes characters that databases reject or change: control characters and lone surrogates. */
-const KEY = /^[^\p{Cc}\p{Cs}]{1,200}$/u
 const BATCH_SIZE = 100
 const DAY_MS = 24 * 3_600_000
 
@@ -192,7 +192,6 @@ export function checkRunOptions(options: RunOptions): RunOptions {
   const { key, independent } = options
   booleanOption('run', 'independent', independent, false)
   // `{ key: undefined }` usually comes from a missing header, and would silently disable deduplication.
-  if (('key' in options || 'request' in options) && (typeof key !== 'string' || !KEY.test(key)))
-    throw invalidOption('run', 'key', key, 'a text of 1 to 200 printable characters')
+  if ('key' in options || 'request' in options) checkKey('run', 'key', key)
   return options
 }

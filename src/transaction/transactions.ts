@@ -1,3 +1,4 @@
+import { trackSubscriptions } from '../mq/shared.ts'
 import {
   type AsyncClosable,
   type BackgroundTask,
@@ -41,7 +42,13 @@ import { Barrier } from './saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from './saga/guard.ts'
 import { Pivots } from './saga/pivot.ts'
 import { runningStep } from './saga/running-step.ts'
-import { type IdempotentContext, type Step, type StepFunctions, signalOf } from './saga/step.ts'
+import {
+  type IdempotentContext,
+  type Step,
+  type StepFunctions,
+  signalOf,
+  subscriptionOf,
+} from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
 import { markGuarded } from './saga/unstarted-actions.ts'
 import { stuckWorkTask } from './stuck-work-logger.ts'
@@ -157,6 +164,15 @@ export class Transactions implements AsyncClosable {
     this.#overdue.start()
     this.#logging.schedule(LOG_MS_MIN)
     return this
+  }
+
+  /**
+   * Brings the existing barrier tables to their present form.
+   *
+   * @internal
+   */
+  async upgradeBarriers(): Promise<void> {
+    await Promise.all([...this.#barriers.values()].map(({ table }) => table.upgrade()))
   }
 
   /**
@@ -322,8 +338,8 @@ export class Transactions implements AsyncClosable {
   /**
    * Creates an idempotent message handler. The message id is recorded in `database`, in the same transaction as the
    * handler's changes, so redeliveries are skipped. `name` identifies the consumer; each consumer has its own records.
-   * An id is kept for 30 days, and a different message with the same id fails with `TX_KEY_REUSED`. When `context.signal`
-   * aborts, the transaction is rolled back without waiting for the handler.
+   * An id is kept for 30 days. It fails with `TX_KEY_REUSED` in a different message, or from another subscription. When
+   * `context.signal` aborts, the transaction is rolled back without waiting for the handler.
    *
    * ```ts
    * await created.subscribe(
@@ -343,6 +359,7 @@ export class Transactions implements AsyncClosable {
     handler: (message: Message, tx: Transaction, context: Context) => Promise<void>,
   ): (message: Message, context: Context) => Promise<void> {
     const barrier = this.#barrierOf('idempotent', database)
+    trackSubscriptions()
     const handle = warningOfObservables(`the idempotent handler ${name}`, handler)
     return async (message, context) => {
       const { messageId } = context
@@ -353,10 +370,11 @@ export class Transactions implements AsyncClosable {
           messageId,
           'an id that stays the same when the message is resent',
         )
+      const delivery = { consumer: name, messageId, message, subscription: subscriptionOf(context) }
       await barrier.table.open()
       await this.#behindBarrier<void>(
         barrier,
-        (branch, handle) => barrier.message(branch, messageId, name, message, handle),
+        (branch, handle) => barrier.message(branch, delivery, handle),
         (tx) => handle(message, tx, context),
         { signal: signalOf(context) },
       )

@@ -99,7 +99,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction runs again under its key',
     file: 'src/transaction/run/idempotency-keys.ts',
-    find: 'if (first) return decoded(this.#resultOf(first, key))',
+    find: 'if (first) return decodeResult(this.#resultOf(first, key))',
     replace: '',
     why: 'A repeated request would buy twice.',
     tests: ['test/transaction/keys.long.test.ts'],

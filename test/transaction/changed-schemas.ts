@@ -19,7 +19,8 @@ export async function openDeliveries({ connect } = current) {
 
     return new Promise((resolve, reject) => {
       const handler = (message, context) =>
-        handle(message, context)
+        // Each delivery has a queue of its own, which stands for the same one after a deploy.
+        handle(message, { ...context, subscription: 'orders' })
           .then(
             () => 'done',
             (error) => error.code ?? error,

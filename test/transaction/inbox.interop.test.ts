@@ -40,8 +40,8 @@ describe("after a change of the consumer's schema", () => {
   it('once and transactions.idempotent skip a duplicate too, also with a handler timeout', async () => {
     const { client, url, transaction, inbox, work, deliver } = await openConsumer('postgres')
     const transactions = await closing(connect({ log: url, databases: { client } }))
-    const once = (message, { messageId }) =>
-      transaction((tx) => inbox.once(tx, { consumer: 'a', messageId, message }, work))
+    const once = (message, { messageId, subscription }) =>
+      transaction((tx) => inbox.once(tx, { consumer: 'a', messageId, message, subscription }, work))
 
     for (const handle of [once, transactions.idempotent('b', client, work)])
       for (const transform of [inCents, withDefault])

@@ -292,6 +292,16 @@ describe('steps of a transaction', () => {
     await vi.waitFor(() => expect(shop.done.slice(2)).toEqual(['reserve milk', 'put back milk']), WAIT)
   })
 
+  it('refuse an input that JSON would change, before their action runs', async () => {
+    const shop = new Shop()
+    const { transactions, reserve } = await shop.start()
+    for (const sku of [new Date(0), Number.NaN, Buffer.from('tea'), new Error('tea'), new Map(), 1n])
+      await expect(transactions.run((tx) => tx.call(reserve, { sku }))).rejects.toMatchObject({
+        code: 'OPTION_INVALID',
+      })
+    expect(shop.done).toEqual([])
+  })
+
   it('are those that the same object has defined, each under a name of its own', async () => {
     const shop = new Shop()
     const [{ transactions }, other] = [await shop.start(), await shop.start()]

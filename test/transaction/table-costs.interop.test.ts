@@ -136,18 +136,20 @@ describe.each(STATISTICS)('with statistics: %s', (statistics) => {
     async (dialect) => {
       const rowsRead = await openTable(dialect, statistics, INBOX_TABLES, {
         table: 'fenbu_barrier',
-        backlog: `n, 'billing', 'handled', case when n < ${ROWS / 2} then ${FUTURE} else n end`,
-        healthy: `n, 'billing', 'handled', ${FUTURE} + n`,
+        backlog: `n, 'billing', 'handled', case when n < ${ROWS / 2} then ${FUTURE} else n end, null, null`,
+        healthy: `n, 'billing', 'handled', ${FUTURE} + n, null, null`,
       })
       const work = async ({ client }) => {
         const database = await LocalDatabase.open('test', client, {})
         const barrier = new Barrier(database, NODE_WORLD)
         const handled = vi.fn(async () => {})
+        const limits = { signal: new AbortController().signal, rollbackMs: 60_000 }
         // A new message, its duplicate, and one whose rows are partly swept.
         for (const id of ['new', 'new', `${ROWS - 1}`])
-          await database.transaction(async (tx) =>
-            barrier.message(await database.within('test', tx, true), id, 'billing', {}, handled),
-          )
+          await database.transaction(async (tx) => {
+            const delivery = { consumer: 'billing', messageId: id, message: {}, subscription: 'placed' }
+            await barrier.message(await database.within('test', tx, true), delivery, handled)
+          }, limits)
         expect(handled).toHaveBeenCalledTimes(2)
 
         const { removeExpired, nowMs } = database.dialect.tables

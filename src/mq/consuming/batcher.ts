@@ -5,6 +5,7 @@ import { retryDecisionOf } from '../failures/retry-errors.ts'
 import type { ConsumeOptions } from '../messages/message-options.ts'
 import type { MqClientWorld } from '../world.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
+import { inSubscription } from './running-subscription.ts'
 
 /**
  * Handles several messages; `contexts[i]` belongs to `bodies[i]`. If it returns, all are acknowledged. If it throws, each uses up
@@ -112,7 +113,8 @@ export class Batcher<Body> {
 
     try {
       // The running context is that of one of the messages, or of the previous batch.
-      if (batch.length > 0) await runDetached(() => this.#call(batch))
+      const call = (): unknown => inSubscription(batch[0]!.delivery.subscription, () => this.#call(batch))
+      if (batch.length > 0) await runDetached(call)
       for (const { resolve } of batch) resolve()
     } catch (error) {
       this.#failed(batch, error)

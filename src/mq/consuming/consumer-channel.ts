@@ -51,6 +51,7 @@ export async function openConsumerChannel(
     },
   })
   const source: DeliverySource = {
+    subscription: processor.queue,
     channel,
     acknowledgements: new Acknowledgements(channel, link, world.clock),
     liveness: link.liveness,

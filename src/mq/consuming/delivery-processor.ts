@@ -25,6 +25,7 @@ import type { Lifetime } from '../topology/temporary-queues.ts'
 import type { MqClientWorld } from '../world.ts'
 import type { Delivery } from './delivery.ts'
 import { HeldDeliveries } from './held-deliveries.ts'
+import { inSubscription } from './running-subscription.ts'
 import { SeenMessages } from './seen-messages.ts'
 
 export interface ProcessorSetup {
@@ -96,6 +97,7 @@ const EARLY_WAIT_MS_MAX = 1_000
  */
 export class DeliveryProcessor {
   readonly counters: ConsumerCounters = { handled: 0, retried: 0, dead: 0 }
+  readonly queue: string
   readonly #setup: ProcessorSetup
   readonly #dependencies: ConsumerDependencies
   readonly #clock: Clock
@@ -117,6 +119,7 @@ export class DeliveryProcessor {
   /** `onHeld` is called when a message has to stay unacknowledged. */
   constructor(setup: ProcessorSetup, dependencies: ConsumerDependencies, onHeld: () => void) {
     const { publisher, isolation, world } = dependencies
+    this.queue = setup.queue
     this.#setup = setup
     this.#dependencies = dependencies
     this.#clock = world.clock
@@ -395,7 +398,7 @@ export class DeliveryProcessor {
   async #execute(run: Run): Promise<void> {
     let outcome: Outcome = 'handled'
     try {
-      await this.#setup.handle(run.delivery)
+      await inSubscription(this.queue, () => this.#setup.handle(run.delivery))
     } catch (error) {
       const decision = retryDecisionOf(error)
       outcome = decision ? { error: decision.error, decision } : { error }

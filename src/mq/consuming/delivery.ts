@@ -41,11 +41,15 @@ export interface MessageContext {
   readonly exchange?: string | undefined
   /** The ordering key, if the message was sent with one. */
   readonly key?: string | undefined
+  /** The name of the consumed queue: for a topic, `<topic>:<subscriber>`. An inbox records it with the message id. */
+  readonly subscription?: string | undefined
   readonly headers: Readonly<Record<string, FieldValue>>
 }
 
 /** The channel that a delivery arrived on. */
 export interface DeliverySource {
+  /** The consumer's queue, without the number of a partition. */
+  readonly subscription: string
   readonly channel: Channel
   readonly acknowledgements: Acknowledgements
   readonly liveness: Liveness
@@ -199,6 +203,10 @@ export class Delivery {
     return typeof first === 'string' ? first : this.message.method.fields.routingKey
   }
 
+  get subscription(): string {
+    return this.#source.subscription
+  }
+
   get exchange(): string | undefined {
     return originalExchangeOf(this.message)
   }
@@ -280,6 +288,7 @@ class DeliveryContext implements MessageContext {
   readonly routingKey: string
   readonly exchange: string | undefined
   readonly key: string | undefined
+  readonly subscription: string
   readonly headers: MessageContext['headers']
   readonly #message: ReceivedMessage
 
@@ -295,6 +304,7 @@ class DeliveryContext implements MessageContext {
     this.routingKey = delivery.routingKey
     this.exchange = delivery.exchange
     this.key = delivery.key
+    this.subscription = delivery.subscription
     this.headers = headers ? headersOf(headers) : {}
     this.#message = delivery.message
   }

@@ -1,9 +1,10 @@
 import type { MessageHandler, RmqContext } from '@nestjs/microservices'
 import { isObservable, lastValueFrom } from 'rxjs'
+import { inSubscription, runningSubscription } from '../../mq/internal.ts'
 import type { Cancellation } from './cancellation.ts'
 
-/** For each event that has several handlers, the function that takes the result of one. */
-const collectors = new WeakMap<object, (returned: Promise<unknown>) => void>()
+/** For each event that has several handlers, the function that calls one and takes its result. */
+const starters = new WeakMap<object, (call: () => Promise<unknown>) => void>()
 
 /** Settles when all handlers of an event and their Observables have ended. Rejects with the error of one that failed. */
 export function runEventHandlers(
@@ -28,10 +29,9 @@ export function separateResults(handler: MessageHandler): void {
   separateResults(next)
 
   const separated: MessageHandler = async (...args) => {
-    const result = next(...args)
-    const collect = collectors.get(args.at(-1))
+    const start = starters.get(args.at(-1))
     // A request is answered with the joined results.
-    return collect ? collect(result) : result
+    return start ? start(() => next(...args)) : next(...args)
   }
   handler.next = separated
 }
@@ -42,15 +42,19 @@ async function runSeveral(
   context: RmqContext,
   cancellation: Cancellation,
 ): Promise<void> {
-  const runs: Promise<void>[] = []
-  const collect = (returned: Promise<unknown>): void => {
-    const run = completionOf(returned, cancellation)
+  const runs: Promise<unknown>[] = []
+  const queue = runningSubscription()
+  let started = 0
+  const start = (call: () => Promise<unknown>): void => {
+    // Each handler does its own work with the event, so an inbox must not take one for a repeat of another.
+    const subscription = ++started === 1 ? queue : queue && `${queue} (handler ${started})`
+    const run = Promise.resolve(inSubscription(subscription, () => completionOf(call(), cancellation)))
     // It may fail before it is awaited.
     run.catch(() => undefined)
     runs.push(run)
   }
-  collectors.set(context, collect)
-  collect(first(data, context))
+  starters.set(context, start)
+  start(() => first(data, context))
 
   // The list may grow meanwhile, because a request-scoped handler starts its successor only once it has an instance.
   for (const run of runs) await run.catch(() => undefined)

@@ -170,8 +170,9 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_KEY_REUSED: {
     outcome: 'not-executed',
     meaning:
-      'An idempotency key was reused for a different request, or a message id for a different message.',
-    remedy: 'Use a unique key or id for each, and reuse it only for retries.',
+      'An idempotency key was reused for a different request, or a message id for a different message. Or two subscriptions share the name of an inbox consumer.',
+    remedy:
+      'Use a unique key or id for each, and reuse it only for retries. Give each subscription its own consumer name.',
   },
   TX_NO_CALLER: {
     outcome: 'not-executed',
@@ -190,8 +191,9 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   },
   TX_STEP_TWICE: {
     outcome: 'not-executed',
-    meaning: 'An action, confirm or cancel has called a second guarded function in the same database.',
-    remedy: 'Do all its work on that database in one guarded function, or split it into two steps.',
+    meaning:
+      'An action, confirm or cancel has called a second guarded function in the same database, has called a guarded method twice, or has sent it two different messages.',
+    remedy: 'Do all its work on that database in one guarded call, or split it into two steps.',
   },
   TX_STEP_FORGOTTEN: {
     outcome: 'not-executed',

@@ -50,6 +50,7 @@ export { sharesPool } from './pool/pool-settings.ts'
 export { type SharedPool, sharePool, withinShare } from './pool/shared-pool.ts'
 export type { LocalSession, OnRows, Session } from './session.ts'
 export { type SessionDialect, type TableDatabase, withSession } from './table-database.ts'
+export { migrateCommand } from './tables/definitions.ts'
 export { checkTables, ensureTables, findTable } from './tables/ensure-tables.ts'
 export {
   checkNoRowsLeftBehind,

@@ -39,7 +39,7 @@ import {
 } from '../core/index.ts'
 import { DeadlineTimer } from '../deadline-timer.ts'
 import { boundedKey } from '../policy/limit-key.ts'
-import { stepCallCheckOf } from '../step-calls.ts'
+import { countStepCall, FURTHER_CALL_KEY, stepCallCheckOf } from '../step-calls.ts'
 import { type ConsumerSpan, type ConsumerSpans, consumerSpans } from '../telemetry/index.ts'
 import { codecIds, codecNamed } from '../transport/codecs.ts'
 import { READ_AHEAD_BYTES } from '../transport/multiplexer.ts'
@@ -354,8 +354,11 @@ class CallingClient implements RpcClient {
 
     // Encoding can throw, so it comes before the start of the span, which would otherwise never be ended.
     const encoded = encodedAhead?.() ?? this.#encode(target, method, callbacks?.wireArgs ?? values)
-    const own = encodeSent(callMetadata(options, inherited, choices.priority))
+    let own = encodeSent(callMetadata(options, inherited, choices.priority))
     stepCallCheckOf(own.metadata)?.(`${target.service}.${method}`, encoded)
+    const counted = countStepCall(own.metadata, target, method)
+    if (counted?.isFurther)
+      own = encodeSent({ metadata: { ...own.metadata, [FURTHER_CALL_KEY]: '1' }, metadataBytes: undefined })
     const span = this.#startSpan(target, method, own.metadata)
 
     // fenbu adds metadata of its own. Providers of other protocols get only the trace: they have no use for the rest, and the
@@ -374,7 +377,13 @@ class CallingClient implements RpcClient {
       policy.fallback !== undefined ||
       CallTraceRecorder.hasReceiver(this.#listener, span)
     const context = needsContext ? AsyncContext.current() : NO_CONTEXT
-    const fail = errors === undefined ? reject : deserializing(errors, context, reject)
+    const rejectCall = counted
+      ? (error: unknown): void => {
+          counted.failed()
+          reject(error)
+        }
+      : reject
+    const fail = errors === undefined ? rejectCall : deserializing(errors, context, rejectCall)
 
     const request: Request = {
       target,

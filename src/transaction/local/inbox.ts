@@ -1,3 +1,4 @@
+import { runningSubscription, trackSubscriptions } from '../../mq/shared.ts'
 import {
   type AsyncClosable,
   checkFunction,
@@ -19,9 +20,10 @@ import { TaskLog } from '../../platform/telemetry/index.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
-import { type IdempotentContext, type RunningStep, signalOf } from '../saga/step.ts'
+import { type IdempotentContext, type RunningStep, signalOf, subscriptionOf } from '../saga/step.ts'
 import { markGuarded } from '../saga/unstarted-actions.ts'
 import { NODE_WORLD } from '../world.ts'
+import { type KeyedRequest, KeyedRequests } from './keyed-requests.ts'
 
 /** Options of `openInbox`. @interface */
 export type InboxOptions = LocalOptions
@@ -34,9 +36,14 @@ export interface InboxDelivery {
   readonly messageId: string | undefined
   /** If given, a different message with the same id fails with `TX_KEY_REUSED`. */
   readonly message?: unknown
+  /**
+   * The source of the message, such as a consumer group of Kafka. Default: the queue of the running handler of `fenbu/mq`. The
+   * same id from another subscription fails with `TX_KEY_REUSED`.
+   */
+  readonly subscription?: string | undefined
 }
 
-/** Deduplicates messages and saga calls in the application's own transactions. Records are kept for 30 days. */
+/** Deduplicates messages, requests and saga calls in the application's own transactions. Records are kept for 30 days. */
 export interface Inbox<Client> extends AsyncClosable {
   /**
    * Creates an idempotent message handler. It runs `handler` in a new transaction of the ORM, which also records the
@@ -52,6 +59,18 @@ export interface Inbox<Client> extends AsyncClosable {
    * duplicate. If it fails, `tx` must roll back.
    */
   once(tx: AnyTransactionOf<Client>, delivery: InboxDelivery, work: () => Promise<unknown>): Promise<boolean>
+  /**
+   * Runs a client's request once, in a transaction that the caller has begun. The result of `work` is stored with the key, and
+   * a repeat gets it without calling `work`. A concurrent repeat waits for the first transaction, and a rollback frees the key.
+   * The result must be plain data, as in RPC, of up to 1 MiB; the first caller also gets the stored copy.
+   *
+   * Fails with `TX_KEY_REUSED` if the key was used for another request. If it fails, `tx` must roll back.
+   */
+  keyed<Result>(
+    tx: TransactionOf<Client>,
+    request: KeyedRequest,
+    work: () => Promise<Result>,
+  ): Promise<Result>
   /**
    * Puts a function of a saga or TCC step behind the sub-transaction barrier, in a new transaction of the ORM. It takes
    * effect once despite retries, a compensation without an action is skipped, and an action after its compensation fails
@@ -93,9 +112,12 @@ export async function openInbox<Client extends object>(
   checkKnownOptions(where, options, LOCAL_OPTIONS)
   const database = await LocalDatabase.open(where, client, options, 'inbox')
   const barrier = new Barrier(database, NODE_WORLD, new TaskLog('inbox sweep'))
+  const requests = new KeyedRequests(database, NODE_WORLD, new TaskLog('sweep of idempotency keys'))
+  await reaching(where, () => requests.createTable())
   await reaching(where, () => barrier.table.open())
 
-  return new LocalInbox<Client>(database, barrier)
+  trackSubscriptions()
+  return new LocalInbox<Client>(database, barrier, requests)
 }
 
 const BYPASS_REMEDY =
@@ -104,14 +126,16 @@ const BYPASS_REMEDY =
 class LocalInbox<Client> implements Inbox<Client> {
   readonly #database: LocalDatabase
   readonly #barrier: Barrier
+  readonly #requests: KeyedRequests
   readonly #transactions: HandlerTransactions
   readonly #bypass: BypassCheck
   #lastTransaction: Promise<unknown> = Promise.resolve()
 
-  constructor(database: LocalDatabase, barrier: Barrier) {
+  constructor(database: LocalDatabase, barrier: Barrier, requests: KeyedRequests) {
     this.#transactions = new HandlerTransactions(database)
     this.#database = database
     this.#barrier = barrier
+    this.#requests = requests
     this.#bypass = new BypassCheck([database.orm], {
       client: database.client,
       name: 'a handler of the inbox',
@@ -126,7 +150,12 @@ class LocalInbox<Client> implements Inbox<Client> {
     checkConsumer('inbox.idempotent', consumer)
     checkFunction('inbox.idempotent', 'handler', handler)
     return async (message, context) => {
-      const delivery = { consumer, messageId: context.messageId, message }
+      const delivery = {
+        consumer,
+        messageId: context.messageId,
+        message,
+        subscription: subscriptionOf(context),
+      }
       const key = `message ${consumer} ${delivery.messageId}`
       await this.#transaction(key, { signal: signalOf(context) }, (tx) =>
         this.#once(tx, delivery, () => handler(message, tx, context), true),
@@ -152,10 +181,12 @@ class LocalInbox<Client> implements Inbox<Client> {
     // The delivery is validated below.
     const waiter = `the message ${String(delivery?.messageId)} of the inbox consumer ${String(delivery?.consumer)}`
     const session = await this.#database.within(where, tx, isOwn, waiter)
-    checkKnownOptions(where, delivery, ['consumer', 'messageId', 'message'])
+    checkKnownOptions(where, delivery, ['consumer', 'messageId', 'message', 'subscription'])
     checkFunction(where, 'work', work)
-    const { consumer, messageId, message } = delivery
+    const { consumer, messageId, message, subscription = runningSubscription() } = delivery
     checkConsumer(where, consumer)
+    if (subscription !== undefined && typeof subscription !== 'string')
+      throw invalidOption(where, 'subscription', subscription, 'a string')
     if (typeof messageId !== 'string' || messageId === '')
       throw invalidOption(
         consumer,
@@ -164,11 +195,22 @@ class LocalInbox<Client> implements Inbox<Client> {
         'an id that stays the same when the message is resent',
       )
     let isNew = false
-    await this.#barrier.message(session, messageId, consumer, message, async () => {
+    await this.#barrier.message(session, { consumer, messageId, message, subscription }, async () => {
       isNew = true
       await this.#bypass.watch(work)
     })
     return isNew
+  }
+
+  async keyed<Result>(
+    tx: TransactionOf<Client>,
+    request: KeyedRequest,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    const where = 'inbox.keyed'
+    checkFunction(where, 'work', work)
+    const session = await this.#database.within(where, tx, false, 'a request with an idempotency key')
+    return this.#requests.once(session, request, () => this.#bypass.watch(work))
   }
 
   guarded<Values extends readonly unknown[], Result>(
@@ -205,7 +247,7 @@ class LocalInbox<Client> implements Inbox<Client> {
 
   async close(): Promise<void> {
     this.#bypass.close()
-    await this.#barrier.table.close()
+    await Promise.all([this.#barrier.table.close(), this.#requests.table.close()])
     this.#database.close()
   }
 

@@ -4,6 +4,7 @@ import type { SqlDialect } from '../../platform/engines/index.ts'
 import type { ModuleTables, TableDefinition } from '../../platform/sql/index.ts'
 import { inEachDialect } from '../../platform/sql/index.ts'
 import { TABLE_SQL } from '../../platform/sql/internal.ts'
+import { REQUEST_TABLE } from '../local/keyed-requests.ts'
 import { LOG_TABLES as MYSQL_LOG } from '../log/mysql/tables.ts'
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'
 import { LOG_TABLES as SQLITE_LOG } from '../log/sqlite/decision-log.ts'
@@ -28,15 +29,17 @@ const XA_TABLES: Readonly<Record<SqlDialect, readonly TableDefinition[]>> = {
 
 export const OUTBOX_TABLES: ModuleTables = inEachDialect(outboxTables)
 
-export const INBOX_TABLES: ModuleTables = inEachDialect((dialect) => [
-  definitionOf(BARRIER_TABLE, TABLE_SQL[dialect]),
-])
+export const INBOX_TABLES: ModuleTables = inEachDialect((dialect) =>
+  [BARRIER_TABLE, REQUEST_TABLE].map((table) => definitionOf(table, TABLE_SQL[dialect])),
+)
 
 /** The tables of a database that is passed to `connect`. */
 export const TRANSACTION_TABLES: ModuleTables = inEachDialect((dialect) => [
   ...XA_TABLES[dialect],
   ...outboxTables(dialect),
-  ...[BARRIER_TABLE, KEY_TABLE, BRANCH_TABLE].map((table) => definitionOf(table, TABLE_SQL[dialect])),
+  ...[BARRIER_TABLE, REQUEST_TABLE, KEY_TABLE, BRANCH_TABLE].map((table) =>
+    definitionOf(table, TABLE_SQL[dialect]),
+  ),
 ])
 
 export const LOG_TABLES: ModuleTables = {

@@ -4,12 +4,13 @@ import {
   type TaskReporter,
   type TaskWorld,
 } from '../../platform/base/index.ts'
-import { indexed, type TableDefinition } from '../../platform/sql/index.ts'
+import { indexed, lacksPrivilege, type TableDefinition } from '../../platform/sql/index.ts'
 import type { Session, TableDatabase, TableSql } from '../../platform/sql/internal.ts'
 import {
   admitted,
   closeTask,
   ensureTables,
+  findTable,
   IN_PROBLEM_LIST,
   inContext,
   isNested,
@@ -28,6 +29,9 @@ export interface TableColumns {
   /** The primary key columns and the other columns. All hold text. */
   readonly key: readonly string[]
   readonly values: readonly string[]
+  /** As in `TableDefinition`, with only the names of the columns. */
+  readonly since?: string
+  readonly upgrades?: TableDefinition['upgrades']
 }
 
 interface Definition extends TableColumns {
@@ -36,6 +40,8 @@ interface Definition extends TableColumns {
 
 /** Interval of the sweep, in ms. */
 const SWEEP_MS = 60_000
+/** Delay of the first sweep after `startSweep`, in ms. The transaction that has called it has usually ended by then. */
+const FIRST_SWEEP_MS = 1_000
 
 /**
  * One of fenbu's own tables. It is created on first use. From then on a background task deletes the rows that are older
@@ -92,21 +98,44 @@ export class ExpiringTable {
     return this.#ensure({ signal })
   }
 
+  /** Like `create`, with a time limit of its own. */
+  async createInTime(): Promise<void> {
+    const timedOut = (): Error =>
+      txError(
+        'TX_UNAVAILABLE',
+        `${this.name} was not opened: no answer from ${this.#database.name} within ${RUN_TIMEOUT_MS} ms`,
+      )
+    await runWithTimeout(this.#world.timers, { timeoutMs: RUN_TIMEOUT_MS, timedOut }, (signal) =>
+      this.create(signal),
+    )
+  }
+
+  /** Adds the missing columns if the table exists, so that a failure stops the start of the process and not its first use. */
+  async upgrade(): Promise<void> {
+    const { name, upgrades = [] } = this.#definition
+    // A role without access to the schema cannot have used the table.
+    const columns = await findTable(this.#database, name).then(
+      (found) => found.columns,
+      (error): readonly string[] | Promise<never> => (lacksPrivilege(error) ? [] : Promise.reject(error)),
+    )
+    const isOutdated = upgrades.some((upgrade) => upgrade.columns.some((each) => !columns.includes(each)))
+    if (columns.length > 0 && isOutdated) await this.#ensure({})
+  }
+
+  /** Replaces `open` for a caller that has just written to the table. */
+  startSweep(): void {
+    if (!this.#isOpen) this.#sweep.schedule(FIRST_SWEEP_MS)
+    this.#isOpen = true
+  }
+
   /** Stops the sweep. */
   close(): Promise<void> {
     return closeTask(this.#world.timers, this.#sweep)
   }
 
   async #open(): Promise<void> {
-    const timedOut = (): Error =>
-      txError(
-        'TX_UNAVAILABLE',
-        `${this.name} was not opened: no answer from ${this.#database.name} within ${RUN_TIMEOUT_MS} ms`,
-      )
     try {
-      await runWithTimeout(this.#world.timers, { timeoutMs: RUN_TIMEOUT_MS, timedOut }, (signal) =>
-        this.create(signal),
-      )
+      await this.createInTime()
     } catch (error) {
       this.#opened = undefined
       throw error
@@ -115,7 +144,7 @@ export class ExpiringTable {
     this.#sweep.wake()
   }
 
-  #ensure(options: { session: Session } | { signal: AbortSignal }): Promise<void> {
+  #ensure(options: { session?: Session; signal?: AbortSignal }): Promise<void> {
     const table = definitionOf(this.#definition, this.#database.dialect.tables!)
     return ensureTables(this.#database, this.#definition.module, [table], options)
   }
@@ -129,13 +158,17 @@ export class ExpiringTable {
   }
 }
 
-export function definitionOf({ name, key, values }: TableColumns, sql: TableSql): TableDefinition {
+export function definitionOf(table: TableColumns, sql: TableSql): TableDefinition {
+  const { name, key, values, since, upgrades = [] } = table
+  const textColumn = (column: string): string => `${column} ${sql.types.text}`
   const columns = [
     ...key.map((column) => `${column} ${sql.types.key}`),
-    ...values.map((column) => `${column} ${sql.types.text}`),
+    ...values.map(textColumn),
     `made_ms bigint not null default (${sql.nowMs})`,
   ]
-  return indexed(sql.dialect, name, columns.join(', '), 'made_ms', {
+  const definition = indexed(sql.dialect, name, columns.join(', '), 'made_ms', {
     keys: [`primary key (${key.join(', ')})`],
+    upgrades: upgrades.map((upgrade) => ({ ...upgrade, columns: upgrade.columns.map(textColumn) })),
   })
+  return since === undefined ? definition : { ...definition, since }
 }

@@ -1,14 +1,12 @@
-import { createHash } from 'node:crypto'
-import { type Clock, invalidOption, shownError } from '../../platform/base/index.ts'
-import { ByteWriter } from '../../platform/bytes/index.ts'
+import type { Clock } from '../../platform/base/index.ts'
 import { isConflict, txError } from '../../platform/sql/internal.ts'
-import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../rpc/internal.ts'
 import { TxAborted, TxOutcomeUnknown } from '../errors.ts'
 import type { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import type { TransactionWorld } from '../world.ts'
 import type { OpenTransaction } from './open-transaction.ts'
+import { decodeResult, digestOfRequest, encodeResult } from './stored-results.ts'
 
 export const KEY_TABLE: TableColumns = {
   name: 'fenbu_key',
@@ -16,9 +14,6 @@ export const KEY_TABLE: TableColumns = {
   key: ['name'],
   values: ['request', 'gid', 'result'],
 }
-
-const RESULT_BYTES_MAX = 1024 * 1024
-const CODEC = codecNamed('messagepack')
 
 interface Row {
   readonly request: string
@@ -53,24 +48,22 @@ export class IdempotencyKeys {
     work: Work<Result>,
     run: (work: Work<Result>) => Promise<Result>,
   ): Promise<Result> {
-    const digest = createHash('sha256')
-      .update(encoded('request', request, UNTAGGED_MESSAGEPACK))
-      .digest('base64url')
+    const digest = digestOfRequest('run', request)
     const untilMs = this.#clock.monotonicMs() + this.#timeoutMs
     let ownsKey = false
     const attempt: Work<Result> = async (tx) => {
       await this.table.open()
       const branch = await tx.branch(this.#database)
       const first = await this.#insertKey(branch, key, digest, tx.gid)
-      if (first) return decoded(this.#resultOf(first, key))
+      if (first) return decodeResult(this.#resultOf(first, key))
       ownsKey = true
-      const result = await tx.perform(async () => encodeResult(await work(tx)))
+      const result = await tx.perform(async () => encodeResult('run', await work(tx)))
       const isBegun = this.#database.dialect.isBegunSql ?? 'true'
       await branch.query(`update ${this.table.name} set result = $2 where name = $1 and ${isBegun}`, [
         key,
         result,
       ])
-      return decoded(result)
+      return decodeResult(result)
     }
     for (;;) {
       try {
@@ -105,26 +98,4 @@ export class IdempotencyKeys {
     const text = `${first.gid} has committed another request under the key ${key} in ${this.#database.name}: give this request a unique key`
     throw txError('TX_KEY_REUSED', text)
   }
-}
-
-function encodeResult(result: unknown): string {
-  const bytes = encoded('the result', result)
-  if (bytes.length > RESULT_BYTES_MAX)
-    throw invalidOption('run', 'the size of the result', bytes.length, `up to ${RESULT_BYTES_MAX} bytes`)
-  return Buffer.from(bytes).toString('base64')
-}
-
-function encoded(name: string, value: unknown, codec: typeof CODEC = CODEC): Uint8Array {
-  const writer = new ByteWriter()
-  try {
-    codec.encode(writer, value)
-  } catch (error) {
-    throw invalidOption('run', name, value, `plain data, since there is a key (${shownError(error)})`)
-  }
-  return writer.view()
-}
-
-function decoded<Result>(text: string): Result {
-  const bytes = Buffer.from(text, 'base64')
-  return CODEC.decode(bytes, 0, bytes.length) as Result
 }

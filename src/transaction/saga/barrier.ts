@@ -8,19 +8,27 @@ import { messageOpsOf, messageVerdict, type StepOperation, wasSentAs } from '../
 import type { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import { calledTwice, passesBarrier } from './guard.ts'
-import type { RunningStep } from './step.ts'
+import type { Origin, RunningStep } from './step.ts'
 
-/** The key is the transaction or message id, the step number or consumer name, and the operation. */
+/** The key is the transaction or message id, the step number or consumer name, and the operation. See `Origin` for the others. */
 export const BARRIER_TABLE: TableColumns & { readonly retentionMs: number } = {
   name: 'fenbu_barrier',
   module: 'inbox',
   key: ['gid', 'branch', 'op'],
   values: [],
+  since: '0.1.0',
+  upgrades: [{ release: '0.7.0', columns: ['subscription', 'digest'] }],
   retentionMs: 30 * 24 * 3_600_000,
 }
 
 /** A branch, or a local transaction of the application. */
 type Queryable = Pick<Session, 'query'> & Partial<LocalSession & Pick<Branch, 'defer'>>
+
+interface Delivery extends Pick<Origin, 'subscription'> {
+  readonly messageId: string
+  readonly consumer: string
+  readonly message: unknown
+}
 
 /** A row that exists only while the handler runs. Other sessions see it only if the handler committed halfway. */
 const UNFINISHED = 'unfinished'
@@ -49,10 +57,17 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
   ): Promise<Result | undefined> {
     const { gid, operation } = step
     const branchKey = String(step.number)
-    const insertRow = async (op: StepOperation): Promise<boolean> =>
-      operation === 'action'
-        ? (await this.#insertFirstRows(branch, gid, branchKey, [op])).length > 0
-        : this.#insertStepRows(branch, step, op)
+    const insertRow = async (op: StepOperation): Promise<boolean> => {
+      const origin = op === operation ? step.origin : undefined
+      const isNew =
+        operation === 'action'
+          ? (await this.#insertFirstRows(branch, gid, branchKey, [op], origin)).length > 0
+          : await this.#insertStepRows(branch, step, op, origin)
+      if (isNew || !(await this.#otherOrigin(branch, [gid, branchKey, op], origin))) return isNew
+
+      const text = `${operation} of step ${step.number} of ${gid} has reached ${this.database.name} before, in another message or through another subscription: do it all in one message, or give each its own step`
+      throw txError('TX_STEP_TWICE', text)
+    }
     if (!(await passesBarrier(step, insertRow))) return undefined
     if (operation !== 'action') await this.#markUnfinished(branch, gid, branchKey)
     const result = await work()
@@ -61,27 +76,33 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
   }
 
   /**
-   * Runs `work` unless the message is a duplicate. Fails with `TX_KEY_REUSED` if a different message had the same id.
+   * Runs `work` unless the message is a duplicate. Fails with `TX_KEY_REUSED` if a different message had the same id, or if
+   * the consumer has handled it for another subscription.
    */
   async message(
     branch: Queryable,
-    id: string,
-    branchKey: string,
-    message: unknown,
+    { messageId: id, consumer: branchKey, message, subscription }: Delivery,
     work: () => Promise<void>,
   ): Promise<void> {
     const sent = sentBodyOf(message)
     const digest = digestOf(message)
     const sentDigest = sent === message ? digest : digestOf(sent)
-    const added = await this.#insertFirstRows(branch, id, branchKey, messageOpsOf(digest, sentDigest))
+    const ops = messageOpsOf(digest, sentDigest)
+    const added = await this.#insertFirstRows(branch, id, branchKey, ops, { subscription })
 
     const verdict = messageVerdict(added)
-    if (verdict === 'skip') return
     if (verdict === 'do') {
       await work()
       await this.#markFinished(branch, id, branchKey)
       return
     }
+
+    const other = await this.#otherOrigin(branch, [id, branchKey, ops[0]!], { subscription })
+    if (other) {
+      const text = `the consumer ${branchKey} has handled the message ${id} for the subscription ${other.subscription}, and now gets it from ${subscription}: give each subscription its own consumer name, or pass the same subscription if both do the same work`
+      throw txError('TX_KEY_REUSED', text)
+    }
+    if (verdict === 'skip') return
 
     // Another schema may have made another message of the same body. MariaDB returns a binary column as bytes.
     const rows = await branch.query<{ op: unknown }>(
@@ -95,11 +116,32 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     throw txError('TX_KEY_REUSED', text)
   }
 
+  /** Returns the origin of an existing row if it contradicts `origin`. A row of format version 1 or 2 has none. */
+  async #otherOrigin(
+    branch: Queryable,
+    key: readonly [gid: string, branchKey: string, op: string],
+    origin: Origin | undefined,
+  ): Promise<Origin | undefined> {
+    const known = knownColumnsOf(origin)
+    if (known.length === 0) return undefined
+
+    const [stored] = await branch.query<Record<string, string | null>>(
+      `select subscription, digest from ${this.table.name} where gid = $1 and branch = $2 and op = $3${this.database.dialect.tables!.readsLatest}`,
+      key,
+    )
+    return known.some(([column, value]) => String(stored?.[column] ?? value) !== value) ? stored : undefined
+  }
+
   /** False if the row existed. Fails with `TX_STEP_TWICE` if another method has confirmed or cancelled the step. */
-  async #insertStepRows(branch: Queryable, step: RunningStep, op: StepOperation): Promise<boolean> {
+  async #insertStepRows(
+    branch: Queryable,
+    step: RunningStep,
+    op: StepOperation,
+    origin: Origin | undefined,
+  ): Promise<boolean> {
     const { gid, number, method, operation } = step
     const ops = op === 'action' || method === undefined ? [op] : [op, `${op} by ${method}`]
-    const added = await this.#insertRows(branch, gid, String(number), ops)
+    const added = await this.#insertRows(branch, gid, String(number), ops, origin)
     if (added.length === ops.length) return true
     if (added.length > 0) throw calledTwice(step, this.database)
     if (op === operation) await this.#checkFinished(branch, gid, String(number))
@@ -115,17 +157,25 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     gid: string,
     branchKey: string,
     ops: readonly string[],
+    origin: Origin | undefined,
   ): Promise<readonly string[]> {
     // One statement saves a round trip. Not in the application's transaction, which could commit the row after an error.
     // Not on InnoDB either, where concurrent duplicates deadlock when they insert the row that the original has deleted.
     const marksAtOnce =
       (branch.defer !== undefined || branch.isOwn) && this.database.dialect.tables!.insertsAtOnce
-    const inserted = await this.#insertRows(branch, gid, branchKey, marksAtOnce ? [...ops, UNFINISHED] : ops)
+    const inserted = await this.#insertRows(
+      branch,
+      gid,
+      branchKey,
+      marksAtOnce ? [...ops, UNFINISHED] : ops,
+      origin,
+    )
     const added = inserted.filter((op) => op !== UNFINISHED)
     if (marksAtOnce && added.length === inserted.length) throw this.#partiallyCommitted(gid, branchKey)
     const found = ops.filter((op) => !added.includes(op))
     if (added.length > 0)
-      for (const op of found) added.push(...(await this.#replaceIfExpired(branch, gid, branchKey, op)))
+      for (const op of found)
+        added.push(...(await this.#replaceIfExpired(branch, gid, branchKey, op, origin)))
     const isNew = added.includes(ops[0]!)
     if (marksAtOnce) {
       if (!isNew) await this.#markFinished(branch, gid, branchKey)
@@ -143,6 +193,7 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     gid: string,
     branchKey: string,
     op: string,
+    origin: Origin | undefined,
   ): Promise<readonly string[]> {
     const before = `${this.database.dialect.tables!.nowMs} - ${BARRIER_TABLE.retentionMs - EXPIRY_MARGIN_MS}`
     // The addition keeps the planner from reading all expired rows through their index.
@@ -150,7 +201,7 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     const key = [gid, branchKey, op]
     // On InnoDB the delete alone would also lock a row that has not expired.
     if ((await branch.query(`select op ${row}`, key)).length > 0) await branch.query(`delete ${row}`, key)
-    return this.#insertRows(branch, gid, branchKey, [op])
+    return this.#insertRows(branch, gid, branchKey, [op], origin)
   }
 
   /**
@@ -215,24 +266,30 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     gid: string,
     branchKey: string,
     ops: readonly string[],
+    origin?: Origin,
   ): Promise<readonly string[]> {
     const { refusesNul } = this.database.dialect.tables!
+    const known = Object.fromEntries(knownColumnsOf(origin))
     // MariaDB may truncate a long key, and then treat a different key as a duplicate.
-    const invalid = [gid, branchKey, ...ops].find(
+    const invalid = [gid, branchKey, ...ops, ...Object.values(known)].find(
       (text) => Buffer.byteLength(text) > KEY_BYTES_MAX || (refusesNul && text.includes('\0')),
     )
     if (invalid !== undefined) {
       const allowed = `up to ${KEY_BYTES_MAX} bytes${refusesNul ? ', without a NUL' : ''}`
       throw invalidOption(this.database.name, 'an id or a name', invalid, allowed)
     }
-    const rows = ops.map((op) => ({ gid, branch: branchKey, op }))
+    const rows = ops.map((op) => ({ gid, branch: branchKey, ...known, op }))
     return (await this.database.dialect.tables!.insertIfAbsent(branch, this.table.name, rows)).map(
       ({ op }) => op,
     )
   }
 }
 
-function digestOf(message: unknown): string {
+function knownColumnsOf(origin: Origin = {}): readonly (readonly [column: string, value: string])[] {
+  return Object.entries(origin).filter(([, value]) => value !== undefined)
+}
+
+export function digestOf(message: unknown): string {
   const text = JSON.stringify([message], (_, value) => (typeof value === 'bigint' ? String(value) : value))
   return createHash('sha256').update(text).digest('base64url')
 }

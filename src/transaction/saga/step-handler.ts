@@ -1,11 +1,14 @@
+import { sentBodyOf } from '../../mq/shared.ts'
 import { isFenbuError } from '../../platform/base/index.ts'
 import { txError } from '../../platform/sql/internal.ts'
+import { digestOf } from './barrier.ts'
 import { runStep, stepIn } from './running-step.ts'
-import { signalOf } from './step.ts'
+import { signalOf, subscriptionOf } from './step.ts'
 
 /**
  * Turns a guarded function into a handler for messages that a step has sent with `{ headers: call.metadata }`. Such
- * messages may be duplicated, and the compensation may arrive before the action.
+ * messages may be duplicated, and the compensation may arrive before the action. A second message of the same operation
+ * fails with `TX_STEP_TWICE` if it has another body, or comes through another subscription.
  *
  * ```ts
  * await reservations.consume(stepHandler(transactions.guarded(stock, reserve)))
@@ -21,8 +24,9 @@ export function stepHandler<Message>(
 
     // The context may be an HTTP request. Fastify aborts the signal of one as soon as its body has been read.
     const signal = 'messageId' in context ? signalOf(context) : undefined
+    const origin = { subscription: subscriptionOf(context), digest: digestOf(sentBodyOf(message)) }
     try {
-      await runStep({ ...step, attempt: { signal } }, () => guarded(message))
+      await runStep({ ...step, origin, attempt: { signal } }, () => guarded(message))
     } catch (error) {
       // A duplicate or late action is acknowledged: no caller waits for the error, and the broker would redeliver it.
       if (!isFenbuError(error, 'TX_STEP_OVER')) throw error

@@ -1,3 +1,4 @@
+import { runningSubscription } from '../../mq/shared.ts'
 import { warningOfObservables } from '../../platform/telemetry/index.ts'
 import type { StepOperation } from '../core/index.ts'
 
@@ -66,7 +67,18 @@ export interface RunningStep {
   readonly operation: StepOperation
   /** The RPC method that was called, if the step belongs to another process. */
   readonly method?: string
+  /** True if the same run of the step has called that method before. */
+  readonly isFurtherCall?: boolean
+  /** The message that carries the step, for a `stepHandler`. */
+  readonly origin?: Origin
   readonly attempt?: Attempt
+}
+
+/** The columns of a barrier row that tell a duplicate from other work with the same key. An unknown value equals any other. */
+export interface Origin {
+  readonly subscription?: string | undefined
+  /** The digest of the body of a step's message. */
+  readonly digest?: string | undefined
 }
 
 /** The transaction, call or delivery in which a function runs. */
@@ -83,6 +95,8 @@ export interface Attempt {
 /** The context of an idempotent handler that declares none. */
 export interface IdempotentContext {
   readonly messageId: string | undefined
+  /** The source of the message, such as a consumer group of Kafka. Default: the queue of the running handler of `fenbu/mq`. */
+  readonly subscription?: string | undefined
   /** Rolls back the handler's transaction when it aborts. */
   readonly signal?: AbortSignal | undefined
 }
@@ -91,4 +105,10 @@ export interface IdempotentContext {
 export function signalOf(attempt: object | undefined): AbortSignal | undefined {
   const signal = (attempt as Attempt | undefined)?.signal
   return signal instanceof AbortSignal ? signal : undefined
+}
+
+/** As in `signalOf`, a context of another library may have a `subscription` that is no name. */
+export function subscriptionOf(context: object): string | undefined {
+  const { subscription } = context as { readonly subscription?: unknown }
+  return typeof subscription === 'string' ? subscription : runningSubscription()
 }

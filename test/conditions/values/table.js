@@ -42,6 +42,7 @@ export const reasons = {
     'rpc RpcServer.provide(implementation)',
     'rpc ServiceDefinition.*',
     'rpc ServiceOptions.idempotent',
+    'transaction Inbox.keyed(tx)',
     'transaction Inbox.once(tx)',
     'transaction open*',
     'transaction Outbox.publish(tx)',

@@ -37,7 +37,7 @@ export const reasons = {
     ...of('session', 'Session.destroy Sessions.[* Sessions.close Sessions.destroyByHandle Sessions.hono'),
     ...of('session', 'Sessions.load Sessions.open Sessions.store SessionStore.*'),
     ...of('transaction', 'Inbox.close Outbox.close Outbox.flush Transactions.[* Transactions.close'),
-    ...of('transaction', 'Outbox.publishAll'),
+    ...of('transaction', 'Inbox.keyed Outbox.publishAll'),
     ...of('transaction', 'Transactions.flush Transactions.open Transactions.stopRecovery'),
     ...of('workflow', 'ActionCall.progress Flow.all Flow.continueWith Workflows.close'),
     ...of('workflow', 'Workflow.startAll WorkflowRuns.result WorkflowRuns.status'),

@@ -306,6 +306,22 @@ it('answers a request whose retry has expired with an error', async () => {
   expect((await scene.take(1))[0].properties.headers[HEADER.ERROR]).toContain('MQ_MESSAGE_EXPIRED')
 })
 
+it('does not let the inbox skip the second handler of an event as a duplicate of the first', async () => {
+  const scene = sceneOn(server.amqpUrl)
+  const inbox = scene.keep(await openInbox(scene.keep(new Database(':memory:'))))
+  const outcomes = []
+  const handlerOf = (name) => (order) =>
+    inbox
+      .idempotent('crm', async () => outcomes.push(name))(order, { messageId: 'order:7' })
+      .catch(({ code }) => outcomes.push(code))
+  const handlers = ['points', 'invoice'].map((name) => [EventPattern('order.placed'), handlerOf(name)])
+  await scene.serve(scene.fenbu(), handlers)
+
+  await (await scene.client()).emit('order.placed', { id: 7 })
+  await until(() => outcomes.length === 2)
+  expect(outcomes).toEqual(['points', 'TX_KEY_REUSED'])
+})
+
 it('handles an event of the outbox once with the inbox, as the guide shows', async () => {
   const scene = sceneOn(server.amqpUrl)
   const placed = scene.keep(connect(server.url)).topic('order.placed')

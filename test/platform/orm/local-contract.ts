@@ -13,6 +13,7 @@ import {
   openShop,
   recordingTopic,
 } from './databases.ts'
+import { itRunsKeyedRequests } from './keyed-contract.ts'
 import { failAtQueryTimeout } from './query-timeout.ts'
 
 const DECLINED = new Error('declined')
@@ -146,6 +147,16 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     for (const isNew of [true, false]) for (const text of TEXTS) expect(await record(text)).toBe(isNew)
   })
 
+  it('refuses a message that its consumer has handled for another subscription', async () => {
+    const inbox = await closing(openInbox((await open()).client))
+    const handle = (subscription) =>
+      inbox.idempotent('crm', async () => {})(1, { messageId: 'm', subscription })
+    for (const _ of [1, 2]) await handle('订单:points')
+    await expect(handle('订单:invoice')).rejects.toMatchObject({ code: 'TX_KEY_REUSED' })
+  })
+
+  itRunsKeyedRequests(name, dialect)
+
   it('handles a message as new if the sweep has deleted only one of its expired rows', async () => {
     const { client, query } = await open()
     const inbox = await openInbox(client)
@@ -245,6 +256,8 @@ export function itFailsAfterServerRollback(name: string, dialect: string): void 
           messageId: 'm',
         }),
       () => transaction((tx) => loseTransaction(tx).then(() => outbox.publish(tx, topic, 1))),
+      () =>
+        transaction((tx) => inbox.keyed(tx, { scope: 's', key: 'k', request: 1 }, () => loseTransaction(tx))),
     ]
     // The application's own ROLLBACK fails on SQLite then, after which TypeORM is unusable.
     for (const attempt of name === 'typeorm' && sharesConnection ? attempts.slice(0, 3) : attempts)

@@ -137,7 +137,7 @@ it('migrate uses the schema that is named, and creates no second set of lock tab
   expect((await fenbu('schema', 'migrate', url, '--for', 'lock')).stdout).toContain('Nothing was changed.')
   expect(
     await query(`select schemaname, count(*)::int from pg_tables where tablename like 'fenbu%' group by 1`),
-  ).toEqual([{ schemaname: 'My-1', count: 4 }])
+  ).toEqual([{ schemaname: 'My-1', count: 5 }])
 })
 
 it('names the schema of a missing table in the command, and its SQL keeps the search_path of a migration tool', async () => {

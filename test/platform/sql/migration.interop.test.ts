@@ -132,7 +132,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
       'fenbu_event\toutdated',
     )
 
-    const { stdout } = await fenbu('schema', 'sql', dialect, '--from', '0.6.0')
+    const { stdout } = await fenbu('schema', 'sql', dialect, '--for', 'outbox', '--from', '0.6.0')
     expect(stdout).not.toContain('create table')
     expect(stdout).toContain(
       dialect === 'sqlite' ? 'no grants' : '--   grant select, insert, update, delete on fenbu_event',

@@ -27,6 +27,8 @@ export const mysqlTables: TableSql = {
   dialect: 'mysql',
   nowMs: NOW_MS.mysql,
   types: TYPES,
+  // The insert holds this lock already.
+  readsLatest: ' lock in share mode',
   queryAlone: inOwnTransaction,
   onPrimary,
 

@@ -27,6 +27,8 @@ export function standardTables(fragments: SqlFragments): TableSql {
     types: { key: 'text', text: 'text' },
     exists: fragments.exists,
     insertsAtOnce: true,
+    // The insert fails with a serialization error if the snapshot hides the row.
+    readsLatest: '',
     refusesNul: fragments.refusesNul ?? false,
     insertIfAbsent(session, table, rows) {
       const columns = Object.keys(rows[0]!)

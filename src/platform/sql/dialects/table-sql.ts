@@ -15,6 +15,8 @@ export interface TableSql {
   readonly nowMs: string
   /** True if `insertIfAbsent` takes one statement for all rows, and does not lock those that exist. */
   readonly insertsAtOnce?: boolean
+  /** Suffix of a query for a row that `insertIfAbsent` has found, which may be newer than the transaction's snapshot. */
+  readonly readsLatest: string
   /** True if a string cannot contain a NUL. */
   readonly refusesNul?: boolean
   /** Column types for strings that are compared bytewise. Only a `key` can be indexed. */

@@ -71,7 +71,8 @@ export interface HandlerOptions {
 export const LOCAL_OPTIONS: readonly string[] = ['createTables', 'schema', 'sessionSettings']
 
 const INSERT = /\binsert into\b/
-const ROW_HOLDER = 'another open transaction with the same message id, step, event key or run id'
+const ROW_HOLDER =
+  'another open transaction with the same message id, idempotency key, step, event key or run id'
 const CLIENTS =
   'a client of Prisma, Drizzle, TypeORM (its DataSource), Kysely, Knex or Sequelize, a pool of pg or mysql2, or a database of better-sqlite3, libsql or node:sqlite'
 /** The levels that `readCommitted` and `inOwnTransaction` use on a driver's connection. */

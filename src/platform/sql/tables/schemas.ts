@@ -40,11 +40,11 @@ interface OtherTable {
 const EVENTS = ['fenbu_event', 'fenbu_outbox']
 const STORING: Readonly<Record<StoringModule, StoringTables>> = {
   outbox: { marks: EVENTS, filled: EVENTS, others: ['fenbu_event_key', 'fenbu_outbox_failure'] },
-  inbox: { marks: ['fenbu_barrier'], filled: ['fenbu_barrier'], others: [] },
+  inbox: { marks: ['fenbu_barrier'], filled: ['fenbu_barrier', 'fenbu_request'], others: [] },
   workflow: { marks: ['fenbu_workflow'], filled: ['fenbu_workflow'], others: [] },
   transaction: {
     marks: ['fenbu_receipt'],
-    filled: [...EVENTS, 'fenbu_barrier', 'fenbu_key', 'fenbu_part'],
+    filled: [...EVENTS, 'fenbu_barrier', 'fenbu_request', 'fenbu_key', 'fenbu_part'],
     others: ['event_key', 'outbox_failure', 'receipt', 'coordinator', 'decision', 'saga'].map(
       (name) => `fenbu_${name}`,
     ),

@@ -9,6 +9,7 @@ const TABLES: readonly string[] = [
   'fenbu_event_key',
   'fenbu_key',
   'fenbu_barrier',
+  'fenbu_request',
   'fenbu_part',
   'fenbu_workflow',
 ]

@@ -95,8 +95,7 @@ export async function recover(
   const before = await recoverable(targets)
   const awaited = new Set(before.map(({ gid }) => gid))
   // Once connected to the log, this process recovers dead coordinators as any application process does.
-  const { connect } = await import('../../../transaction/index.ts')
-  const transactions = await connect({ ...targets, leaseMs: LEASE_MS })
+  const transactions = await transaction.connectForRecovery({ ...targets, leaseMs: LEASE_MS })
   try {
     for (;;) {
       await transactions.resolvePivots()

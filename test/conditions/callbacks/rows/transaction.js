@@ -109,6 +109,11 @@ export const rows = {
       return () => db.transaction().execute((tx) => inbox.guard(tx, fn))
     }),
   ),
+  'inbox.keyed': awaited(['transaction Inbox.keyed(work)'], async (fn) => {
+    const { db, inbox } = await openInbox()
+    return () =>
+      db.transaction().execute((tx) => inbox.keyed(tx, { scope: 'ada', key: uniqueName(), request: 1 }, fn))
+  }),
   'inbox.once': awaited(['transaction Inbox.once(work)'], async (fn) => {
     const { db, inbox } = await openInbox()
     return () =>

@@ -109,7 +109,7 @@ export const rows = {
   }),
   'guarded steps, idempotent handlers and events of a transaction': {
     covers: [
-      ...members('transaction Inbox', 'guard guarded once'),
+      ...members('transaction Inbox', 'guard guarded keyed once'),
       ...members('transaction Transactions', 'guarded idempotent'),
       'transaction Transaction.publish',
     ],
@@ -130,6 +130,8 @@ export const rows = {
         for (const step of steps) await callAndRollBack(transactions, step)
         await handle(1, { messageId, signal })
         await client.transaction().execute((tx) => inbox.once(tx, { consumer: 'mail', messageId }, ignore))
+        const request = { scope: 'ada', key: messageId, request: 1 }
+        await client.transaction().execute((tx) => inbox.keyed(tx, request, async () => {}))
       }
       return { run, metrics: () => transactions.metrics(), settle: () => transactions.flush() }
     },

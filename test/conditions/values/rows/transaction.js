@@ -105,6 +105,27 @@ export const rows = {
         },
         more,
       ),
+      [`stored result of a keyed request on ${engine}`]: carrier(
+        ['transaction KeyedRequest.request'],
+        BINARY,
+        async () => {
+          const { db, inbox } = await openInbox(engine)
+          return async (value) => {
+            const request = { scope: 'ada', key: uniqueName(), request: [value] }
+            const run = (work) => db.transaction().execute((tx) => inbox.keyed(tx, request, work))
+            await run(async () => value)
+            return run(assert.fail)
+          }
+        },
+        more,
+      ),
+      [`key of a keyed request on ${engine}`]: keyed(async () => {
+        const { db, inbox } = await openInbox(engine)
+        return (key) =>
+          isRun((work) =>
+            db.transaction().execute((tx) => inbox.keyed(tx, { scope: 'ada', key, request: 1 }, work)),
+          )
+      }, more),
       [`key of a run on ${engine}`]: keyed(async () => {
         const { transactions } = await openTransactions(engine)
         return (key) => isRun((work) => transactions.run({ key }, work))
