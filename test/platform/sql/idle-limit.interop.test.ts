@@ -60,7 +60,7 @@ describe("the limit of a user's function", () => {
     client.release()
     await deliver(handle, undefined, 'timed', {}, { handlerTimeoutMs: 45_000 })
     expect(sent).toHaveBeenCalledTimes(3)
-    expect([...limits, await limitIn(pool)]).toEqual([0, 90_000, 0])
+    expect([...limits, await limitIn(pool)]).toEqual([120_000, 90_000, 0])
   })
 
   it.each([
@@ -110,8 +110,9 @@ describe("the limit of a user's function", () => {
     expect(await limitOf('a', 'action', { timeoutMs: 20_000 })).toBe(40_000)
     expect(await limitOf('a', 'confirm', { timeoutMs: 20_000 })).toBe(100_000)
     expect(await limitOf('b', 'action', { remainingMs: () => 9_000.2 })).toBe(18_001)
-    expect(await limitOf('c', 'action', { remainingMs: () => 9_000, idempotencyKey: 'k' })).toBe(0)
-    expect(await limitOf('c', 'confirm', {})).toBe(0)
+    expect(await limitOf('c', 'action', { remainingMs: () => 9_000, idempotencyKey: 'k' })).toBe(120_000)
+    expect(await limitOf('c', 'confirm', {})).toBe(120_000)
+    expect(await limitOf('e', 'action', { remainingMs: () => 90_000, idempotencyKey: 'k' })).toBe(180_000)
     expect(await limitOf('d', 'action', { timeoutMs: 2 ** 31 - 1 })).toBe(2 ** 31 - 1)
   })
 

@@ -26,7 +26,7 @@ export class Application {
     this.database = this.databases[0]
   }
 
-  /** Opens only the modules that the workload uses, because each of them can change the admission. */
+  /** Opens only the modules that the workload uses. */
   async open(fenbu, log, { uses = ['transactions'] }) {
     if (uses.includes('transactions')) {
       this.transactions = await fenbu.connect({
@@ -45,7 +45,7 @@ export class Application {
   }
 
   /** Delivers messages to a handler behind the inbox, like a consumer without a handler timeout. */
-  consume({ messages, concurrency = 16 }, body) {
+  consume({ messages, concurrency = 16, deliveries = DELIVERIES_MAX }, body) {
     const handle = this.inbox.idempotent('consumer', async (job, connection) => {
       await this.insert(connection, job)
       await body(job)
@@ -55,7 +55,7 @@ export class Application {
         try {
           return await handle(job, { messageId: `message-${job}` })
         } catch (error) {
-          if (delivery === DELIVERIES_MAX) throw error
+          if (delivery === deliveries) throw error
           await sleep(REDELIVERY_MS)
         }
       }

@@ -9,7 +9,7 @@ import { sleep, VirtualTime } from './virtual-time.js'
 import { WORKLOADS } from './workloads.js'
 
 /** A workload that has not ended after this virtual time is deadlocked. */
-const DEADLOCK_MS = 3_600_000
+const DEADLOCK_MS = 600_000
 
 const [directory, ...urls] = process.argv.slice(2)
 // The decision log uses the package's own copy of the driver, and the clock must wait for its statements too.

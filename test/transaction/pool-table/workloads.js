@@ -1,14 +1,14 @@
 // The workloads of the table. Each has these fields:
 //
-//   sizes       the sizes of the pool, each of which is one row
-//   reserve     the reserve that the author of such a program would declare
-//   failsIn     for each release, the sizes with which the workload fails there
-//   run         drives an `Application`
-//   uses        the modules to open; by default only `transactions`
-//   databases   their number; by default 1
-//   pool        further options of `pg.Pool`
-//   kysely      true if fenbu gets the pool through Kysely
-//   limitsRole  true if the server refuses connections beyond the size of the pool
+//   sizes             the sizes of the pool, each of which is one row
+//   reserve           the reserve that the author of such a program would declare
+//   needsDeclaration  the sizes with which some jobs fail under the default reserve
+//   run               drives an `Application`
+//   uses              the modules to open; by default only `transactions`
+//   databases         their number; by default 1
+//   pool              further options of `pg.Pool`
+//   kysely            true if fenbu gets the pool through Kysely
+//   limitsRole        true if the server refuses connections beyond the size of the pool
 import { AsyncResource } from 'node:async_hooks'
 import { sleep } from './virtual-time.js'
 
@@ -28,17 +28,18 @@ const nestedJobs = ({ size }) => ROUNDS * (size < 10 ? size - 1 : size - 2)
 
 const FLAT = {
   'a few transactions': { sizes: ALL_SIZES, reserve: 0, run: (app) => transactions(app, 12, oneSecond) },
-  'a burst': { sizes: ALL_SIZES, reserve: 0, failsIn: { '0.4.0': [2, 3] }, run: flatBurst },
+  'a burst': { sizes: ALL_SIZES, reserve: 0, needsDeclaration: [2, 3, 5], run: flatBurst },
   'a burst through Kysely': {
     sizes: [2, 3],
     reserve: 0,
-    failsIn: { '0.3.0': [2], '0.4.0': [2, 3] },
+    needsDeclaration: [2, 3],
     kysely: true,
     run: flatBurst,
   },
   'steady load at 85 % of the capacity': {
     sizes: [2, 3],
     reserve: 0,
+    needsDeclaration: [2, 3],
     run: (app) =>
       app.burst(40 * app.size, async (job) => {
         await sleep((job * 2_350) / app.size)
@@ -48,13 +49,14 @@ const FLAT = {
   'a burst with a checkout timeout of 5 s': {
     sizes: [2, 3],
     reserve: 0,
-    failsIn: { '0.4.0': [2, 3] },
+    needsDeclaration: [2, 3],
     pool: { connectionTimeoutMillis: 5_000 },
     run: (app) => transactions(app, 20 * app.size, () => sleep(200)),
   },
   'a burst beside direct queries': {
     sizes: [2, 3, 5],
     reserve: 0,
+    needsDeclaration: [3, 5],
     run(app) {
       void app.poll()
       return transactions(app, ROUNDS * (app.size - 1), oneSecond)
@@ -63,6 +65,7 @@ const FLAT = {
   'transactions that fill the pool and wait for each other': {
     sizes: [2, 10],
     reserve: 0,
+    needsDeclaration: [2, 10],
     run(app) {
       const arrived = []
       const waitForAll = () =>
@@ -79,13 +82,12 @@ const NESTED = {
   'transactions that query the pool': {
     sizes: [2, 3, 5],
     reserve: 1,
-    failsIn: { '0.3.0': [2] },
+    needsDeclaration: [3, 5],
     run: (app) => transactions(app, ROUNDS * (app.size - 1), () => oneSecond().then(() => app.query())),
   },
   'a few transactions of which the later ones nest': {
     sizes: [2, 3],
     reserve: 1,
-    failsIn: { '0.3.0': [2, 3] },
     run: (app) =>
       transactions(app, 20, async (job) => {
         await oneSecond()
@@ -102,7 +104,7 @@ const NESTED = {
   'transactions that do not await their nested ones': {
     sizes: [1, 2, 10],
     reserve: 0,
-    failsIn: { '0.3.0': [1, 2, 10] },
+    needsDeclaration: [1],
     run: (app) =>
       app.burst(app.size, async (job) => {
         let nested
@@ -118,7 +120,7 @@ const NESTED = {
   'a burst after one nested transaction': {
     sizes: [3, 5],
     reserve: 1,
-    failsIn: { '0.4.0': [3, 5] },
+    needsDeclaration: [3, 5],
     async run(app) {
       await app.transaction(null, () => app.nest())
       await transactions(app, nestedJobs(app), oneSecond)
@@ -127,7 +129,6 @@ const NESTED = {
   'transactions of three levels': {
     sizes: [3, 10],
     reserve: 2,
-    failsIn: { '0.3.0': [3, 10] },
     run: (app) => transactions(app, 20, () => sleep(100).then(() => app.nest(2))),
   },
 }
@@ -136,7 +137,7 @@ const SAGAS_AND_WORKFLOWS = {
   'sagas that call their step before they take a connection': {
     sizes: [1, 2, 3, 5],
     reserve: 0,
-    failsIn: { '0.4.0': [2, 3] },
+    needsDeclaration: [2, 3, 5],
     run(app) {
       const step = app.step(oneSecond)
       return app.burst(flatJobs(app), (job) =>
@@ -148,9 +149,8 @@ const SAGAS_AND_WORKFLOWS = {
     },
   },
   'a few keyed sagas': {
-    sizes: ALL_SIZES,
+    sizes: NESTING_SIZES,
     reserve: 1,
-    failsIn: { '0.3.0': [1], '0.4.0': [1] },
     uses: KEYED,
     run: fewKeyedSagas,
   },
@@ -171,14 +171,13 @@ const SAGAS_AND_WORKFLOWS = {
   'a burst of keyed sagas': {
     sizes: NESTING_SIZES,
     reserve: 1,
-    failsIn: { '0.4.0': [3, 5] },
+    needsDeclaration: [3, 5],
     uses: KEYED,
     run: (app) => keyedSagas(app, nestedJobs(app), { afterStep: oneSecond }),
   },
   'keyed sagas with a pause of 8 s': {
     sizes: NESTING_SIZES,
     reserve: 1,
-    failsIn: { '0.3.0': [2, 3, 5, 10] },
     uses: KEYED,
     run(app) {
       const pause = sleep(8_000)
@@ -188,7 +187,6 @@ const SAGAS_AND_WORKFLOWS = {
   'keyed sagas whose step queries the pool': {
     sizes: [3, 5],
     reserve: 2,
-    failsIn: { '0.3.0': [3, 5] },
     uses: KEYED,
     run: (app) => keyedSagas(app, 20, { beforeStep: oneSecond, inStep: () => app.query() }),
   },
@@ -218,28 +216,24 @@ const INBOX = {
   'handlers that query the pool': {
     sizes: NESTING_SIZES,
     reserve: 1,
-    failsIn: { '0.3.0': [2] },
     uses: ['inbox'],
     run: (app) => app.consume({ messages: 30 }, () => oneSecond().then(() => app.query())),
   },
   'handlers that query the pool, with a later pause of 8 s': {
     sizes: [2, 3, 10],
     reserve: 1,
-    failsIn: { '0.3.0': [2, 3, 10] },
     uses: ['inbox'],
     run: (app) => pausedQueries(app, { pauseMs: 8_000, fromJob: 5 }),
   },
   'handlers that query the pool, with an initial pause of 40 s': {
     sizes: [2, 5],
     reserve: 1,
-    failsIn: { '0.3.0': [2, 5] },
     uses: ['inbox'],
     run: (app) => pausedQueries(app, { pauseMs: 40_000, fromJob: 0 }),
   },
   'handlers that fill the pool before their first query': {
     sizes: [2, 10],
     reserve: 1,
-    failsIn: { '0.3.0': [2, 10], '0.4.0': [2, 10] },
     uses: ['inbox'],
     run: (app) =>
       app.consume({ messages: 20, concurrency: app.size }, () => oneSecond().then(() => app.query())),
@@ -260,16 +254,19 @@ const INBOX = {
   'handlers that await another handler of their process': {
     sizes: [2, 3, 10],
     reserve: 0,
-    failsIn: { '0.4.0': [2, 3, 10] },
+    needsDeclaration: [2, 3, 10],
     uses: ['inbox'],
     run(app) {
       // As after an HTTP call, the inner handler does not have the async context of its caller.
       const inner = AsyncResource.bind(app.inbox.idempotent('inner', async () => {}))
       void app.poll()
-      return app.consume({ messages: 2 * app.size, concurrency: app.size - 1 }, async (job) => {
-        await oneSecond()
-        await inner(job, { messageId: `request-${job}` })
-      })
+      return app.consume(
+        { messages: 2 * app.size, concurrency: app.size - 1, deliveries: 1 },
+        async (job) => {
+          await oneSecond()
+          await inner(job, { messageId: `request-${job}` })
+        },
+      )
     },
   },
 }
@@ -278,7 +275,7 @@ const TWO_DATABASES = {
   'a burst over two databases': {
     sizes: ALL_SIZES,
     reserve: 0,
-    failsIn: { '0.3.0': [2, 3], '0.4.0': [2, 3, 5] },
+    needsDeclaration: [2, 3, 5],
     databases: 2,
     run: (app) =>
       transactions(app, flatJobs(app), async (_job, tx) => {
@@ -304,7 +301,7 @@ const TWO_DATABASES = {
   'a burst on each of two databases': {
     sizes: [1, 2, 3],
     reserve: 0,
-    failsIn: { '0.3.0': [1, 2], '0.4.0': [2] },
+    needsDeclaration: [1, 2, 3],
     databases: 2,
     run: (app) =>
       app.burst(40 * app.size, (job) =>
@@ -344,7 +341,7 @@ function keyedSagas(app, jobs, { beforeStep, inStep, afterStep }) {
 }
 
 function fewKeyedSagas(app) {
-  return keyedSagas(app, app.size === 1 ? 1 : 20, { afterStep: oneSecond })
+  return keyedSagas(app, 20, { afterStep: oneSecond })
 }
 
 function pausedQueries(app, { pauseMs, fromJob }) {
