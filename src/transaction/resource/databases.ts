@@ -13,7 +13,7 @@ import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
 import {
   ApplicationPool,
   inContext,
-  OWN_CHECKOUT,
+  NO_CONTEXT,
   txError,
   withinShare,
   withSession,
@@ -91,11 +91,11 @@ export function databasesOf(
     const pool = database.file
       ? undefined
       : ApplicationPool.of(handle, database.checkout, (work) =>
-          inContext(OWN_CHECKOUT, () => withSession(database, work)),
+          inContext(NO_CONTEXT, () => withSession(database, work)),
         )
     const open = withinShare(handle, database.open)
     // A pooled connection outlives the transaction, and its callbacks run in the async context in which it was created.
-    const pooled = { ...database, pool, open: () => inContext(OWN_CHECKOUT, open) }
+    const pooled = { ...database, pool, open: () => inContext(NO_CONTEXT, open) }
     const abandoned = pool && new AbandonedCommits(pooled, isPostgres(database) ? 'postgres' : 'mysql')
     databases.set(handle, { ...pooled, abandoned })
   }

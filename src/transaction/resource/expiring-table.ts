@@ -12,9 +12,7 @@ import {
   ensureTables,
   findTable,
   IN_PROBLEM_LIST,
-  inContext,
   isNested,
-  OWN_CHECKOUT,
   RUN_TIMEOUT_MS,
   tableIn,
   txError,
@@ -64,9 +62,7 @@ export class ExpiringTable {
     this.#database = database
     this.#definition = definition
     this.#world = world
-    // The admission must not take the sweep for a query that a transaction waits for.
-    const removeBatch = (session: Session): Promise<boolean> =>
-      inContext(OWN_CHECKOUT, () => this.#removeBatch(session))
+    const removeBatch = (session: Session): Promise<boolean> => this.#removeBatch(session)
     this.#sweep = createSweep(database, world, { intervalMs: SWEEP_MS, reporter, removeBatch })
   }
 

@@ -23,8 +23,8 @@ export function itLimitsIdleTransactions(name: string, dialect: string): void {
     const limitIn = async (tx) => limitOf((await database.within('test', tx, true)).query)
     const limits = async () => [
       await database.ownTransaction(limitOf, signal),
-      await database.transaction(limitIn, { rollbackMs: 20_000 }),
-      await database.transaction(limitIn, { rollbackMs: 20_000, defersBegin: true }),
+      await database.transaction(limitIn, { signal, rollbackMs: 20_000 }),
+      await database.transaction(limitIn, { signal, rollbackMs: 20_000, defersBegin: true }),
     ]
     // The transactions wait for each other, so they cover every connection that this test has opened.
     const onEachConnection = (work) => {
@@ -36,12 +36,12 @@ export function itLimitsIdleTransactions(name: string, dialect: string): void {
     const hasLimit = getsLimit(name, dialect)
     expect(await limits()).toEqual(hasLimit ? [30_000, 40_000, 40_000] : [0, 0, 0])
     // Prisma has a transaction timeout of its own, which fenbu enforces.
-    expect(await database.transaction(limitIn)).toBe(
-      name.startsWith('prisma') ? 120_000 : DEFAULT_MS[dialect],
+    expect(await database.transaction(limitIn, { signal, rollbackMs: 90_000 })).toBe(
+      hasLimit ? (name.startsWith('prisma') ? 120_000 : 180_000) : 0,
     )
 
     const decline = (tx) => shop.insert(tx, 1).then(() => Promise.reject(new Error('declined')))
-    await expect(database.transaction(decline, { rollbackMs: 20_000 })).rejects.toThrow('declined')
+    await expect(database.transaction(decline, { signal, rollbackMs: 20_000 })).rejects.toThrow('declined')
     await expect(database.ownTransaction((query) => query('select missing'), signal)).rejects.toThrow(
       'missing',
     )

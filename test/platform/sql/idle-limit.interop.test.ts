@@ -207,7 +207,8 @@ it("Kysely gets a limit with the DAL's dialect, and survives it", async () => {
     return expect.poll(() => query(open)).toEqual([])
   }
 
-  await expectFailure(database.transaction(untilEnded, { rollbackMs: 50 }), /DAL_CONNECTION_LOST/)
+  const { signal } = new AbortController()
+  await expectFailure(database.transaction(untilEnded, { signal, rollbackMs: 50 }), /DAL_CONNECTION_LOST/)
   expect((await sql.raw(LIMIT.postgres).execute(db)).rows).toEqual([{ ms: '0' }])
 })
 

@@ -4,7 +4,7 @@ import { nodeUnrefTimers } from '../../engines/index.ts'
 import type { StatementStopper } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
 import { ApplicationPool } from '../pool/application-pool.ts'
-import { inContext, OWN_CHECKOUT } from '../pool/context.ts'
+import { inContext, NO_CONTEXT } from '../pool/context.ts'
 import { admitted, type WorkLimits } from '../pool/holders.ts'
 import { AbandonedAttempts } from './abandoned-attempts.ts'
 import { statementStopperOf } from './blocked-statement.ts'
@@ -129,6 +129,6 @@ function abortAfterGrace(caller: AbortSignal, rollback: AbortController): () => 
 function poolOf({ client, orm }: LocalDatabase): ApplicationPool | undefined {
   if (orm.dialect === 'sqlite') return undefined
   return ApplicationPool.of(client as object, orm.checkout, (work) =>
-    inContext(OWN_CHECKOUT, () => orm.transaction(work)),
+    inContext(NO_CONTEXT, () => orm.transaction(work)),
   )
 }

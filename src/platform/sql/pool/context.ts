@@ -9,9 +9,6 @@ export interface Context extends ScopedContext {
 
 export const NO_CONTEXT: Context = {}
 
-/** The context in which fenbu takes a connection for itself. It differs from `NO_CONTEXT` only in its identity. */
-export const OWN_CHECKOUT: Context = {}
-
 export function currentContext(): Context {
   return transactionContexts.getStore() ?? NO_CONTEXT
 }

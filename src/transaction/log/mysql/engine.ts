@@ -16,7 +16,7 @@ import {
   openMysql,
 } from '../../../platform/engines/mysql/index.ts'
 import { mysqlRowsOf, writeResultOf } from '../../../platform/orm/internal.ts'
-import { COMMIT, inContext, inOwnTransaction, OWN_CHECKOUT } from '../../../platform/sql/internal.ts'
+import { COMMIT, inContext, inOwnTransaction, NO_CONTEXT } from '../../../platform/sql/internal.ts'
 import type { MysqlClient } from '../../resource/handle.ts'
 
 /** Longest wait for a lock, in seconds. It is below the time limit of a statement, so that the outcome is known. */
@@ -65,7 +65,7 @@ export async function checkSinglePrimary(engine: MysqlEngine): Promise<void> {
 function transportOf(client: MysqlClient): MysqlTransport {
   const lend = lenderOf(client)
   const borrow = (timeoutMs: number): Promise<Lent> => {
-    const borrowing = inContext(OWN_CHECKOUT, lend)
+    const borrowing = inContext(NO_CONTEXT, lend)
     return withinTime(borrowing, { timeoutMs, signal: undefined }).catch((error: unknown) => {
       borrowing.then((unused) => unused.release()).catch(() => {})
       throw error

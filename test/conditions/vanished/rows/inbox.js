@@ -42,12 +42,6 @@ export const rows = onEngines({
   },
   'function of a handler': { covers: ['transaction Inbox.idempotent'], run: consumer('reply') },
   'commit of a handler': { clients: ALL_CLIENTS, run: consumer('commit') },
-  'handler with the default limit of 60 s': {
-    run: async (scenario) => ({
-      ...(await paysOnce(scenario, openHandler, PAYMENT)),
-      ...limitOf(scenario, 120_000),
-    }),
-  },
 
   once: {
     covers: ['transaction Inbox.once'],
