@@ -131,7 +131,6 @@ const WHERE = 'transaction connect'
 const TIMES = { timeoutMs: 30_000, lockTimeoutMs: 3_000, commitTimeoutMs: 10_000, leaseMs: 10_000 }
 /** PostgreSQL limits the name of a prepared transaction to 200 bytes. */
 const NAME = /^[\w-]{1,60}$/
-/** Excludes characters that databases reject or change: control characters and lone surrogates. */
 const BATCH_SIZE = 100
 const DAY_MS = 24 * 3_600_000
 

@@ -67,7 +67,7 @@ export interface Inbox<Client> extends AsyncClosable {
    * Fails with `TX_KEY_REUSED` if the key was used for another request. If it fails, `tx` must roll back.
    */
   keyed<Result>(
-    tx: TransactionOf<Client>,
+    tx: AnyTransactionOf<Client>,
     request: KeyedRequest,
     work: () => Promise<Result>,
   ): Promise<Result>
@@ -203,7 +203,7 @@ class LocalInbox<Client> implements Inbox<Client> {
   }
 
   async keyed<Result>(
-    tx: TransactionOf<Client>,
+    tx: AnyTransactionOf<Client>,
     request: KeyedRequest,
     work: () => Promise<Result>,
   ): Promise<Result> {

@@ -6,7 +6,7 @@ import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../rpc/internal.ts'
 
 const RESULT_BYTES_MAX = 1024 * 1024
 const CODEC = codecNamed('messagepack')
-/** 200 characters have at most 800 bytes, and so fit into a key column. */
+/** Databases reject or change control characters and lone surrogates. 200 characters have at most 800 bytes, and so fit into a key column. */
 const KEY = /^[^\p{Cc}\p{Cs}]{1,200}$/u
 
 /** Throws `OPTION_INVALID` unless `value` can be stored as a part of a key. */
