@@ -32,7 +32,9 @@ export async function openPivotShop(open: OpenDatabase = openFile, openLog: Open
   const [[url, orders], [log, logHandle]] = [await open(), await openLog()]
   const logFile = logHandle as current.SqliteDatabase
   const ask = (text: string) =>
-    withSession(databaseOf('orders', orders), (session) => session.query<Record<string, unknown>>(text))
+    current.outsideTransaction(() =>
+      withSession(databaseOf('orders', orders), (session) => session.query<Record<string, unknown>>(text)),
+    )
   await ask('create table purchase (what varchar(20))')
   /** The calls of the steps' functions that have succeeded, in all processes. */
   const done: string[] = []

@@ -43,12 +43,6 @@ export function hasWaiters(checkout: Method | undefined): boolean {
   return (queueOf(checkout)?.waiters().length ?? 0) > 0
 }
 
-/** An object that stands for the caller who has waited longest. Undefined if there is none, or the queue cannot be read. */
-export function firstWaiterOf(checkout: Method | undefined): unknown {
-  const waiters = queueOf(checkout)?.waiters()
-  return waiters?.peekFront?.() ?? waiters?.[0]
-}
-
 /** Runs work whose requests for a connection go before all others that wait. It opens and reserves no connection. */
 export async function atHeadOfQueue<Result>(
   checkout: Method | undefined,
