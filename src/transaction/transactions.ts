@@ -1,4 +1,5 @@
 import { trackSubscriptions } from '../mq/shared.ts'
+import { currentScopes } from '../platform/async-context/internal.ts'
 import {
   type AsyncClosable,
   type BackgroundTask,
@@ -266,7 +267,11 @@ export class Transactions implements AsyncClosable {
     const outer = independent ? undefined : transactionToJoin(this, this.#databases, key)
     if (outer) return outer.join(work)
 
-    const withView = (tx: OpenTransaction): Promise<Result> => work(tx.view)
+    const callers = independent || key !== undefined ? undefined : currentScopes()
+    const withView = (tx: OpenTransaction): Promise<Result> => {
+      tx.callers = callers
+      return work(tx.view)
+    }
     if (key === undefined) return this.#start(withView)
     if (this.#keys === undefined)
       throw invalidOption('run', 'key', key, 'none, unless connect() is given keys: { database }')

@@ -4,7 +4,13 @@ import { DDL, indexed } from '../../src/platform/sql/index.ts'
 import type { Session } from '../../src/platform/sql/session.ts'
 import { withSession } from '../../src/platform/sql/table-database.ts'
 import { forgetDatabase, markRepaired } from '../../src/transaction/coordinator/in-doubt.ts'
-import { connect, listInDoubt, type Transaction, type Transactions } from '../../src/transaction/index.ts'
+import {
+  connect,
+  declarePoolReserve,
+  listInDoubt,
+  type Transaction,
+  type Transactions,
+} from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { postgresMarkers } from '../../src/transaction/resource/postgres/commit-markers.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
@@ -267,6 +273,8 @@ describe('a transaction over two PostgreSQL databases', () => {
     const [left, right] = [urls.left, urls.right].map((connectionString) => {
       const pool = new pg.Pool({ connectionString, max: 1 })
       onTestFinished(() => pool.end())
+      // The default reserve would admit only one of the two transactions.
+      declarePoolReserve(pool, 0)
       return pool
     }) as [pg.Pool, pg.Pool]
     const { transactions, timeOut } = await connectWithManualTimeout({ left, right })

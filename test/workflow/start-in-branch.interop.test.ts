@@ -120,3 +120,20 @@ describe.each([
       expect(await started('kept', 'undone')).toEqual(['kept'])
     })
 })
+
+it('refuses the client of tx.use for another database of the transaction', async () => {
+  const [own, other] = [await openShop('driver', 'postgres'), await openShop('driver', 'postgres')]
+  await closing(openWorkflows(other.client, { concurrency: 0 }))
+  const purchase = (await closing(openWorkflows(own.client, { concurrency: 0 }))).handle('purchase')
+  const databases = { own: own.client, other: other.client }
+  const transactions = await closing(connect({ log: own.url, databases }))
+  const startIn = ({ client }) =>
+    transactions.run(async (tx) => purchase.start(1, 1, { tx: await tx.use(client) }))
+
+  await expectFailure(startIn(other), /TX_NOT_IN_TRANSACTION.*another database/)
+  await startIn(own)
+  expect([await other.query('select id from fenbu_workflow'), (await purchase.status(1)).id]).toEqual([
+    [],
+    '1',
+  ])
+})

@@ -86,7 +86,7 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_NESTED: {
     outcome: 'not-executed',
     meaning:
-      'A nested transaction cannot join the enclosing one, or needs an SQLite file that the enclosing one has locked.',
+      'A nested transaction cannot join the enclosing one, such as that of an inbox handler, or needs an SQLite file that the enclosing one has locked.',
     remedy:
       'Pass all databases to one connect(), and the key to the outermost run(). The message names alternatives.',
   },

@@ -35,7 +35,14 @@ export { BranchGuard } from './guards/branch-guard.ts'
 export type { Revocation } from './guards/statement-guard.ts'
 export { ISOLATION_LEVELS, isSingleDml } from './guards/transaction-control.ts'
 export { AbandonedAttempts } from './local/abandoned-attempts.ts'
-export { BypassCheck, type CheckedClient, isInHandlerOf } from './local/bypass-check.ts'
+export { noteOtherDatabases } from './local/branch-databases.ts'
+export {
+  BypassCheck,
+  type CheckedClient,
+  holderOf,
+  isInHandlerOf,
+  isOutsideTransaction,
+} from './local/bypass-check.ts'
 export { HandlerTransactions } from './local/handler-transactions.ts'
 export { LOCAL_OPTIONS, LocalDatabase, type LocalOptions } from './local/local-database.ts'
 export { withAdvice } from './local/local-queries.ts'

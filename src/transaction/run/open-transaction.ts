@@ -1,8 +1,15 @@
 import { setMaxListeners } from 'node:events'
+import type { HandlerScope } from '../../platform/async-context/internal.ts'
 import { asOwnWork } from '../../platform/async-context/internal.ts'
 import { invalidOption, isFenbuError, shownError, withReloadAdvice } from '../../platform/base/index.ts'
 import { isSameObject, valueFor } from '../../platform/frameworks/index.ts'
-import { ISOLATION_LEVELS, isConflict, TransactionHolder, txError } from '../../platform/sql/internal.ts'
+import {
+  ISOLATION_LEVELS,
+  isConflict,
+  noteOtherDatabases,
+  TransactionHolder,
+  txError,
+} from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { TransactionCoordinator } from '../coordinator/coordinator.ts'
 import { TxAborted } from '../errors.ts'
@@ -18,9 +25,9 @@ import type { BranchLimits, ResourceManager } from '../resource/resource-manager
 import { callsOf } from '../saga/saga-resource.ts'
 import type { Step } from '../saga/step.ts'
 import type { Steps } from '../saga/steps.ts'
-import { groupOf } from './database-group.ts'
+import { type DatabaseGroup, groupOf } from './database-group.ts'
 import { poolWaitOf } from './pool-wait.ts'
-import { checkNotHeld } from './propagation.ts'
+import { checkNotBesideHandler, checkNotHeld, groupClientOf } from './propagation.ts'
 import type { AmbientTransaction, Transaction } from './transaction.ts'
 import { viewOf } from './transaction-view.ts'
 
@@ -53,6 +60,8 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly heuristicServices: string[] = []
   /** Called after the commit, before `run` resolves. */
   readonly commitListeners: (() => void)[] = []
+  /** The handlers that have called `run`, unless it is independent or has a key. Their retries would repeat it. */
+  callers: readonly HandlerScope[] | undefined
   /** The results of `use` for groups of databases. */
   #groups: Map<DatabaseHandle, Promise<unknown>> | undefined
   /** The id in branch names and message ids. In a subordinate transaction it differs from the caller's `gid`. */
@@ -106,7 +115,8 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
 
   use<Handle extends DatabaseHandle>(handle: Handle): Promise<SessionOf<Handle>> {
     const database = valueFor(this.#databases, handle)
-    if (database) return this.#ofBranch(database, (branch) => branch.handle as SessionOf<Handle>)
+    if (database)
+      return this.#ofBranch(database, (branch) => this.#lend(branch, database) as SessionOf<Handle>)
 
     const group = groupOf(handle)
     if (!group)
@@ -118,10 +128,23 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     this.#groups ??= new Map()
     let joined = valueFor(this.#groups, handle)
     if (joined === undefined) {
-      joined = asOwnWork(() => group.join(this, (listener) => this.commitListeners.push(listener)))
+      joined = this.#join(group, handle)
       this.#groups.set(handle, joined)
     }
     return joined as Promise<SessionOf<Handle>>
+  }
+
+  #lend({ handle }: Branch, database: ResourceManager): unknown {
+    if (this.#databases.size > 1) {
+      const others = [...this.#databases].flatMap(([other, manager]) => (manager === database ? [] : [other]))
+      noteOtherDatabases(handle as object, others)
+    }
+    return handle
+  }
+
+  async #join(group: DatabaseGroup, handle: DatabaseHandle): Promise<unknown> {
+    if (this.callers) checkNotBesideHandler(this.callers, groupClientOf(handle).observer)
+    return asOwnWork(() => group.join(this, (listener) => this.commitListeners.push(listener)))
   }
 
   async publish<Event>(
@@ -373,6 +396,7 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   /** Fails if the transaction cannot have a branch in this database. */
   protected checkMayBegin(database: ResourceManager): void {
     checkNotHeld(database)
+    if (this.callers) checkNotBesideHandler(this.callers, database.observer)
   }
 
   get #hasConnectingBranch(): boolean {

@@ -1,10 +1,11 @@
 // Transaction propagation: a nested `run` joins the enclosing transaction, like `REQUIRED` in JTA (ADR 124).
 
 import { AsyncContext } from '../../platform/async-context/index.ts'
+import type { HandlerScope } from '../../platform/async-context/internal.ts'
 import { assert, checkFunction } from '../../platform/base/index.ts'
-import { isKysely, kyselyOrm } from '../../platform/orm/internal.ts'
+import { type ClientObserver, isKysely, kyselyOrm } from '../../platform/orm/internal.ts'
 import type { CheckedClient, TableDatabase } from '../../platform/sql/internal.ts'
-import { BypassCheck, currentContext, inContext, txError } from '../../platform/sql/internal.ts'
+import { BypassCheck, currentContext, holderOf, inContext, txError } from '../../platform/sql/internal.ts'
 import { warnOfUnfinishedWork } from '../../platform/telemetry/index.ts'
 import type { DatabaseHandle } from '../resource/handle.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
@@ -77,6 +78,23 @@ export function checkNotHeld({ name, file }: TableDatabase): void {
   throw txError('TX_NESTED', text)
 }
 
+/** Fails with `TX_NESTED` if one of the handlers that have called `run` holds a transaction of the observer's client. */
+export function checkNotBesideHandler(
+  callers: readonly HandlerScope[],
+  observer: ClientObserver | undefined,
+): void {
+  const holder = observer && holderOf(callers, observer)
+  if (!holder) return
+  const text = `${holder.name} called run() for the database of its own transaction, which a run cannot join, so a retry would repeat that run: ${holder.remedy}, or give the run a key. If it must commit by itself, pass { independent: true }`
+  throw txError('TX_NESTED', text)
+}
+
+/** The Kysely instance that stands for a group of databases. */
+export function groupClientOf(handle: DatabaseHandle): CheckedClient {
+  assert(isKysely(handle), 'a group of databases is a Kysely instance')
+  return kyselyOrm('transaction connect: a database', handle)
+}
+
 /**
  * Starts to refuse writes on these handles that bypass a transaction of `owner`. The members of a group are not the
  * application's pools, so the group's own Kysely instance is observed. Returns a function that ends this.
@@ -89,8 +107,7 @@ export function refuseBypass(
   const clients = handles.map((handle): CheckedClient => {
     const database = databases.get(handle)
     if (database) return { dialect: database.dialect.tables!.dialect, observer: database.observer }
-    assert(isKysely(handle), 'a group of databases is a Kysely instance')
-    return kyselyOrm('transaction connect: a database', handle)
+    return groupClientOf(handle)
   })
 
   const check = new BypassCheck(clients, {
@@ -110,7 +127,7 @@ export function refuseBypass(
  * await outsideTransaction(() => pool.query('insert into attempt (order_id) values ($1)', [orderId]))
  * ```
  *
- * The write needs a second connection, and must not wait for a row that the transaction has locked.
+ * It does not leave the ambient transaction of another library. The write needs a second connection, and must not wait for a row that the transaction has locked.
  */
 export async function outsideTransaction<Result>(work: () => Result): Promise<Awaited<Result>> {
   checkFunction('outsideTransaction', 'work', work)

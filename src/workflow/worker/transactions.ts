@@ -4,6 +4,7 @@ import {
   HandlerTransactions,
   inContext,
   isInHandlerOf,
+  isOutsideTransaction,
   txError,
 } from '../../platform/sql/internal.ts'
 import type { TransactionContext } from '../../transaction/saga/shared.ts'
@@ -88,6 +89,8 @@ export function isInAttempt(): boolean {
 export function checkNotInTransaction(where: string, { database }: RunStore): void {
   const { flowTransaction }: FlowContext = currentContext()
   if (!flowTransaction?.isWorking && !isInHandlerOf(database.local.client)) return
+  // On SQLite the call would wait for the caller's write lock.
+  if (isOutsideTransaction() && database.dialect !== 'sqlite') return
 
   const text = `${where} was called inside flow.transaction or a transaction of an inbox, where it would wait for a second connection and would not roll back: pass { tx } to start, and make other calls before or after the transaction`
   throw workflowError('WORKFLOW_IN_TRANSACTION', text)

@@ -165,7 +165,7 @@ export class Worker {
     signal: AbortSignal,
     insert: 'insert' | 'insertUnlessLocked' = 'insert',
   ): Promise<boolean> {
-    const hasSlot = this.#freeSlots > 0 && this.#backlog.size === 0
+    const hasSlot = this.#freeSlots > 0 && this.#backlog.size === 0 && !this.#writable.problem
     const share = this.#shares.get(shareKeyOf(run))
 
     // The backlog leaves out the runs that wait for their definition's limit, which a new run must not overtake.

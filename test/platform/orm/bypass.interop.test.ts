@@ -293,7 +293,58 @@ it('flow.transaction cannot write through the pool, whereas a step that a handle
   expect(await ids()).toEqual([1, 3, 4])
 })
 
+it('Knex refuses a write through the result of withUserParams', async () => {
+  const { client, handle, ids } = await open('knex', 'postgres')
+  const insert = (db) => db('item').insert({ item_id: 1 })
+  await handle(async () => {
+    const derived = client.withUserParams({ user: 1 })
+    await expectFailure(insert(derived), REFUSED)
+    await expectFailure(derived.transaction(insert), REFUSED)
+  })
+  expect(await ids()).toEqual([])
+})
+
+it('a handler can start a workflow in outsideTransaction, and only there', async () => {
+  const { client, handle } = await open('driver', 'postgres')
+  const job = (await closing(openWorkflows(client))).define('job', () => 'done')
+  const failing = handle(async () => {
+    await expectFailure(job.start(1), /WORKFLOW_IN_TRANSACTION/)
+    await outsideTransaction(() => job.start(2))
+    throw DECLINED
+  })
+  await expect(failing).rejects.toBe(DECLINED)
+  expect([await job.status(1), await job.result(2)]).toEqual([undefined, 'done'])
+})
+
 describe('run', () => {
+  it.each(['driver', 'prisma', 'dal'])(
+    "on %s cannot use a handler's database, unless it has a key or is independent",
+    async (name) => {
+      const [shop, other] = [
+        await openShop(name === 'dal' ? 'kysely' : name, 'postgres'),
+        await openShop('driver', 'postgres'),
+      ]
+      const client = name === 'dal' ? new Kysely({ dialect: dalDialect(shop.url) }) : shop.client
+      if (name === 'dal') onTestFinished(() => client.destroy())
+      const inbox = await closing(openInbox(client))
+      const databases = { client, other: other.client }
+      const transactions = await closing(connect({ log: other.url, databases, keys: { database: client } }))
+      const insertIn =
+        name === 'dal' ? (db, id) => db.insertInto('item').values({ item_id: id }).execute() : shop.insert
+      const insert = (id) => async (tx) => void (await insertIn(await tx.use(client), id))
+
+      const handler = inbox.idempotent('shop', async () => {
+        await expectFailure(transactions.run(insert(1)), /TX_NESTED/)
+        await transactions.run({ key: 'k' }, insert(2))
+        await transactions.run({ independent: true }, insert(3))
+        await outsideTransaction(() => transactions.run(insert(4)))
+        await transactions.run(async (tx) => other.insert(await tx.use(other.client), 5))
+      })
+      await handler(1, { messageId: 'm' })
+      expect([await shop.ids(), await other.ids()]).toEqual([[2, 3, 4], [5]])
+    },
+  )
+
   it.each(['postgres', 'mysql'])(
     'works in a handler, with its log on the same pool of %s',
     async (dialect) => {
@@ -305,7 +356,7 @@ describe('run', () => {
         const transactions = await closing(
           connect({ log: client, databases: { client, other: other.client } }),
         )
-        await transactions.run(async (tx) => {
+        await transactions.run({ independent: true }, async (tx) => {
           await insert(await tx.use(client), 1)
           await insert(await tx.use(other.client), 1)
           await expectFailure(insert(other.client, 2), REFUSED)

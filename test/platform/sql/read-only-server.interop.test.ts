@@ -85,7 +85,14 @@ describe('on a read-only server', () => {
   )
 
   it('a privileged account reports it too, and publishes and runs nothing until it ends', async () => {
-    const { problems, outbox, topic, transaction, client } = await openWorker('driver', await openDatabase())
+    const {
+      problems,
+      outbox,
+      topic,
+      transaction,
+      client,
+      job: own,
+    } = await openWorker('driver', await openDatabase())
     await query('set global read_only = 1')
     await expect.poll(problems).toEqual([READ_ONLY, READ_ONLY])
 
@@ -93,16 +100,17 @@ describe('on a read-only server', () => {
     const other = await closing(openWorkflows(client, { concurrency: 0 }))
     const job = other.define('job', () => 'done')
     await job.start(1)
+    await own.start(2)
     await transaction((tx) => outbox.publish(tx, topic, 'placed'))
     const checks = vi.spyOn(WritableCheck.prototype, 'run')
     onTestFinished(() => checks.mockRestore())
     await expect.poll(() => checks.mock.calls.length).toBeGreaterThan(10)
     expect(topic.events()).toEqual([])
-    expect((await job.status(1)).state).not.toBe('completed')
+    for (const id of [1, 2]) expect((await job.status(id)).state).not.toBe('completed')
 
     await query('set global read_only = 0')
     await expect.poll(topic.events).toEqual(['placed'])
-    expect(await job.result(1)).toBe('done')
+    expect([await job.result(1), await job.result(2)]).toEqual(['done', 'done'])
   })
 
   it('a privileged account takes no numbers', async () => {

@@ -44,5 +44,8 @@ function observeClient(client: object, currentCheck: CurrentCheck): Restore {
     }
     return original(begun, config, ...rest)
   })
+
+  // `withUserParams` copies the enumerable members to the client of the derived instance.
+  for (const name of ['runner', 'transaction']) Reflect.defineProperty(client, name, { enumerable: true })
   return restoringAll([restoreRunner, restoreTransaction])
 }

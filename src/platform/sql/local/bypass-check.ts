@@ -86,6 +86,19 @@ export function isInHandlerOf(client: unknown): boolean {
   return handler?.isRunning === true && isSameObject(Object(handler.client), client)
 }
 
+/** True within `outsideTransaction`. */
+export function isOutsideTransaction(): boolean {
+  return currentScopes()?.length === 0
+}
+
+/** The innermost running function among `scopes` that holds a transaction of the observer's client. */
+export function holderOf(
+  scopes: readonly HandlerScope[],
+  { target }: ClientObserver,
+): HandlerScope | undefined {
+  return scopes.findLast((scope) => scope.clients.has(identityOf(target)) && scope.isRunning())
+}
+
 /** The adapter for fenbu's own use, which no check applies to. The function of a transaction still runs in its caller's scopes. */
 export function uncheckedOrm(orm: Orm): Orm {
   const unchecked = <Values extends unknown[], Result>(
@@ -139,7 +152,7 @@ function currentCheck(client: object, syntax: SqlSyntax): WriteCheck | undefined
 
   return (statement) => {
     // The check stays with a connection or a transaction, which may be used after the handler or in `outsideTransaction`.
-    const scope = currentScopes()?.length === 0 ? undefined : scopes.findLast(applies)
+    const scope = isOutsideTransaction() ? undefined : scopes.findLast(applies)
     const write = scope && writeOf(statement, syntax)
     if (!write) return undefined
 

@@ -31,6 +31,7 @@ import type { TableDatabase } from '../table-database.ts'
 import { SCHEMA_NAME } from '../tables/definitions.ts'
 import { checkNoRowsLeftBehind, type StoringModule } from '../tables/schemas.ts'
 import { locateTables } from '../tables/table-names.ts'
+import { isOfAnotherDatabase } from './branch-databases.ts'
 import { uncheckedOrm } from './bypass-check.ts'
 import { keepAliveDuring, limitedTransaction } from './limited-transaction.ts'
 import { commitOf, isSqliteBranch, queryOf, sessionInSqliteBranch, withRoleAdvice } from './local-queries.ts'
@@ -206,6 +207,10 @@ export class LocalDatabase implements TableDatabase {
     isOwn = false,
     waiter: string = where,
   ): Promise<LocalSession> | LocalSession {
+    if (isOfAnotherDatabase(transaction, this.client)) {
+      const text = `${where}: the argument tx is the result of tx.use for another database: pass that of the client which the outbox, inbox or workflows were opened with`
+      throw txError('TX_NOT_IN_TRANSACTION', text)
+    }
     if (this.orm.dialect === 'sqlite' && isSqliteBranch(transaction))
       return sessionInSqliteBranch(transaction)
 
