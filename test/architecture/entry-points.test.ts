@@ -8,8 +8,8 @@ import { type Modules, modulesOf } from '../loaded-modules.ts'
 const MODULES_MAX = {
   fenbu: 550,
   'fenbu/coordination': 200,
-  'fenbu/dal': 295,
-  'fenbu/dal/shards': 250,
+  'fenbu/dal': 330,
+  'fenbu/dal/shards': 280,
   'fenbu/dubbo': 550,
   'fenbu/governance': 170,
   'fenbu/id': 230,

@@ -124,7 +124,9 @@ export function refuseBypass(
  * it survives a rollback, and a retry repeats it. A `run` in `work` starts a transaction of its own.
  *
  * ```ts
- * await outsideTransaction(() => pool.query('insert into attempt (order_id) values ($1)', [orderId]))
+ * await outsideTransaction(() =>
+ *   pool.query('insert into attempt (order_id) values ($1)', [orderId]),
+ * )
  * ```
  *
  * It does not leave the ambient transaction of another library. The write needs a second connection, and must not wait for a row that the transaction has locked.

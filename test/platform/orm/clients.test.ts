@@ -74,6 +74,10 @@ it('does not take a Prisma error code for a refusal by the server, which would r
   const prisma = {
     $connect() {},
     $extends: () => prisma,
+    $parent: {},
+    _engineConfig: { transactionOptions: { timeout: 5_000 } },
+    _extensions: { isEmpty: () => true },
+    _originalClient: { _requestHandler: { request() {} } },
     $transaction: (work) => work(prisma),
     $queryRawUnsafe: async (text) =>
       text.startsWith('commit')
