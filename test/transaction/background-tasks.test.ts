@@ -296,6 +296,8 @@ describe('an aborted session', () => {
     ;[isSilent, ends.length] = [true, 0]
     const used = withSession(database, (session) => session.query('delete from fenbu_event'), limit.signal)
     await settle()
+    // The check whether the statement still runs gets no connection.
+    checkout = never()
     limit.abort(reason)
     await expect(used).rejects.toBe(reason)
     await settle()
@@ -312,6 +314,7 @@ describe('an aborted session', () => {
     grant()
     await settle()
     expect(ends).toEqual(['destroyed', 'released'])
+    database.close()
   })
 })
 

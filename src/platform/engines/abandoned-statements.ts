@@ -19,7 +19,7 @@ export interface RunningStatement {
 }
 
 interface Abandoned {
-  readonly hasText: (listed: string) => boolean
+  readonly matches: (text: string, ageMs: number) => boolean
   readonly sentMs: number
   readonly end: () => void
 }
@@ -62,12 +62,12 @@ export class AbandonedStatements {
   }
 
   /**
-   * Resolves once the statement has ended, or at `close`. `hasText` gets the texts that the server lists, and `sentMs` is a
+   * Resolves once the statement has ended, or at `close`. `matches` gets each statement that the server lists, and `sentMs` is a
    * value of `performance.now()`.
    */
-  untilEnded(hasText: (listed: string) => boolean, sentMs: number): Promise<void> {
+  untilEnded(matches: Abandoned['matches'], sentMs: number): Promise<void> {
     if (this.#closing.signal.aborted) return Promise.resolve()
-    const ended = new Promise<void>((end) => this.#statements.add({ hasText, sentMs, end }))
+    const ended = new Promise<void>((end) => this.#statements.add({ matches, sentMs, end }))
     if (!this.#isChecking) void runDetached(() => this.#checkUntilEmpty())
     return ended
   }
@@ -107,7 +107,7 @@ export class AbandonedStatements {
     for (const statement of statements) {
       // Other connections may run the same text all the time, but not for so long. Half allows for a delay on the way.
       const ageMsMin = (askedMs - statement.sentMs) / 2
-      if (!running.some(({ text, ageMs }) => ageMs >= ageMsMin && statement.hasText(text)))
+      if (!running.some(({ text, ageMs }) => ageMs >= ageMsMin && statement.matches(text, ageMs)))
         this.#end(statement)
     }
   }

@@ -48,6 +48,7 @@ export { LOCAL_OPTIONS, LocalDatabase, type LocalOptions } from './local/local-d
 export { withAdvice } from './local/local-queries.ts'
 export { reaching } from './local/reaching.ts'
 export { checkReadsEvents } from './local/read-check.ts'
+export { AbandonedCommits } from './pool/abandoned-commits.ts'
 export { ApplicationPool } from './pool/application-pool.ts'
 export { type Context, currentContext, inContext, NO_CONTEXT } from './pool/context.ts'
 export { declarePoolSize, recordReserve, useDeclaredReserve } from './pool/declarations.ts'

@@ -11,6 +11,7 @@ import {
 } from '../../platform/orm/internal.ts'
 import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
 import {
+  AbandonedCommits,
   ApplicationPool,
   inContext,
   NO_CONTEXT,
@@ -18,7 +19,6 @@ import {
   withinShare,
   withSession,
 } from '../../platform/sql/internal.ts'
-import { AbandonedCommits } from './abandoned-commits.ts'
 import { CommitMarkers } from './commit-markers.ts'
 import type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool } from './handle.ts'
 import { mysqlMarkers } from './mysql/commit-markers.ts'
@@ -96,7 +96,11 @@ export function databasesOf(
     const open = withinShare(handle, database.open)
     // A pooled connection outlives the transaction, and its callbacks run in the async context in which it was created.
     const pooled = { ...database, pool, open: () => inContext(NO_CONTEXT, open) }
-    const abandoned = pool && new AbandonedCommits(pooled, isPostgres(database) ? 'postgres' : 'mysql')
+    const abandoned =
+      pool &&
+      new AbandonedCommits(isPostgres(database) ? 'postgres' : 'mysql', (work, signal) =>
+        withSession(pooled, (session) => work((text) => session.query(text)), signal),
+      )
     databases.set(handle, { ...pooled, abandoned })
   }
   return databases

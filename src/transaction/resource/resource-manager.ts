@@ -1,6 +1,5 @@
 import type { ClientObserver, Method } from '../../platform/orm/internal.ts'
-import type { Session, SessionDialect, TableDatabase } from '../../platform/sql/internal.ts'
-import type { AbandonedCommits } from './abandoned-commits.ts'
+import type { AbandonedCommits, Session, SessionDialect, TableDatabase } from '../../platform/sql/internal.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, RowInsert } from './commit-markers.ts'
 

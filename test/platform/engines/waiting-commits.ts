@@ -8,9 +8,10 @@ import pg from 'pg'
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { openMysql } from '../../../src/platform/engines/mysql/index.ts'
 import { openPostgres } from '../../../src/platform/engines/postgres/index.ts'
+import { LocalDatabase } from '../../../src/platform/sql/internal.ts'
 import { openMysqlBackend } from '../../../src/session/backends/mysql.ts'
 import { openPostgresBackend } from '../../../src/session/backends/postgres.ts'
-import { connect } from '../../../src/transaction/index.ts'
+import { connect, openInbox } from '../../../src/transaction/index.ts'
 import { openLogEngine } from '../../../src/transaction/log/mysql/engine.ts'
 import { startRealMariaDb } from '../../interop/real-mariadb.ts'
 import { startRealPostgres } from '../../interop/real-postgres.ts'
@@ -184,6 +185,46 @@ export function waitingCommitsOnOneServer(serverOf, start) {
 
     await server.setReplicaAway(false)
     await expect.poll(insert, PATIENT).toBe('committed')
+  }, 90_000)
+
+  it("the handlers of an inbox keep to the application's pool, and recover", async () => {
+    const server = serverOf()
+    const inbox = closing(await openInbox(closing(server.openPool(server.url, 4), 'end')))
+    const handler = inbox.idempotent('taker', (_, tx) => tx.query('insert into taken values (5)'))
+    const handle = () =>
+      handler({}, { messageId: randomUUID(), signal: AbortSignal.timeout(700) }).then(() => 'handled', String)
+    await expect.poll(handle, PATIENT).toBe('handled')
+
+    await server.setReplicaAway(true)
+    for (let round = 0; round < 5; round++) await times(4, handle)
+    expect(await server.waiting()).toBeLessThanOrEqual(4)
+
+    await server.setReplicaAway(false)
+    await expect.poll(handle, PATIENT).toBe('handled')
+  }, 90_000)
+
+  it("fenbu's own statements stop taking connections of the application's pool, and recover", async () => {
+    const server = serverOf()
+    await server.query('create table fenbu_taken (n int)')
+    const pool = closing(server.openPool(server.url, 10), 'end')
+    const database = closing(await LocalDatabase.open('the test', pool, {}))
+    const text = 'insert into fenbu_taken values (6)'
+    const ways = [
+      (signal) => database.query(text, [], signal),
+      (signal) => database.ownTransaction((query) => query(text), signal),
+      async (signal) => (await database.open(signal)).query(text),
+    ]
+    const insert = (timeoutMs, way = 0) =>
+      ways[way % ways.length](AbortSignal.timeout(timeoutMs)).then(() => 'written', String)
+    await times(10, () => insert(30_000))
+
+    await server.setReplicaAway(true)
+    for (let round = 0; round < 3; round++) await times(8, (_, way) => insert(700, way))
+    expect(await server.waiting()).toBeLessThan(16)
+    expect(await insert(30_000)).toMatch(STILL_RUNS)
+
+    await server.setReplicaAway(false)
+    await expect.poll(() => insert(30_000), PATIENT).toBe('written')
   }, 90_000)
 }
 

@@ -8,7 +8,7 @@ import { inContext, NO_CONTEXT } from '../pool/context.ts'
 import { admitted, type WorkLimits } from '../pool/holders.ts'
 import { AbandonedAttempts } from './abandoned-attempts.ts'
 import { statementStopperOf } from './blocked-statement.ts'
-import type { LocalDatabase } from './local-database.ts'
+import type { HandlerOptions, LocalDatabase } from './local-database.ts'
 
 /** Time limit of a transaction from its admission, unless its caller or its client allows more, in ms. */
 const TIMEOUT_MS = 60_000
@@ -50,8 +50,8 @@ export class HandlerTransactions {
 
     const rollback = new AbortController()
     const removeListener = onAbort(outlivesCaller ? undefined : signal, (reason) => rollback.abort(reason))
-    const begin = (onConnected?: () => void): Promise<Result> =>
-      this.#transact(attempt, rollback, (tx) => {
+    const begin = (onConnected?: () => void, onAbandoned?: HandlerOptions['onAbandoned']): Promise<Result> =>
+      this.#transact(attempt, rollback, onAbandoned, (tx) => {
         onConnected?.()
         return handler(tx)
       })
@@ -72,6 +72,7 @@ export class HandlerTransactions {
   async #transact<Result>(
     attempt: HandlerAttempt,
     rollback: AbortController,
+    onAbandoned: HandlerOptions['onAbandoned'],
     handler: (tx: object) => Promise<Result>,
   ): Promise<Result> {
     const { signal, outlivesCaller, defersBegin, extensibleMs } = attempt
@@ -87,6 +88,7 @@ export class HandlerTransactions {
         rollbackMs: callerMs ?? timeoutMs,
         defersBegin,
         stopper: this.#stopper,
+        onAbandoned,
       })
     } finally {
       timer.cancel()

@@ -43,6 +43,7 @@ import {
   warnOfProxy,
 } from './mysql-proxy.ts'
 import { reaching } from './reaching.ts'
+import { UnansweredWork } from './unanswered-work.ts'
 
 /** Options of `openInbox`, `openOutbox` and `openWorkflows`. */
 export interface LocalOptions {
@@ -67,6 +68,8 @@ export interface HandlerOptions {
   readonly stopper?: StatementStopper | undefined
   /** See `TransactionOptions`. */
   readonly defersBegin?: boolean | undefined
+  /** Called if the connection was destroyed during the commit. `end` resolves once the server no longer runs that commit. */
+  readonly onAbandoned?: ((end: Promise<void>) => void) | undefined
 }
 
 export const LOCAL_OPTIONS: readonly string[] = ['createTables', 'schema', 'sessionSettings']
@@ -92,12 +95,13 @@ export class LocalDatabase implements TableDatabase {
   readonly orm: Orm
   /** The adapter for statements outside of the application's transactions. */
   readonly #own: Orm
+  readonly #unanswered: UnansweredWork | undefined
   /** PostgreSQL: false until `open` has found that the account may call `set_config`. */
   #maySetConfig = false
   /** MySQL: true if a savepoint shows whether a transaction is open, because SET TRANSACTION cannot be used. */
   #usesSavepoint = false
-  /** The adapters that have returned the number of rows of a write. That depends on the driver beneath them. */
-  readonly #counting = new Set<Orm>()
+  /** The names of the adapters that have returned the number of rows of a write. That depends on the driver beneath them. */
+  readonly #counting = new Set<string>()
   #isClosed = false
 
   private constructor(
@@ -112,7 +116,8 @@ export class LocalDatabase implements TableDatabase {
     this.client = client
     this.schema = schema
     this.orm = orm
-    this.#own = own
+    this.#unanswered = UnansweredWork.of(own)
+    this.#own = this.#unanswered?.orm ?? own
     this.createsTables = createsTables
     // The ORM has already rolled back the transaction of a failed statement.
     this.dialect = { tables: TABLE_SQL[orm.dialect], isRefusal: () => false }
@@ -156,7 +161,7 @@ export class LocalDatabase implements TableDatabase {
 
   /** True if `writeResultOf` knows the result of a write of `query`. */
   get countsRows(): boolean {
-    return this.#counting.has(this.#own)
+    return this.#counting.has(this.#own.name)
   }
 
   /** True if a transaction with one of fenbu's statements takes a single round trip to PostgreSQL, as with `pg`. */
@@ -253,7 +258,7 @@ export class LocalDatabase implements TableDatabase {
     return {
       query: queryOf(orm.dialect, orm.dialect === 'sqlite' ? checked : reported, false),
       isOwn,
-      countsRows: () => this.#counting.has(orm),
+      countsRows: () => this.#counting.has(orm.name),
       ...(isOwn && commitOf(orm, transaction as object)),
     }
   }
@@ -261,7 +266,7 @@ export class LocalDatabase implements TableDatabase {
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
   async transaction<Result>(
     handler: (transaction: object) => Promise<Result>,
-    { signal, rollbackMs, stopper, defersBegin }: HandlerOptions,
+    { signal, rollbackMs, stopper, defersBegin, onAbandoned }: HandlerOptions,
   ): Promise<Result> {
     const { orm } = this
     const limited = (running: Promise<Result>): Promise<Result> =>
@@ -281,6 +286,7 @@ export class LocalDatabase implements TableDatabase {
     let guard: HandlerGuard | undefined
     let send: Send | undefined
     let enclosed: Promise<Result> | undefined
+    let commitMs: number | undefined
     const begun = async (transaction: object): Promise<Result> => {
       guard?.noteBegun()
       const running = limited(untilAborted(transaction))
@@ -288,6 +294,7 @@ export class LocalDatabase implements TableDatabase {
       enclosed = guard ? guard.enclose(running) : running
       const result = await enclosed
       signal.throwIfAborted()
+      commitMs = performance.now()
       return result
     }
     const earliestMs = Math.min(rollbackMs, orm.timeoutMs ?? rollbackMs)
@@ -302,6 +309,10 @@ export class LocalDatabase implements TableDatabase {
         guard = new HandlerGuard(orm.dialect, direct, signal, this.#usesSavepoint)
         return guard
       },
+    }).catch((error) => {
+      const end = commitMs === undefined ? undefined : this.#unanswered?.endOf(error, signal, commitMs)
+      if (end) onAbandoned?.(end)
+      throw error
     })
     // Knex resolves as soon as the handler calls `rollback()` or `commit()`, whatever the handler does afterwards.
     return enclosed!
@@ -310,6 +321,7 @@ export class LocalDatabase implements TableDatabase {
   /** Refuses later statements of fenbu's own, for which some ORMs would reconnect. `within` keeps working. */
   close(): void {
     this.#isClosed = true
+    this.#unanswered?.close()
   }
 
   async #readPrivileges(): Promise<void> {
@@ -326,7 +338,7 @@ export class LocalDatabase implements TableDatabase {
   }
 
   #noteCount<Rows extends readonly unknown[]>(orm: Orm, rows: Rows): Rows {
-    if (writeResultOf(rows)) this.#counting.add(orm)
+    if (writeResultOf(rows)) this.#counting.add(orm.name)
     return rows
   }
 

@@ -67,11 +67,14 @@ export interface WorkLimits {
   readonly outlivesCaller?: boolean
 }
 
-/** Runs `work`, which takes one connection and then calls `onConnected`, as a holder of its own in the current chain. */
+/**
+ * Runs `work`, which takes one connection and then calls `onConnected`, as a holder of its own in the current chain. If it destroys
+ * a connection whose commit may still run, it passes the end of that commit to `keepUntil`, and the permit stays taken until then.
+ */
 export async function admitted<Result>(
   pool: ApplicationPool,
   name: string,
-  work: (onConnected: () => void) => Promise<Result>,
+  work: (onConnected: () => void, keepUntil: (end: Promise<void>) => void) => Promise<Result>,
   limits: WorkLimits = {},
 ): Promise<Result> {
   const { signal, timeoutMs, outlivesCaller } = limits
@@ -81,15 +84,21 @@ export async function admitted<Result>(
 
   const permit = pool.request(holder, name)
   const reportEnd = pool.reportToCaller(signal, holder, () => pool.waitOf(holder, name))
+  let kept: Promise<void> | undefined
+  const keepUntil = (end: Promise<void>): void => {
+    permit.handOver(new ConnectionHolder())
+    kept = end
+  }
   try {
     if (permit.granted) await abortable(permit.granted, outlivesCaller ? undefined : signal)
     const onConnected = (): void => pool.connected(permit)
-    return await inContext({ ...currentContext(), holder }, () => work(onConnected))
+    return await inContext({ ...currentContext(), holder }, () => work(onConnected, keepUntil))
   } finally {
     reportEnd?.()
     holder.end()
     permit.cancel(signal?.reason)
-    permit.release()
+    if (kept) void kept.then(() => permit.release())
+    else permit.release()
   }
 }
 
