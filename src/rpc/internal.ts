@@ -17,7 +17,7 @@ export {
   type CountedCall,
   checkCallsOfStep,
   countStepCallsWith,
-  FURTHER_CALL_KEY,
+  POSITION_KEY,
   STEP_KEY,
   type StepCallCheck,
 } from './step-calls.ts'

@@ -21,12 +21,13 @@ export function stepCallCheckOf(metadata: Readonly<Record<string, string>>): Ste
   return checks.size === 0 ? undefined : checks.get(metadata[STEP_KEY])
 }
 
-/** Metadata key of a call whose method the same run of a step has called before. A barrier refuses such a call. */
-export const FURTHER_CALL_KEY = 'fenbu-further-call'
+/** Metadata key of the position of a call in its step, by which a barrier tells a second call from a retry of the first. */
+export const POSITION_KEY = 'fenbu-step-call'
 
 /** A call that a run of a step makes. */
 export interface CountedCall {
-  readonly isFurther: boolean
+  /** The value of `POSITION_KEY`. Undefined for the first call of a method by the step's own function. */
+  readonly position: string | undefined
   /** Lets the step retry the call. */
   failed(): void
 }

@@ -21,8 +21,18 @@ async function openStock() {
     change: seller.guarded(right, (tx, amount) => add(tx, right, amount)),
     price: async (sku) => sku.length,
   })
-  await server.provide('gateway', { changeAll })
-  return { buyer, stock, gateway: client.service('gateway'), balance: async () => (await balances())[1] }
+  await server.provide('gateway', { changeAll, changeRest: changeAll })
+  const own = buyer.guarded(left, (tx, amount) => add(tx, left, amount))
+  const routed = { left: own, right: seller.guarded(right, (tx, amount) => add(tx, right, amount)) }
+  await server.provide('shards', { change: (shard, amount) => routed[shard](amount) })
+  return {
+    buyer,
+    stock,
+    balances,
+    shards: client.service('shards'),
+    gateway: client.service('gateway'),
+    balance: async () => (await balances())[1],
+  }
 }
 
 const SECOND_CALLS = {
@@ -36,6 +46,10 @@ const SECOND_CALLS = {
   },
   'at the same time': ({ stock }, call) => Promise.all([4, 6].map((by) => stock.with(call).change(by))),
   'of a service in between': ({ gateway }, call) => gateway.with(call).changeAll([4, 6]),
+  'through two methods of a service in between': async ({ gateway }, call) => {
+    await gateway.with(call).changeAll([4])
+    await gateway.with(call).changeRest([6])
+  },
   'through a service in between': async ({ gateway }, call) => {
     for (const amount of [4, 6]) await gateway.with(call).changeAll([amount])
   },
@@ -80,4 +94,23 @@ it('a step may repeat a failed call, and call a method without a barrier as ofte
   const run = buyer.run((tx) => tx.call(take, {}).then(() => Promise.reject(new Error('declined'))))
   await expect(run).rejects.toThrow('declined')
   expect([await balance(), buyer.problems]).toEqual([97, []])
+})
+
+it('a step may call one method once for each database, also when it is retried', async () => {
+  const { buyer, shards, balances } = await openStock()
+  const changeBoth = (by) => async (_, call) => {
+    for (const shard of ['left', 'right']) await shards.with(call).change(shard, by)
+  }
+  let cancels = 0
+  const take = buyer.step('take', {
+    action: changeBoth(-10),
+    async cancel(input, call) {
+      await changeBoth(7)(input, call)
+      if (++cancels === 1) throw new Error('lost')
+    },
+  })
+  const run = buyer.run((tx) => tx.call(take, {}).then(() => Promise.reject(new Error('declined'))))
+  await expect(run).rejects.toThrow('declined')
+  await expect.poll(() => cancels, { timeout: 10_000 }).toBe(2)
+  expect(await balances()).toEqual([97, 97])
 })

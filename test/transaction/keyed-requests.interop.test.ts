@@ -97,3 +97,16 @@ it('does not run a request again whose transaction has committed without a resul
     code: 'TX_ENDED_WITHIN',
   })
 })
+
+it('takes a retry whose fields have another order for a repeat, and refuses a cycle', async () => {
+  const { client, transaction } = await openShop('driver', 'sqlite')
+  const inbox = await closing(openInbox(client))
+  const buy = (request, result) =>
+    transaction((tx) => inbox.keyed(tx, { scope: 'ada', key: 'k', request }, async () => result))
+  expect(await buy({ lines: [{ sku: 'tea', count: 1 }], note: '' }, 1)).toBe(1)
+  expect(await buy({ note: '', lines: [{ count: 1, sku: 'tea' }] }, 2)).toBe(1)
+
+  const cycle = { lines: [] }
+  cycle.lines.push(cycle)
+  await expect(buy(cycle, 3)).rejects.toMatchObject({ code: 'OPTION_INVALID' })
+})

@@ -39,7 +39,7 @@ import {
 } from '../core/index.ts'
 import { DeadlineTimer } from '../deadline-timer.ts'
 import { boundedKey } from '../policy/limit-key.ts'
-import { countStepCall, FURTHER_CALL_KEY, stepCallCheckOf } from '../step-calls.ts'
+import { countStepCall, POSITION_KEY, stepCallCheckOf } from '../step-calls.ts'
 import { type ConsumerSpan, type ConsumerSpans, consumerSpans } from '../telemetry/index.ts'
 import { codecIds, codecNamed } from '../transport/codecs.ts'
 import { READ_AHEAD_BYTES } from '../transport/multiplexer.ts'
@@ -357,8 +357,11 @@ class CallingClient implements RpcClient {
     let own = encodeSent(callMetadata(options, inherited, choices.priority))
     stepCallCheckOf(own.metadata)?.(`${target.service}.${method}`, encoded)
     const counted = countStepCall(own.metadata, target, method)
-    if (counted?.isFurther)
-      own = encodeSent({ metadata: { ...own.metadata, [FURTHER_CALL_KEY]: '1' }, metadataBytes: undefined })
+    if (counted?.position !== undefined)
+      own = encodeSent({
+        metadata: { ...own.metadata, [POSITION_KEY]: counted.position },
+        metadataBytes: undefined,
+      })
     const span = this.#startSpan(target, method, own.metadata)
 
     // fenbu adds metadata of its own. Providers of other protocols get only the trace: they have no use for the rest, and the

@@ -75,7 +75,7 @@ export class KeyedRequests {
     // All requests would count as the same, as they do if a body parser is missing.
     if (request === undefined)
       throw invalidOption(WHERE, 'request', request, 'the operation and its input, as plain data')
-    const digest = digestOfRequest(WHERE, request)
+    const digest = digestOfRequest(WHERE, withSortedFields(request, []))
 
     const isNew = await this.#insert(session, [scope, key], digest)
     this.table.startSweep()
@@ -128,6 +128,17 @@ export class KeyedRequests {
     if (rows.length > 0) await session.query(update, values)
     return rows.length > 0
   }
+}
+
+/** A client may send the fields of a retry in another order. A cycle stays as it is, for the encoder to refuse. */
+function withSortedFields(value: unknown, ancestors: readonly unknown[]): unknown {
+  if (typeof value !== 'object' || value === null || ancestors.includes(value)) return value
+
+  const path = [...ancestors, value]
+  if (Array.isArray(value)) return value.map((item) => withSortedFields(item, path))
+  if (![Object.prototype, null].includes(Object.getPrototypeOf(value))) return value
+  const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))
+  return Object.fromEntries(fields.map(([name, field]) => [name, withSortedFields(field, path)]))
 }
 
 function labelOf([scope, key]: Key): string {

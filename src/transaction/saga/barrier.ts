@@ -7,6 +7,7 @@ import { KEY_BYTES_MAX, txError } from '../../platform/sql/internal.ts'
 import { messageOpsOf, messageVerdict, type StepOperation, wasSentAs } from '../core/index.ts'
 import type { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
+import { ConsumerNames } from './consumer-names.ts'
 import { calledTwice, passesBarrier } from './guard.ts'
 import type { Origin, RunningStep } from './step.ts'
 
@@ -43,6 +44,7 @@ const EXPIRY_MARGIN_MS = 3_600_000
 export class Barrier<Database extends TableDatabase = TableDatabase> {
   readonly database: Database
   readonly table: ExpiringTable
+  readonly consumers: ConsumerNames = new ConsumerNames()
 
   constructor(database: Database, world: TaskWorld, reporter?: TaskReporter) {
     this.database = database
@@ -65,7 +67,7 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
           : await this.#insertStepRows(branch, step, op, origin)
       if (isNew || !(await this.#otherOrigin(branch, [gid, branchKey, op], origin))) return isNew
 
-      const text = `${operation} of step ${step.number} of ${gid} has reached ${this.database.name} before, in another message or through another subscription: do it all in one message, or give each its own step`
+      const text = `${operation} of step ${step.number} of ${gid} has reached ${this.database.name} before, in another call or message: do it all in one, or give each its own step`
       throw txError('TX_STEP_TWICE', text)
     }
     if (!(await passesBarrier(step, insertRow))) return undefined

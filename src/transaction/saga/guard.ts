@@ -52,11 +52,6 @@ export async function oncePerDatabase<Result>(
   database: TableDatabase,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  if (step.isFurtherCall) {
-    const text = `${step.operation} of step ${step.number} of ${step.gid} reaches the guarded method ${step.method} in a second call: do it all in one call, or give each call its own step`
-    throw txError('TX_STEP_TWICE', text)
-  }
-
   const databases = guardedIn.get(step) ?? new Set()
   if (databases.has(database)) throw calledTwice(step, database)
   guardedIn.set(step, databases.add(database))

@@ -1,8 +1,9 @@
+import { createHash } from 'node:crypto'
 import { currentContext, inContext, txError } from '../../platform/sql/internal.ts'
 import {
   type CountedCall,
   countStepCallsWith,
-  FURTHER_CALL_KEY,
+  POSITION_KEY,
   runningCall,
   STEP_KEY,
 } from '../../rpc/internal.ts'
@@ -11,10 +12,12 @@ import type { TransactionContext } from '../run/context.ts'
 import type { RunningStep, StepCall } from './step.ts'
 
 const NAME = /^(action|confirm|cancel) ([1-9]\d*) (\S+)$/
+/** The position of a call that names none. */
+const FIRST_POSITION = '1'
 
 const stepsOfCalls = new WeakMap<object, RunningStep>()
-/** For each run of a step: its calls that have not failed, by method. */
-const callCounts = new WeakMap<RunningStep, Map<string, number>>()
+/** For each run of a step: the numbers of its calls that have not failed, by method. */
+const callNumbers = new WeakMap<RunningStep, Map<string, Set<number>>>()
 
 countStepCallsWith(countCall)
 
@@ -60,27 +63,37 @@ export function runningStep(): RunningStep | undefined {
     stepsOfCalls.set(call, {
       ...step,
       method: `${call.service}.${call.method}`,
-      isFurtherCall: call.metadata[FURTHER_CALL_KEY] !== undefined,
+      origin: { digest: call.metadata[POSITION_KEY] ?? FIRST_POSITION },
       attempt: call,
     })
   return stepsOfCalls.get(call)
 }
 
 /**
- * To a barrier, a second call of a method looks like a retry of the step. The caller therefore marks it, and does not refuse it
- * itself, because only the provider knows whether the method is guarded.
+ * To a barrier, a second call of a method looks like a retry of the step. The caller therefore numbers its calls, and a barrier
+ * refuses another number than the one that it has stored. Only the provider knows whether the method is guarded, and in which
+ * database.
  */
 function countCall(name: string, method: string): CountedCall | undefined {
   const step = runningStep()
   if (step === undefined || callOf(step).metadata[STEP_KEY] !== name) return undefined
 
-  const counts = callCounts.get(step) ?? new Map<string, number>()
-  const earlier = counts.get(method) ?? 0
-  callCounts.set(step, counts.set(method, earlier + 1))
-  return {
-    isFurther: earlier > 0 || step.isFurtherCall === true,
-    failed: () => void counts.set(method, counts.get(method)! - 1),
-  }
+  const byMethod = callNumbers.get(step) ?? new Map<string, Set<number>>()
+  const numbers = byMethod.get(method) ?? new Set<number>()
+  callNumbers.set(step, byMethod.set(method, numbers))
+
+  // The retry of a failed call gets its number again.
+  let number = 1
+  while (numbers.has(number)) number++
+  numbers.add(number)
+  return { position: positionOf(step, number), failed: () => void numbers.delete(number) }
+}
+
+/** A service in between adds the call or message by which the step has reached it. */
+function positionOf({ method, origin }: RunningStep, number: number): string | undefined {
+  if (origin === undefined) return number === 1 ? undefined : String(number)
+  const caller = JSON.stringify([method, origin.subscription, origin.digest])
+  return `${number} in ${createHash('sha256').update(caller).digest('base64url')}`
 }
 
 /** Parses the step from the metadata of a call or the headers of a message. */

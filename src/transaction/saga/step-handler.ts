@@ -8,7 +8,7 @@ import { signalOf, subscriptionOf } from './step.ts'
 /**
  * Turns a guarded function into a handler for messages that a step has sent with `{ headers: call.metadata }`. Such
  * messages may be duplicated, and the compensation may arrive before the action. A second message of the same operation
- * fails with `TX_STEP_TWICE` if it has another body, or comes through another subscription.
+ * fails with `TX_STEP_TWICE` if it has another body, or comes through another subscription or URL.
  *
  * ```ts
  * await reservations.consume(stepHandler(transactions.guarded(stock, reserve)))
@@ -24,7 +24,11 @@ export function stepHandler<Message>(
 
     // The context may be an HTTP request. Fastify aborts the signal of one as soon as its body has been read.
     const signal = 'messageId' in context ? signalOf(context) : undefined
-    const origin = { subscription: subscriptionOf(context), digest: digestOf(sentBodyOf(message)) }
+    // Express changes `url` within a router.
+    const { url, originalUrl = url } = context as { readonly url?: unknown; readonly originalUrl?: unknown }
+    const body = sentBodyOf(message)
+    const digest = digestOf(typeof originalUrl === 'string' ? [originalUrl, body] : body)
+    const origin = { subscription: subscriptionOf(context), digest }
     try {
       await runStep({ ...step, origin, attempt: { signal } }, () => guarded(message))
     } catch (error) {

@@ -67,9 +67,7 @@ export interface RunningStep {
   readonly operation: StepOperation
   /** The RPC method that was called, if the step belongs to another process. */
   readonly method?: string
-  /** True if the same run of the step has called that method before. */
-  readonly isFurtherCall?: boolean
-  /** The message that carries the step, for a `stepHandler`. */
+  /** The message or the RPC call that carries the step. */
   readonly origin?: Origin
   readonly attempt?: Attempt
 }
@@ -77,7 +75,7 @@ export interface RunningStep {
 /** The columns of a barrier row that tell a duplicate from other work with the same key. An unknown value equals any other. */
 export interface Origin {
   readonly subscription?: string | undefined
-  /** The digest of the body of a step's message. */
+  /** The digest of a step's message, or the position of an RPC call in its step. */
   readonly digest?: string | undefined
 }
 

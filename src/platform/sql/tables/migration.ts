@@ -140,7 +140,7 @@ export class Migration {
       plan = await replan().catch(() => before)
       if (!isSameStep(plan, before)) continue
       if (!isBusy) throw this.#explained(table, reason)
-      const why = `${HOLDER} has blocked the change for ${waitMs} ms. End that transaction (fenbu tx list shows the prepared ones) and start again. To migrate beforehand`
+      const why = `${HOLDER} has blocked the change for ${waitMs} ms. End that transaction (fenbu tx list shows the prepared ones), or pause the consumers whose transactions overlap, and start again. To migrate beforehand`
       throw this.#refusal(table, why, reason)
     }
   }
