@@ -197,6 +197,8 @@ export function waitingCommitsOnOneServer(serverOf, start) {
 
     await server.setReplicaAway(true)
     for (let round = 0; round < 5; round++) await times(4, handle)
+    // A KILL would end the commit without its replica.
+    expect(await server.waiting()).toBeGreaterThan(0)
     expect(await server.waiting()).toBeLessThanOrEqual(4)
 
     await server.setReplicaAway(false)

@@ -297,12 +297,17 @@ export class LocalDatabase implements TableDatabase {
       commitMs = performance.now()
       return result
     }
+    // A KILL would end the wait of a commit for its replica, and a redelivery would then take it for durable.
+    const stopUnlessCommitting: StatementStopper = async (connection) => {
+      const stop = await stopper?.(connection)
+      return stop && (() => (commitMs === undefined ? stop() : undefined))
+    }
     const earliestMs = Math.min(rollbackMs, orm.timeoutMs ?? rollbackMs)
     await limitedTransaction(orm, begun, {
       idleMs: this.avoidsSettings ? undefined : idleLimitMs(earliestMs),
       avoidsSetConfig: !defersBegin || !this.#maySetConfig,
       signal,
-      stopper,
+      stopper: stopper && stopUnlessCommitting,
       defersBegin,
       guard: (direct) => {
         send = direct
