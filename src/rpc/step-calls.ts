@@ -26,14 +26,14 @@ export const POSITION_KEY = 'fenbu-step-call'
 
 /** A call that a run of a step makes. */
 export interface CountedCall {
-  /** The value of `POSITION_KEY`. Undefined for the first call of a method by the step's own function. */
-  readonly position: string | undefined
+  /** The value of `POSITION_KEY`. */
+  readonly position: string
   /** Lets the step retry the call. */
   failed(): void
 }
 
-/** `step` is the value of `STEP_KEY`. Returns undefined unless that step is running. */
-type CallCounter = (step: string, method: string) => CountedCall | undefined
+/** `step` is the value of `STEP_KEY`. Returns undefined unless that step is running, and its position is known. */
+type CallCounter = (step: string, method: string, args: Uint8Array) => CountedCall | undefined
 
 let counter: CallCounter | undefined
 
@@ -46,7 +46,8 @@ export function countStepCall(
   metadata: Readonly<Record<string, string>>,
   { group, service }: { readonly group: string; readonly service: string },
   method: string,
+  args: Uint8Array,
 ): CountedCall | undefined {
   const step = metadata[STEP_KEY]
-  return step === undefined ? undefined : counter?.(step, `${group}/${service}.${method}`)
+  return step === undefined ? undefined : counter?.(step, `${group}/${service}.${method}`, args)
 }

@@ -375,7 +375,6 @@ export class Transactions implements AsyncClosable {
           messageId,
           'an id that stays the same when the message is resent',
         )
-      barrier.consumers.check(context, name, handler)
       const delivery = { consumer: name, messageId, message, subscription: subscriptionOf(context) }
       await barrier.table.open()
       await this.#behindBarrier<void>(

@@ -104,13 +104,28 @@ it('a step may call one method once for each database, also when it is retried',
   let cancels = 0
   const take = buyer.step('take', {
     action: changeBoth(-10),
-    async cancel(input, call) {
-      await changeBoth(7)(input, call)
-      if (++cancels === 1) throw new Error('lost')
+    async cancel(_, call) {
+      // At first the left database refuses, and the step continues with the right one.
+      await shards
+        .with(call)
+        .change('left', cancels === 0 ? -1_000 : 7)
+        .catch(() => {})
+      await shards.with(call).change('right', 7)
+      if (++cancels === 1) throw new Error('left has failed')
     },
   })
   const run = buyer.run((tx) => tx.call(take, {}).then(() => Promise.reject(new Error('declined'))))
   await expect(run).rejects.toThrow('declined')
   await expect.poll(() => cancels, { timeout: 10_000 }).toBe(2)
   expect(await balances()).toEqual([97, 97])
+})
+
+it('a call without a position is a repeat of one with any, also through a service in between', async () => {
+  const { buyer, stock, gateway, balance } = await openStock()
+  const metadata = { 'fenbu-step': 'cancel 1 saga/1/1' }
+  await stock.with({ metadata: { 'fenbu-step': 'action 1 saga/1/1' } }).change(-10)
+  await gateway.with({ metadata }).changeAll([10])
+  await gateway.with({ metadata: { ...metadata, 'fenbu-step-call': '1' } }).changeAll([10])
+  await stock.with({ metadata }).change(10)
+  expect([await balance(), buyer.problems]).toEqual([100, []])
 })

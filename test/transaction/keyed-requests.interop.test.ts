@@ -105,6 +105,8 @@ it('takes a retry whose fields have another order for a repeat, and refuses a cy
     transaction((tx) => inbox.keyed(tx, { scope: 'ada', key: 'k', request }, async () => result))
   expect(await buy({ lines: [{ sku: 'tea', count: 1 }], note: '' }, 1)).toBe(1)
   expect(await buy({ note: '', lines: [{ count: 1, sku: 'tea' }] }, 2)).toBe(1)
+  class Order {}
+  expect(await buy(Object.assign(new Order(), { note: '', lines: [{ count: 1, sku: 'tea' }] }), 2)).toBe(1)
 
   const cycle = { lines: [] }
   cycle.lines.push(cycle)

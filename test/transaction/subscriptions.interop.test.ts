@@ -75,15 +75,6 @@ it('a step handler tells two routes with the same body apart', async () => {
   ])
 })
 
-it('two handlers of one delivery cannot share a consumer name', async () => {
-  const inbox = await closing(openInbox((await openShop('driver', 'sqlite')).client))
-  const [points, invoice, mail] = ['crm', 'crm', 'mail'].map((name) => inbox.idempotent(name, async () => {}))
-  const context = { messageId: 'm' }
-  const outcomes = []
-  for (const handle of [points, points, invoice, mail]) outcomes.push(await outcomeOf(handle(1, context)))
-  expect(outcomes).toEqual(['done', 'done', 'TX_KEY_REUSED', 'done'])
-})
-
 it('MySQL finds the subscription of a row that is newer than the snapshot', async () => {
   const { client, transaction, raw } = await openShop('driver', 'mysql')
   const inbox = await closing(openInbox(client))

@@ -356,8 +356,8 @@ class CallingClient implements RpcClient {
     const encoded = encodedAhead?.() ?? this.#encode(target, method, callbacks?.wireArgs ?? values)
     let own = encodeSent(callMetadata(options, inherited, choices.priority))
     stepCallCheckOf(own.metadata)?.(`${target.service}.${method}`, encoded)
-    const counted = countStepCall(own.metadata, target, method)
-    if (counted?.position !== undefined)
+    const counted = countStepCall(own.metadata, target, method, encoded)
+    if (counted)
       own = encodeSent({
         metadata: { ...own.metadata, [POSITION_KEY]: counted.position },
         metadataBytes: undefined,

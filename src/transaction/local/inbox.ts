@@ -150,7 +150,6 @@ class LocalInbox<Client> implements Inbox<Client> {
     checkConsumer('inbox.idempotent', consumer)
     checkFunction('inbox.idempotent', 'handler', handler)
     return async (message, context) => {
-      this.#barrier.consumers.check(context, consumer, handler)
       const delivery = {
         consumer,
         messageId: context.messageId,

@@ -136,7 +136,7 @@ function withSortedFields(value: unknown, ancestors: readonly unknown[]): unknow
 
   const path = [...ancestors, value]
   if (Array.isArray(value)) return value.map((item) => withSortedFields(item, path))
-  if (![Object.prototype, null].includes(Object.getPrototypeOf(value))) return value
+  if (Object.prototype.toString.call(value) !== '[object Object]' || 'toJSON' in value) return value
   const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))
   return Object.fromEntries(fields.map(([name, field]) => [name, withSortedFields(field, path)]))
 }

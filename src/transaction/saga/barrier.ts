@@ -7,7 +7,6 @@ import { KEY_BYTES_MAX, txError } from '../../platform/sql/internal.ts'
 import { messageOpsOf, messageVerdict, type StepOperation, wasSentAs } from '../core/index.ts'
 import type { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
-import { ConsumerNames } from './consumer-names.ts'
 import { calledTwice, passesBarrier } from './guard.ts'
 import type { Origin, RunningStep } from './step.ts'
 
@@ -44,7 +43,6 @@ const EXPIRY_MARGIN_MS = 3_600_000
 export class Barrier<Database extends TableDatabase = TableDatabase> {
   readonly database: Database
   readonly table: ExpiringTable
-  readonly consumers: ConsumerNames = new ConsumerNames()
 
   constructor(database: Database, world: TaskWorld, reporter?: TaskReporter) {
     this.database = database

@@ -12,12 +12,16 @@ import type { TransactionContext } from '../run/context.ts'
 import type { RunningStep, StepCall } from './step.ts'
 
 const NAME = /^(action|confirm|cancel) ([1-9]\d*) (\S+)$/
-/** The position of a call that names none. */
-const FIRST_POSITION = '1'
+/** The calls of one method in one run of a step. */
+interface Calls {
+  count: number
+  /** Those that have failed, and have not been retried. */
+  readonly failed: { readonly number: number; readonly args: Buffer }[]
+}
 
 const stepsOfCalls = new WeakMap<object, RunningStep>()
-/** For each run of a step: the numbers of its calls that have not failed, by method. */
-const callNumbers = new WeakMap<RunningStep, Map<string, Set<number>>>()
+/** For each run of a step, by method. */
+const callsOfSteps = new WeakMap<RunningStep, Map<string, Calls>>()
 
 countStepCallsWith(countCall)
 
@@ -63,7 +67,7 @@ export function runningStep(): RunningStep | undefined {
     stepsOfCalls.set(call, {
       ...step,
       method: `${call.service}.${call.method}`,
-      origin: { digest: call.metadata[POSITION_KEY] ?? FIRST_POSITION },
+      origin: { digest: call.metadata[POSITION_KEY] },
       attempt: call,
     })
   return stepsOfCalls.get(call)
@@ -74,24 +78,26 @@ export function runningStep(): RunningStep | undefined {
  * refuses another number than the one that it has stored. Only the provider knows whether the method is guarded, and in which
  * database.
  */
-function countCall(name: string, method: string): CountedCall | undefined {
+function countCall(name: string, method: string, encoded: Uint8Array): CountedCall | undefined {
   const step = runningStep()
   if (step === undefined || callOf(step).metadata[STEP_KEY] !== name) return undefined
+  // A caller that sends no position may send one when it retries the step.
+  if (step.origin && step.origin.digest === undefined) return undefined
 
-  const byMethod = callNumbers.get(step) ?? new Map<string, Set<number>>()
-  const numbers = byMethod.get(method) ?? new Set<number>()
-  callNumbers.set(step, byMethod.set(method, numbers))
+  const byMethod = callsOfSteps.get(step) ?? new Map<string, Calls>()
+  const calls = byMethod.get(method) ?? { count: 0, failed: [] }
+  callsOfSteps.set(step, byMethod.set(method, calls))
 
   // The retry of a failed call gets its number again.
-  let number = 1
-  while (numbers.has(number)) number++
-  numbers.add(number)
-  return { position: positionOf(step, number), failed: () => void numbers.delete(number) }
+  const args = Buffer.from(encoded)
+  const retried = calls.failed.findIndex((failed) => failed.args.equals(args))
+  const number = retried < 0 ? ++calls.count : calls.failed.splice(retried, 1)[0]!.number
+  return { position: positionOf(step, number), failed: () => void calls.failed.push({ number, args }) }
 }
 
 /** A service in between adds the call or message by which the step has reached it. */
-function positionOf({ method, origin }: RunningStep, number: number): string | undefined {
-  if (origin === undefined) return number === 1 ? undefined : String(number)
+function positionOf({ method, origin }: RunningStep, number: number): string {
+  if (origin === undefined) return String(number)
   const caller = JSON.stringify([method, origin.subscription, origin.digest])
   return `${number} in ${createHash('sha256').update(caller).digest('base64url')}`
 }

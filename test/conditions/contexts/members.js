@@ -1,7 +1,7 @@
 // The members of the contexts that several modules pass on.
 
 export const MESSAGE =
-  'signal redelivered attempt messageId sentAt application type routingKey exchange key headers'
+  'signal redelivered attempt messageId sentAt application type routingKey exchange key subscription headers'
 
 export const CALL =
   'service method group version attempt idempotent metadata idempotencyKey principal peer signal deadline remainingMs'
