@@ -1,6 +1,6 @@
 import { onAbort, runWithTimeout } from '../../base/index.ts'
 import { isPgQueryTimeout, LIST_TIMEOUT_MS, nodeTimers } from '../../engines/index.ts'
-import { driverErrorOf, type Orm } from '../../orm/internal.ts'
+import { driverErrorOf, type Orm, type Query } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
 import { AbandonedCommits } from '../pool/abandoned-commits.ts'
 
@@ -23,15 +23,14 @@ export class UnansweredWork {
 
   private constructor(own: Orm, dialect: 'postgres' | 'mysql') {
     const { withConnection, queryInOneMessage } = own
-    this.#commits = new AbandonedCommits(dialect, (work, signal) =>
-      own.transaction(
-        async (transaction) => {
-          const query = (await own.queryIn(transaction))!
-          return work((text) => query(text, []) as Promise<Record<string, unknown>[]>)
-        },
-        { signal },
-      ),
-    )
+    this.#commits = new AbandonedCommits(dialect, (work, signal) => {
+      const list = (query: Query): ReturnType<typeof work> =>
+        work((text) => query(text, []) as Promise<Record<string, unknown>[]>)
+      return (
+        withConnection?.(list, signal) ??
+        own.transaction(async (transaction) => list((await own.queryIn(transaction))!), { signal })
+      )
+    })
     this.orm = {
       ...own,
       transaction: (work, options) => this.#counted(options?.signal, () => own.transaction(work, options)),
