@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import type { Session } from '../../src/platform/sql/internal.ts'
 import { withSession } from '../../src/platform/sql/table-database.ts'
-import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
+import { connect, type DatabaseHandle, outsideTransaction } from '../../src/transaction/index.ts'
 import { workLeaseMsOf } from '../../src/transaction/log/work-lease.ts'
 import { EventStore } from '../../src/transaction/outbox/event-store.ts'
 import { KeyQueries } from '../../src/transaction/outbox/sql/key-queries.ts'
@@ -252,7 +252,7 @@ export function itPassesOpenTransactions(open: () => Promise<DatabaseHandle>): v
         `${insert} ${rows.slice(1)} ${isInnoDb ? 'on duplicate key update op = op' : 'on conflict do nothing'}`,
       )
       // Not `true`, although a whole batch is locked: the sweep would repeat it without a pause.
-      expect(await sweep(database)).toBe(false)
+      expect(await outsideTransaction(() => sweep(database))).toBe(false)
       expect(await rowsIn(database, `fenbu_barrier where gid = '1000'`)).toBe(0)
     })
     while (await sweep(database));

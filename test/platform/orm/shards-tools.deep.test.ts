@@ -46,7 +46,8 @@ it("runs the guide's example with Prisma Migrate, which finds no drift before an
     'tsconfig.json': JSON.stringify({ compilerOptions, files: ['main.ts'] }),
     'main.ts': `${program}
       const placed = { name: 'placed', publish: async (event: { cents: number }) => console.log('published', event) }
-      ${transactions}
+      // Unlike the topic of the guide, this one needs the name of its service.
+      ${transactions.replace('topics:', `service: 'shop', topics:`)}
       // @ts-expect-error
       if (process.env.NEVER) await (await db.of(7)).order.findMany({ where: { user_id: 7 } })`,
   })

@@ -7,11 +7,11 @@ import { openClient } from './clients.mjs'
 import { closing, openDatabase, recordingTopic } from './databases.ts'
 import { toolProject } from './shards-tools.ts'
 
-/** The block of the guide that has this command, for another database. */
+/** The block of the guide that has this command, for another database that has only the outbox. */
 const stepsOf = (command, dialect) =>
   codeBlocks('docs/guide/transaction/schema.md')
     .find(({ code }) => code.includes(command))
-    .code.replace('sql mysql', `sql ${dialect}`)
+    .code.replace('sql mysql --for outbox,inbox', `sql ${dialect} --for outbox`)
 
 async function openProject(url, files) {
   const project = await toolProject(files)
