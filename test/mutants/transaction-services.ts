@@ -93,6 +93,7 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
     why: 'Under load, no deep transaction would ever finish.',
     tests: ['test/platform/base/pool-admission.test.ts'],
     title: 'fails only the youngest chain',
+    hangs: true,
   },
   {
     id: 'across services: branch reaches beyond its database',

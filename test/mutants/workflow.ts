@@ -49,6 +49,7 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
     why: 'A job that fills the pool would lose its lease.',
     tests: ['test/workflow/leases.interop.test.ts'],
     title: 'with driver on postgres, a late renewal overtakes',
+    hangs: true,
   },
   {
     id: 'workflow child does not wake an owned parent',
