@@ -1,6 +1,7 @@
 // The functions of the application whose writes belong in a transaction, as far as they have called the running code.
 // `sql/local/bypass-check.ts` enters the scopes. They are kept here, because engines and adapters must leave them.
 import { AsyncLocalStorage } from 'node:async_hooks'
+import type { ContextStore } from './context-store.ts'
 
 /** One call of an inbox handler, a guarded function, `flow.transaction` or the function of `run`. */
 export interface HandlerScope {
@@ -20,7 +21,7 @@ export interface ScopedContext {
 }
 
 /** One store for scopes, steps and transactions, because on Node 20 each slows all promises. */
-export const transactionContexts: AsyncLocalStorage<ScopedContext> = new AsyncLocalStorage()
+export const transactionContexts: ContextStore<ScopedContext> = new AsyncLocalStorage<ScopedContext>()
 
 export function currentScopes(): ScopedContext['scopes'] {
   return transactionContexts.getStore()?.scopes

@@ -1,6 +1,7 @@
 // A call names the transactions that hold database connections while they wait for it. If the call reaches one of their
 // processes, the handler's transaction is admitted as part of the waiting one (docs/internals/connection-pools.md).
 import { AsyncLocalStorage } from 'node:async_hooks'
+import type { ContextStore } from './context-store.ts'
 
 export {
   asOwnWork,
@@ -18,7 +19,9 @@ interface IncomingCall {
 }
 
 /** The call whose handler has started the running code. Only `fenbu/rpc` writes it. */
-export const incomingCalls: AsyncLocalStorage<IncomingCall | undefined> = new AsyncLocalStorage()
+export const incomingCalls: ContextStore<IncomingCall | undefined> = new AsyncLocalStorage<
+  IncomingCall | undefined
+>()
 
 /** Metadata key for the ids of those transactions, outermost first, with spaces between them. */
 export const HOLDERS_KEY = 'fenbu-holders'
