@@ -20,3 +20,34 @@ export function checkCallsOfStep(step: string, check: StepCallCheck): () => void
 export function stepCallCheckOf(metadata: Readonly<Record<string, string>>): StepCallCheck | undefined {
   return checks.size === 0 ? undefined : checks.get(metadata[STEP_KEY])
 }
+
+/** Metadata key of the position of a call in its step, by which a barrier tells a second call from a retry of the first. */
+export const POSITION_KEY = 'fenbu-step-call'
+
+/** A call that a run of a step makes. */
+export interface CountedCall {
+  /** The value of `POSITION_KEY`. */
+  readonly position: string
+  /** Lets the step retry the call. */
+  failed(): void
+}
+
+/** `step` is the value of `STEP_KEY`. Returns undefined unless that step is running, and its position is known. */
+type CallCounter = (step: string, method: string, args: Uint8Array) => CountedCall | undefined
+
+let counter: CallCounter | undefined
+
+/** Sets the function that counts the outgoing calls of the running step. */
+export function countStepCallsWith(count: CallCounter): void {
+  counter = count
+}
+
+export function countStepCall(
+  metadata: Readonly<Record<string, string>>,
+  { group, service }: { readonly group: string; readonly service: string },
+  method: string,
+  args: Uint8Array,
+): CountedCall | undefined {
+  const step = metadata[STEP_KEY]
+  return step === undefined ? undefined : counter?.(step, `${group}/${service}.${method}`, args)
+}

@@ -56,6 +56,18 @@ const POLL_MS = 20
  * table, and with another `ENGINE_…` if the log is unreachable.
  */
 export async function connect(options: TransactionsOptions): Promise<Transactions> {
+  const transactions = await connectForRecovery(options)
+  try {
+    await transactions.upgradeBarriers()
+    return transactions
+  } catch (error) {
+    await transactions.close()
+    throw error
+  }
+}
+
+/** Like `connect`, for `fenbu tx resolve`, which must also work while a prepared branch blocks the upgrade of a barrier table. */
+export async function connectForRecovery(options: TransactionsOptions): Promise<Transactions> {
   const resolved = resolveTransactionsOptions(await withMembers(options))
   const { createTables, schema } = resolved
   const setup = { createsTables: createTables, schema, recoveryMs: recoveryMsOf(resolved) }
@@ -89,8 +101,7 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
     const files = all.filter(({ dialect }) => dialect instanceof SqliteDialect)
     await Promise.all(files.map((file) => awaitRecovery(file, coordinators, resolved)))
     for (const handle of Object.values(options.databases)) groupOf(handle)?.attach(transactions)
-    // The members of a group are not the application's pools.
-    transactions.warnOfBypass(Object.values(options.databases))
+    transactions.refuseBypass(Object.values(options.databases))
     return transactions
   } catch (error) {
     await transactions.close()

@@ -1,3 +1,5 @@
+import { trackSubscriptions } from '../mq/shared.ts'
+import { currentScopes } from '../platform/async-context/internal.ts'
 import {
   type AsyncClosable,
   type BackgroundTask,
@@ -8,7 +10,6 @@ import {
   wholeNumberOption,
   withTimeout,
 } from '../platform/base/index.ts'
-import type { PoolAdmission } from '../platform/base/internal.ts'
 import { valueFor } from '../platform/frameworks/index.ts'
 import type { WorkLimits } from '../platform/sql/internal.ts'
 import { AbandonedAttempts, isSerializationFailure, locateTables, txError } from '../platform/sql/internal.ts'
@@ -19,7 +20,6 @@ import { OverdueWork, type WatchedLog } from './coordinator/overdue-work.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { TxAborted } from './errors.ts'
 import type { DecisionLog } from './log/decision-log.ts'
-import { admissionOfLog } from './log/shared-pool.ts'
 import { InDoubtBranches, outboxMetrics, problemMetric } from './metrics.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
 import { TableRelay } from './outbox/table-relay.ts'
@@ -36,14 +36,20 @@ import type { ResourceManager } from './resource/resource-manager.ts'
 import { firstMemberOf } from './run/database-group.ts'
 import { IdempotencyKeys } from './run/idempotency-keys.ts'
 import { OpenTransaction } from './run/open-transaction.ts'
-import { awaitTransactions, transactionToJoin, warnOfBypass } from './run/propagation.ts'
+import { awaitTransactions, refuseBypass, transactionToJoin } from './run/propagation.ts'
 import { Runner, SETTLE_MS } from './run/runner.ts'
 import type { Transaction } from './run/transaction.ts'
 import { Barrier } from './saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from './saga/guard.ts'
 import { Pivots } from './saga/pivot.ts'
 import { runningStep } from './saga/running-step.ts'
-import { type IdempotentContext, type Step, type StepFunctions, signalOf } from './saga/step.ts'
+import {
+  type IdempotentContext,
+  type Step,
+  type StepFunctions,
+  signalOf,
+  subscriptionOf,
+} from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
 import { markGuarded } from './saga/unstarted-actions.ts'
 import { stuckWorkTask } from './stuck-work-logger.ts'
@@ -66,7 +72,6 @@ type Work<Result> = (tx: Transaction) => Promise<Result>
 export class Transactions implements AsyncClosable {
   readonly #log: DecisionLog
   readonly #databases: ReadonlyMap<DatabaseHandle, ResourceManager>
-  readonly #admissions: readonly PoolAdmission[]
   readonly #options: ResolvedTransactionsOptions
   readonly #world: TransactionWorld
   readonly #recovery: RecoveryManager
@@ -82,9 +87,7 @@ export class Transactions implements AsyncClosable {
   /** By database. Empty if no topics are configured. */
   readonly #outboxes: ReadonlyMap<string, TableRelay>
   readonly #remoteBranches: RemoteBranches[] = []
-  readonly #stopWarnings: (() => void)[] = []
-  /** Set if the log shares the pool of a database. */
-  readonly #stopKeepingConnection: (() => void) | undefined
+  #stopRefusing: (() => void) | undefined
   #running = new Map<number, Promise<unknown>>()
   #runs = 0
   #finishing: Promise<void> | undefined
@@ -101,9 +104,8 @@ export class Transactions implements AsyncClosable {
     this.#options = options
     this.#world = world
     const all = [...databases.values()]
-    this.#admissions = all.flatMap(({ pool }) => pool?.admission ?? [])
-    for (const admission of this.#admissions) admission.link(this.#admissions[0]!)
-    this.#stopKeepingConnection = admissionOfLog(options.log, all)?.keepLastConnection()
+    const admissions = all.flatMap(({ pool }) => pool?.admission ?? [])
+    for (const admission of admissions) admission.link(admissions[0]!)
     this.#barriers = new Map(all.map((database) => [database, new Barrier(database, world)]))
     this.#pivots = new Pivots(
       [...this.#barriers.values()],
@@ -166,16 +168,21 @@ export class Transactions implements AsyncClosable {
   }
 
   /**
-   * Starts to warn of queries on these handles that bypass an open transaction.
+   * Brings the existing barrier tables to their present form.
    *
    * @internal
    */
-  warnOfBypass(handles: readonly DatabaseHandle[]): void {
-    for (const handle of handles) {
-      const database = this.#databases.get(handle)
-      if (database?.checkout)
-        this.#stopWarnings.push(warnOfBypass(this, database.name, database.checkout, database.pool))
-    }
+  async upgradeBarriers(): Promise<void> {
+    await Promise.all([...this.#barriers.values()].map(({ table }) => table.upgrade()))
+  }
+
+  /**
+   * Starts to refuse writes on these handles that bypass an open transaction.
+   *
+   * @internal
+   */
+  refuseBypass(handles: readonly DatabaseHandle[]): void {
+    this.#stopRefusing = refuseBypass(this, handles, this.#databases)
   }
 
   /**
@@ -260,7 +267,11 @@ export class Transactions implements AsyncClosable {
     const outer = independent ? undefined : transactionToJoin(this, this.#databases, key)
     if (outer) return outer.join(work)
 
-    const withView = (tx: OpenTransaction): Promise<Result> => work(tx.view)
+    const callers = independent || key !== undefined ? undefined : currentScopes()
+    const withView = (tx: OpenTransaction): Promise<Result> => {
+      tx.callers = callers
+      return work(tx.view)
+    }
     if (key === undefined) return this.#start(withView)
     if (this.#keys === undefined)
       throw invalidOption('run', 'key', key, 'none, unless connect() is given keys: { database }')
@@ -332,8 +343,8 @@ export class Transactions implements AsyncClosable {
   /**
    * Creates an idempotent message handler. The message id is recorded in `database`, in the same transaction as the
    * handler's changes, so redeliveries are skipped. `name` identifies the consumer; each consumer has its own records.
-   * An id is kept for 30 days, and a different message with the same id fails with `TX_KEY_REUSED`. When `context.signal`
-   * aborts, the transaction is rolled back without waiting for the handler.
+   * An id is kept for 30 days. It fails with `TX_KEY_REUSED` in a different message, or from another subscription. When
+   * `context.signal` aborts, the transaction is rolled back without waiting for the handler.
    *
    * ```ts
    * await created.subscribe(
@@ -353,6 +364,7 @@ export class Transactions implements AsyncClosable {
     handler: (message: Message, tx: Transaction, context: Context) => Promise<void>,
   ): (message: Message, context: Context) => Promise<void> {
     const barrier = this.#barrierOf('idempotent', database)
+    trackSubscriptions()
     const handle = warningOfObservables(`the idempotent handler ${name}`, handler)
     return async (message, context) => {
       const { messageId } = context
@@ -363,10 +375,11 @@ export class Transactions implements AsyncClosable {
           messageId,
           'an id that stays the same when the message is resent',
         )
+      const delivery = { consumer: name, messageId, message, subscription: subscriptionOf(context) }
       await barrier.table.open()
       await this.#behindBarrier<void>(
         barrier,
-        (branch, handle) => barrier.message(branch, messageId, name, message, handle),
+        (branch, handle) => barrier.message(branch, delivery, handle),
         (tx) => handle(message, tx, context),
         { signal: signalOf(context) },
       )
@@ -386,13 +399,7 @@ export class Transactions implements AsyncClosable {
    * ```
    */
   step<Input, Result>(name: string, functions: StepFunctions<Input, Result>): Step<Input, Result> {
-    this.#expectNesting()
     return this.#steps.define(name, functions)
-  }
-
-  /** A step may run a transaction on a pool of which its own transaction already holds a connection. */
-  #expectNesting(): void {
-    for (const admission of this.#admissions) admission.expectNesting()
   }
 
   /**
@@ -452,7 +459,6 @@ export class Transactions implements AsyncClosable {
     methods: Methods,
   ): ParticipantOf<Methods> {
     const own = this.#databaseOf('participant', database)
-    own.pool?.admission.expectNesting()
     const host: RemoteBranchHost = {
       owner: this,
       open: (name, holder) => {
@@ -481,7 +487,6 @@ export class Transactions implements AsyncClosable {
    * process that uses the same log and has a service of this name can complete its branches.
    */
   service<Service extends Participant>(name: string, client: Client<Service>): ParticipatingService<Service> {
-    this.#expectNesting()
     const participant = client as unknown as Client<Participant>
     return new RemoteService<Service>(name, participant, this.#steps, this.#options, this.#world)
   }
@@ -542,7 +547,7 @@ export class Transactions implements AsyncClosable {
 
   async #finishWork(): Promise<void> {
     await (this.#outboxes.size > 0 ? this.flush() : awaitTransactions(this.#running.values()))
-    for (const stop of this.#stopWarnings) stop()
+    this.#stopRefusing?.()
     await Promise.all(this.#remoteBranches.map((branches) => branches.close()))
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.close()))
     await this.#steps.close()
@@ -558,7 +563,7 @@ export class Transactions implements AsyncClosable {
       this.#logging.stop(),
       this.#recovery.close(),
     ])
-    this.#stopKeepingConnection?.()
+    for (const { abandoned } of this.#databases.values()) abandoned?.close()
     await this.#log.close()
   }
 }

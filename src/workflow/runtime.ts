@@ -159,6 +159,7 @@ export class Runtime {
 
     // Runs that have finished during the drain have delivered their results by now.
     await this.results.close()
+    this.store.database.local.stopPolling()
     this.#allowExit?.()
   }
 

@@ -1,3 +1,5 @@
+export { poolObserver } from './bypass/driver-pool.ts'
+export type { ClientObserver, CurrentCheck, WriteCheck, WritingOperation } from './bypass/observer.ts'
 export { connectorOf } from './connectors.ts'
 export { DedicatedConnection } from './dedicated-connection.ts'
 export { driverBeneath, mysqlConnectionOf, releasePgClient } from './driver-beneath.ts'
@@ -5,7 +7,14 @@ export { driverErrorOf, isReadOnlyError } from './driver-error.ts'
 export { untilAnswered } from './failed-transaction.ts'
 export { compiledQuery, isKysely, kyselyOrm } from './kysely.ts'
 export { corePoolOf, mysqlQuery } from './mysql2.ts'
-export { hasOpenSavepoint, insertWhileOpen, isOpen, TransactionEnded } from './open-check.ts'
+export {
+  hasOpenSavepoint,
+  insertWhileOpen,
+  isOpen,
+  MYSQL_OPEN_CHECK,
+  TransactionEnded,
+  usesBinaryProtocol,
+} from './open-check.ts'
 export type {
   BorrowedConnection,
   Method,
@@ -26,5 +35,5 @@ export { pgClientProxy } from './proxy/pg-client.ts'
 export { driverOf, hidesPool, isDatabaseClient, ormOf } from './recognize.ts'
 export { resultColumnsOf } from './result-columns.ts'
 export { hasMethods, unsupported } from './shape.ts'
-export type { ConnectionOf, TransactionOf } from './transaction-of.ts'
+export type { AnyTransactionOf, BranchMark, ConnectionOf, TransactionOf } from './transaction-of.ts'
 export { mysqlRowsOf, writeResultOf } from './write-result.ts'

@@ -1,5 +1,6 @@
 import { isFenbuError, propertyOf } from '../base/index.ts'
 import { type SqlDialect, withMysqlIdleLimit } from '../engines/index.ts'
+import { kyselyObserver } from './bypass/kysely.ts'
 import { isUnanswered, untilAnswered } from './failed-transaction.ts'
 import type { Orm, Query, TransactionOptions } from './orm.ts'
 import { checkPrivateMembers, replaceMethod } from './private-members.ts'
@@ -8,6 +9,8 @@ import { mysqlRowsOf } from './write-result.ts'
 
 export interface Kysely {
   readonly isTransaction: boolean
+  /** See `BranchMark`. */
+  readonly isBranch?: true
   getExecutor(): {
     readonly adapter: {
       readonly supportsReturning: boolean
@@ -62,7 +65,7 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
         ? undefined
         : (work) => kysely.connection().execute((bound) => work(queryOn(bound))),
     async queryIn(transaction) {
-      if (!isKysely(transaction) || !transaction.isTransaction) return undefined
+      if (!isKysely(transaction) || !(transaction.isTransaction || transaction.isBranch)) return undefined
       return async (text, values) => {
         // A controlled transaction rejects statements after its end only if it is used itself.
         const { isCommitted, isRolledBack } = transaction as { isCommitted?: boolean; isRolledBack?: boolean }
@@ -84,6 +87,7 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
       return dialect === 'postgres' ? onHeldConnection(kysely, transact) : transact(kysely)
     },
     checkout: [executor, 'provideConnection'],
+    observer: kyselyObserver(executor),
   }
 }
 

@@ -12,6 +12,7 @@ export type TransactionErrorCode =
   | 'TX_EVENT_TOO_LARGE'
   | 'TX_EVENT_UNCONFIRMED'
   | 'TX_NOT_IN_TRANSACTION'
+  | 'TX_BYPASSED'
   | 'TX_NESTED'
   | 'TX_UNAVAILABLE'
   | 'TX_POOL_EXHAUSTED'
@@ -75,10 +76,17 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
       "An outbox or inbox was given the ORM's client, or a transaction that had ended, in place of an open transaction.",
     remedy: 'Begin a transaction with the ORM, and pass the object that its callback receives.',
   },
+  TX_BYPASSED: {
+    outcome: 'not-executed',
+    meaning:
+      'An inbox handler, a guarded function, flow.transaction or the function of run() tried to write through the client instead of its transaction.',
+    remedy:
+      'Write through the transaction that the function receives, or the result of tx.use. Wrap a write that must survive a rollback in outsideTransaction().',
+  },
   TX_NESTED: {
     outcome: 'not-executed',
     meaning:
-      'A nested transaction cannot join the enclosing one, or needs an SQLite file that the enclosing one has locked.',
+      'A nested transaction cannot join the enclosing one, such as that of an inbox handler, or needs an SQLite file that the enclosing one has locked.',
     remedy:
       'Pass all databases to one connect(), and the key to the outermost run(). The message names alternatives.',
   },
@@ -91,7 +99,7 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_POOL_EXHAUSTED: {
     outcome: 'not-executed',
     meaning:
-      "A transaction got no connection: together with its nested work it needed more than the whole pool, or the pool's connectionTimeoutMillis had passed.",
+      "A transaction got no connection: all transactions of its pool were waiting for a further one and it was the youngest, or the pool's connectionTimeoutMillis had passed.",
     remedy:
       'The message names the pool. It needs one connection for a transaction, and one more for each level of steps or nested transactions. declarePoolReserve keeps those free.',
   },
@@ -162,8 +170,9 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_KEY_REUSED: {
     outcome: 'not-executed',
     meaning:
-      'An idempotency key was reused for a different request, or a message id for a different message.',
-    remedy: 'Use a unique key or id for each, and reuse it only for retries.',
+      'An idempotency key was reused for a different request, or a message id for a different message. Or two subscriptions share the name of an inbox consumer.',
+    remedy:
+      'Use a unique key or id for each, and reuse it only for retries. Give each subscription its own consumer name.',
   },
   TX_NO_CALLER: {
     outcome: 'not-executed',
@@ -182,8 +191,9 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   },
   TX_STEP_TWICE: {
     outcome: 'not-executed',
-    meaning: 'An action, confirm or cancel has called a second guarded function in the same database.',
-    remedy: 'Do all its work on that database in one guarded function, or split it into two steps.',
+    meaning:
+      'An action, confirm or cancel has called a second guarded function in the same database, has called a guarded method twice, or has sent it two different messages.',
+    remedy: 'Do all its work on that database in one guarded call, or split it into two steps.',
   },
   TX_STEP_FORGOTTEN: {
     outcome: 'not-executed',

@@ -35,20 +35,29 @@ export { BranchGuard } from './guards/branch-guard.ts'
 export type { Revocation } from './guards/statement-guard.ts'
 export { ISOLATION_LEVELS, isSingleDml } from './guards/transaction-control.ts'
 export { AbandonedAttempts } from './local/abandoned-attempts.ts'
-export { HandlerBypassWarning, isInHandlerOf, observeCheckouts } from './local/bypass-warning.ts'
+export { noteOtherDatabases } from './local/branch-databases.ts'
+export {
+  BypassCheck,
+  type CheckedClient,
+  holderOf,
+  isInHandlerOf,
+  isOutsideTransaction,
+} from './local/bypass-check.ts'
 export { HandlerTransactions } from './local/handler-transactions.ts'
 export { LOCAL_OPTIONS, LocalDatabase, type LocalOptions } from './local/local-database.ts'
 export { withAdvice } from './local/local-queries.ts'
 export { reaching } from './local/reaching.ts'
 export { checkReadsEvents } from './local/read-check.ts'
+export { AbandonedCommits } from './pool/abandoned-commits.ts'
 export { ApplicationPool } from './pool/application-pool.ts'
-export { type Context, currentContext, inContext, NO_CONTEXT, OWN_CHECKOUT } from './pool/context.ts'
+export { type Context, currentContext, inContext, NO_CONTEXT } from './pool/context.ts'
 export { declarePoolSize, recordReserve, useDeclaredReserve } from './pool/declarations.ts'
 export { admitted, isNested, TransactionHolder, type WorkLimits, waitingHolder } from './pool/holders.ts'
 export { sharesPool } from './pool/pool-settings.ts'
 export { type SharedPool, sharePool, withinShare } from './pool/shared-pool.ts'
 export type { LocalSession, OnRows, Session } from './session.ts'
 export { type SessionDialect, type TableDatabase, withSession } from './table-database.ts'
+export { migrateCommand } from './tables/definitions.ts'
 export { checkTables, ensureTables, findTable } from './tables/ensure-tables.ts'
 export {
   checkNoRowsLeftBehind,

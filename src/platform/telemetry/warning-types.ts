@@ -20,11 +20,6 @@ export const WARNING_TYPES = {
     meaning: 'The function `authorize` of a provider threw, and the call was refused.',
     remedy: 'Correct the function. The warning has its error.',
   },
-  FenbuBinaryProtocol: {
-    meaning:
-      'Prisma uses the binary protocol of MySQL, with which a statement in flight can commit after its transaction has rolled back.',
-    remedy: 'Create the adapter with `useTextProtocol: true`.',
-  },
   FenbuBinding: {
     meaning: 'A binding cannot match what it seems to match, such as a wildcard on a direct exchange.',
     remedy: 'Correct the routing key or the arguments, as the message says.',
@@ -36,11 +31,6 @@ export const WARNING_TYPES = {
   FenbuBrokerWarning: {
     meaning: 'The broker of a fenbu server needs attention, for example because its disk is nearly full.',
     remedy: 'Follow the advice in the message.',
-  },
-  FenbuBypassedTransaction: {
-    meaning:
-      'A database was queried directly inside a transaction or a handler, so that query does not roll back with it.',
-    remedy: 'Query through the transaction that the function receives, or through the result of `tx.use`.',
   },
   FenbuCallbackFailure: {
     meaning:
@@ -155,8 +145,8 @@ export const WARNING_TYPES = {
     remedy: 'Set the limit that the message names, or add capacity.',
   },
   FenbuPool: {
-    meaning: 'A connection pool is stalled, or keeps much of its size in reserve.',
-    remedy: 'Query through the transaction, raise the size of the pool, or call `declarePoolReserve`.',
+    meaning: 'A caller gave up while its transaction was waiting for admission to a connection pool.',
+    remedy: 'Raise the size of the pool, or shorten its transactions.',
   },
   FenbuPromise: {
     meaning: 'A function that must be synchronous returned a promise.',
@@ -174,10 +164,6 @@ export const WARNING_TYPES = {
     meaning:
       'A subquery in raw SQL may aggregate a column of the outer query, which gives one result for each shard.',
     remedy: 'Move the aggregate into the outer query, or qualify the column.',
-  },
-  FenbuReadOnly: {
-    meaning: 'The database server is read-only, but this account can still write there.',
-    remedy: 'Point the address of the pool at the primary.',
   },
   FenbuRedisDatabase: {
     meaning: 'Redis refused the database number of the URL, so the keys are in database 0.',
@@ -267,10 +253,6 @@ export const WARNING_TYPES = {
   FenbuUncommittedWrite: {
     meaning: 'A MySQL connection has returned to its pool with an uncommitted write.',
     remedy: 'Write in `db.transaction()`.',
-  },
-  FenbuUntestedOrm: {
-    meaning: 'This version of an ORM lacks a member on which fenbu relies.',
-    remedy: 'Use a version that the ORM guide lists as tested.',
   },
   FenbuWorkflow: {
     meaning:

@@ -6,13 +6,15 @@ import {
   kyselyOrm,
   type Orm,
   ormOf,
+  poolObserver,
   unsupported,
 } from '../../platform/orm/internal.ts'
 import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
 import {
+  AbandonedCommits,
   ApplicationPool,
   inContext,
-  OWN_CHECKOUT,
+  NO_CONTEXT,
   txError,
   withinShare,
   withSession,
@@ -89,11 +91,17 @@ export function databasesOf(
     const pool = database.file
       ? undefined
       : ApplicationPool.of(handle, database.checkout, (work) =>
-          inContext(OWN_CHECKOUT, () => withSession(database, work)),
+          inContext(NO_CONTEXT, () => withSession(database, work)),
         )
     const open = withinShare(handle, database.open)
     // A pooled connection outlives the transaction, and its callbacks run in the async context in which it was created.
-    databases.set(handle, { ...database, pool, open: () => inContext(OWN_CHECKOUT, open) })
+    const pooled = { ...database, pool, open: () => inContext(NO_CONTEXT, open) }
+    const abandoned =
+      pool &&
+      new AbandonedCommits(isPostgres(database) ? 'postgres' : 'mysql', (work, signal) =>
+        withSession(pooled, (session) => work((text) => session.query(text)), signal),
+      )
+    databases.set(handle, { ...pooled, abandoned })
   }
   return databases
 }
@@ -107,6 +115,7 @@ export function databaseOf(name: string, handle: DatabaseHandle): ResourceManage
       file: handle.path,
       dialect: new SqliteDialect(handle),
       markers: new CommitMarkers(sqliteMarkers),
+      observer: handle.observer,
       open: async () => sqliteSession(handle),
     }
   if (isKysely(handle)) return databaseOfOrm(name, handle, kyselyOrm(whereOf(name), handle))
@@ -122,12 +131,15 @@ export function databaseOf(name: string, handle: DatabaseHandle): ResourceManage
       }
       return mysqlSession({ getConnection: async () => connection }, pool)
     }
-    return { ...serverOf(name, 'mysql'), open, checkout: [corePoolOf(pool), 'getConnection'] }
+    const checkout = [corePoolOf(pool), 'getConnection'] as const
+    return { ...serverOf(name, 'mysql'), open, checkout, observer: poolObserver(checkout) }
   }
   if (!hasMethods(handle, 'connect')) throw noDatabase(name, handle)
+  const checkout = [handle, 'connect'] as const
   return {
     ...serverOf(name, 'postgres'),
-    checkout: [handle, 'connect'],
+    checkout,
+    observer: poolObserver(checkout),
     open: () =>
       Promise.resolve<PoolClient>((handle as PostgresPool).connect()).then((client) => {
         // Clients of many other libraries have connect(), too.
@@ -138,7 +150,7 @@ export function databaseOf(name: string, handle: DatabaseHandle): ResourceManage
 }
 
 function databaseOfOrm(name: string, handle: DatabaseHandle, orm: Orm): ResourceManager {
-  const { dialect, borrow, checkout } = orm
+  const { dialect, borrow, checkout, observer } = orm
   const refusal = (client: string, alternative: string): Error =>
     unsupported(
       whereOf(name),
@@ -150,7 +162,7 @@ function databaseOfOrm(name: string, handle: DatabaseHandle, orm: Orm): Resource
       `${orm.name} on SQLite`,
       'its connection cannot prepare a transaction; pass the result of openSqlite()',
     )
-  const server = { ...serverOf(name, dialect), checkout }
+  const server = { ...serverOf(name, dialect), checkout, observer }
   if (isKysely(handle)) return { ...server, open: () => kyselySession(dialect, handle as KyselyInstance) }
   if (borrow) return { ...server, open: async () => borrowedSession(dialect, await borrow()) }
   if (orm.hold) return { ...server, open: () => prismaSession(orm) }

@@ -1,5 +1,5 @@
-import type { Method } from '../../platform/orm/internal.ts'
-import type { Session, SessionDialect, TableDatabase } from '../../platform/sql/internal.ts'
+import type { ClientObserver, Method } from '../../platform/orm/internal.ts'
+import type { AbandonedCommits, Session, SessionDialect, TableDatabase } from '../../platform/sql/internal.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, RowInsert } from './commit-markers.ts'
 
@@ -8,8 +8,12 @@ export interface ResourceManager extends TableDatabase {
   readonly dialect: Dialect
   /** The method by which the application takes a connection of this database, if its calls can be observed. */
   readonly checkout?: Method | undefined
+  /** Sees the application's statements that bypass a branch. */
+  readonly observer?: ClientObserver | undefined
   /** Undefined for saga steps, whose state is in the saga log. */
   readonly markers?: CommitMarkers
+  /** Undefined without a database server. */
+  readonly abandoned?: AbandonedCommits | undefined
 }
 
 /** A prepared branch, as `Dialect.recover` lists it. */

@@ -145,7 +145,7 @@ export async function openLeaseClient(
 
   // Its pool connects by itself, and the application closes it.
   const store = new RunStore(main.through(lease.local, turnMsOf(leaseMs)))
-  return { store, problem: undefined, start() {}, check() {}, async close() {} }
+  return { store, problem: undefined, start() {}, check() {}, close: async () => lease.local.stopPolling() }
 }
 
 function turnMsOf(leaseMs: number): number {

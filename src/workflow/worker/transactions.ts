@@ -1,9 +1,10 @@
 import {
+  BypassCheck,
   currentContext,
-  HandlerBypassWarning,
   HandlerTransactions,
   inContext,
   isInHandlerOf,
+  isOutsideTransaction,
   txError,
 } from '../../platform/sql/internal.ts'
 import type { TransactionContext } from '../../transaction/saga/shared.ts'
@@ -18,22 +19,21 @@ interface FlowContext extends TransactionContext {
 /** Most writes of its run that a transaction tries while signals keep changing the row. */
 const WRITES_MAX = 10
 
-const BYPASS_WARNING =
-  'was queried inside flow.transaction, but not through its tx. That query is not rolled back with the transaction, so a retry repeats its effect: use tx, also with typeorm-transactional or @nestjs-cls/transactional'
+const BYPASS_REMEDY = 'write through its tx, also with typeorm-transactional or @nestjs-cls/transactional'
 
 /** Runs the application's work and the write of its run in one transaction of the application's client. */
 export class Transactions {
   readonly #store: RunStore
   readonly #leaseMs: number
   readonly #handlers: HandlerTransactions
-  readonly #bypass: HandlerBypassWarning
+  readonly #bypass: BypassCheck
 
   constructor(client: object, store: RunStore, leaseMs: number) {
     const { orm } = store.database.local
     this.#store = store
     this.#leaseMs = leaseMs
     this.#handlers = new HandlerTransactions(store.database.local)
-    this.#bypass = new HandlerBypassWarning(client, orm, this.#handlers.pool, BYPASS_WARNING)
+    this.#bypass = new BypassCheck([orm], { client, name: 'flow.transaction', remedy: BYPASS_REMEDY })
   }
 
   /** Fails with `TX_CONFLICT` if `writeOf` has no write for the row as it was `found`. Once `signal` has aborted, `writeOf` is not called. */
@@ -62,7 +62,7 @@ export class Transactions {
     }
 
     return this.#handlers.run(
-      { ...attempt, refusesCommit: true, inTurn: (begin) => database.inTurn(() => begin(), signal) },
+      { ...attempt, inTurn: (begin) => database.inTurn(() => begin(), signal) },
       handler,
     )
   }
@@ -92,6 +92,8 @@ export function isInAttempt(): boolean {
 export function checkNotInTransaction(where: string, { database }: RunStore): void {
   const { flowTransaction }: FlowContext = currentContext()
   if (!flowTransaction?.isWorking && !isInHandlerOf(database.local.client)) return
+  // On SQLite the call would wait for the caller's write lock.
+  if (isOutsideTransaction() && database.dialect !== 'sqlite') return
 
   const text = `${where} was called inside flow.transaction or a transaction of an inbox, where it would wait for a second connection and would not roll back: pass { tx } to start, and make other calls before or after the transaction`
   throw workflowError('WORKFLOW_IN_TRANSACTION', text)

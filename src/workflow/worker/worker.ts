@@ -179,7 +179,7 @@ export class Worker {
     signal: AbortSignal,
     insert: 'insert' | 'insertUnlessLocked' = 'insert',
   ): Promise<boolean> {
-    const hasSlot = this.#freeSlots > 0 && this.#backlog.size === 0
+    const hasSlot = this.#freeSlots > 0 && this.#backlog.size === 0 && !this.#writable.problem
     const share = this.#shares.get(shareKeyOf(run))
 
     // The backlog leaves out the runs that wait for their definition's limit, which a new run must not overtake.
@@ -375,9 +375,10 @@ export class Worker {
   /** Resolves with the number of runs that it has claimed. */
   async #claim(share: Share, source: ClaimSource, slots: number, signal: AbortSignal): Promise<number> {
     const limit = Math.min(slots, this.#freeSlots, roomOf(share))
+    if (limit === 0 || !this.#canClaim || this.#writable.problem) return 0
+
     const isWaiting = source.takes === 'waiting'
-    if (limit === 0 || !this.#canClaim || (isWaiting && !this.#preparation.mayClaimWaiting(source.name)))
-      return 0
+    if (isWaiting && !this.#preparation.mayClaimWaiting(source.name)) return 0
 
     return this.#withSlots(share, limit, async () => {
       const permitted = isWaiting ? await this.#takePermits(share, limit, signal) : limit

@@ -7,7 +7,10 @@ export const reasons = {
     ...of('lock', 'callFence fenceMetadata Lease.isHeld Lease.remainingMs'),
     ...of('registry', 'Registry.onInstanceFailure Registry.status'),
     ...of('session', 'Sessions.handleOf'),
-    ...of('transaction', 'currentStep declarePoolReserve kafka* Outbox.metrics Transactions.metrics'),
+    ...of(
+      'transaction',
+      'currentStep declarePoolReserve kafka* Outbox.metrics outsideTransaction Transactions.metrics',
+    ),
     ...of('workflow', 'Workflows.handle Workflows.metrics'),
   ],
   'It only reads, and locks no row.': [
@@ -34,7 +37,7 @@ export const reasons = {
     ...of('session', 'Session.destroy Sessions.[* Sessions.close Sessions.destroyByHandle Sessions.hono'),
     ...of('session', 'Sessions.load Sessions.open Sessions.store SessionStore.*'),
     ...of('transaction', 'Inbox.close Outbox.close Outbox.flush Transactions.[* Transactions.close'),
-    ...of('transaction', 'Outbox.publishAll'),
+    ...of('transaction', 'Inbox.keyed Outbox.publishAll'),
     ...of('transaction', 'Transactions.flush Transactions.open Transactions.stopRecovery'),
     ...of('workflow', 'ActionCall.progress Flow.all Flow.clearDeadline Flow.continueWith Workflows.close'),
     ...of('workflow', 'Workflow.startAll WorkflowRuns.result WorkflowRuns.status'),

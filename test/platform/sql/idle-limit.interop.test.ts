@@ -67,7 +67,7 @@ describe("the limit of a user's function", () => {
     client.release()
     await deliver(handle, undefined, 'timed', {}, { handlerTimeoutMs: 45_000 })
     expect(sent).toHaveBeenCalledTimes(3)
-    expect([...limits, await limitIn(pool)]).toEqual([0, 90_000, 0])
+    expect([...limits, await limitIn(pool)]).toEqual([120_000, 90_000, 0])
   })
 
   it.each([
@@ -119,8 +119,9 @@ describe("the limit of a user's function", () => {
     expect(await limitOf('a', 'action', { timeoutMs: 20_000 })).toBe(40_000)
     expect(await limitOf('a', 'confirm', { timeoutMs: 20_000 })).toBe(100_000)
     expect(await limitOf('b', 'action', { remainingMs: () => 9_000.2 })).toBe(18_001)
-    expect(await limitOf('c', 'action', { remainingMs: () => 9_000, idempotencyKey: 'k' })).toBe(0)
-    expect(await limitOf('c', 'confirm', {})).toBe(0)
+    expect(await limitOf('c', 'action', { remainingMs: () => 9_000, idempotencyKey: 'k' })).toBe(120_000)
+    expect(await limitOf('c', 'confirm', {})).toBe(120_000)
+    expect(await limitOf('e', 'action', { remainingMs: () => 90_000, idempotencyKey: 'k' })).toBe(180_000)
     expect(await limitOf('d', 'action', { timeoutMs: 2 ** 31 - 1 })).toBe(2 ** 31 - 1)
   })
 
@@ -215,7 +216,8 @@ it("Kysely gets a limit with the DAL's dialect, and survives it", async () => {
     return expect.poll(() => query(open)).toEqual([])
   }
 
-  await expectFailure(database.transaction(untilEnded, { rollbackMs: 50 }), /DAL_CONNECTION_LOST/)
+  const { signal } = new AbortController()
+  await expectFailure(database.transaction(untilEnded, { signal, rollbackMs: 50 }), /DAL_CONNECTION_LOST/)
   expect((await sql.raw(LIMIT.postgres).execute(db)).rows).toEqual([{ ms: '0' }])
 })
 

@@ -20,7 +20,6 @@ import {
   TransactionEnded,
   writeResultOf,
 } from '../../orm/internal.ts'
-import { warn } from '../../telemetry/index.ts'
 import { TABLE_SQL } from '../dialects/all.ts'
 import { inOwnTransaction } from '../dialects/mysql-queries.ts'
 import { defaultsToReadCommitted } from '../dialects/postgres-queries.ts'
@@ -32,15 +31,19 @@ import type { TableDatabase } from '../table-database.ts'
 import { SCHEMA_NAME } from '../tables/definitions.ts'
 import { checkNoRowsLeftBehind, type StoringModule } from '../tables/schemas.ts'
 import { locateTables } from '../tables/table-names.ts'
+import { isOfAnotherDatabase } from './branch-databases.ts'
+import { uncheckedOrm } from './bypass-check.ts'
 import { keepAliveDuring, limitedTransaction } from './limited-transaction.ts'
-import { commitOf, queryOf, withRoleAdvice } from './local-queries.ts'
+import { commitOf, isSqliteBranch, queryOf, sessionInSqliteBranch, withRoleAdvice } from './local-queries.ts'
 import {
+  checkUsesTextProtocol,
   checkWorksWithoutSettings,
   defersSetTransaction,
   warnOfLateInsert,
   warnOfProxy,
 } from './mysql-proxy.ts'
 import { reaching } from './reaching.ts'
+import { UnansweredWork } from './unanswered-work.ts'
 
 /** Options of `openInbox`, `openOutbox` and `openWorkflows`. */
 export interface LocalOptions {
@@ -59,20 +62,21 @@ export interface LocalOptions {
 /** Options of a handler's transaction. */
 export interface HandlerOptions {
   /** When it aborts, the transaction is rolled back, and later statements of the handler fail. */
-  readonly signal?: AbortSignal | undefined
-  /** The time after which `signal` aborts at the latest, if that is known, in ms. */
-  readonly rollbackMs?: number | undefined
+  readonly signal: AbortSignal
+  /** The time after which `signal` aborts, unless the handler outlives its caller, in ms. */
+  readonly rollbackMs: number
   readonly stopper?: StatementStopper | undefined
-  /** True if a statement of the handler that would commit is refused, because no barrier would detect it. */
-  readonly refusesCommit?: boolean
   /** See `TransactionOptions`. */
   readonly defersBegin?: boolean | undefined
+  /** Called if the connection was destroyed during the commit. `end` resolves once the server no longer runs that commit. */
+  readonly onAbandoned?: ((end: Promise<void>) => void) | undefined
 }
 
 export const LOCAL_OPTIONS: readonly string[] = ['createTables', 'schema', 'sessionSettings']
 
 const INSERT = /\binsert into\b/
-const ROW_HOLDER = 'another open transaction with the same message id, step, event key or run id'
+const ROW_HOLDER =
+  'another open transaction with the same message id, idempotency key, step, event key or run id'
 const CLIENTS =
   'a client of Prisma, Drizzle, TypeORM (its DataSource), Kysely, Knex or Sequelize, a pool of pg or mysql2, or a database of better-sqlite3, libsql or node:sqlite'
 /** The levels that `readCommitted` and `inOwnTransaction` use on a driver's connection. */
@@ -91,14 +95,14 @@ export class LocalDatabase implements TableDatabase {
   readonly orm: Orm
   /** The adapter for statements outside of the application's transactions. */
   readonly #own: Orm
+  readonly #unanswered: UnansweredWork | undefined
   /** PostgreSQL: false until `open` has found that the account may call `set_config`. */
   #maySetConfig = false
   /** MySQL: true if a savepoint shows whether a transaction is open, because SET TRANSACTION cannot be used. */
   #usesSavepoint = false
-  /** The adapters that have returned the number of rows of a write. That depends on the driver beneath them. */
-  readonly #counting = new Set<Orm>()
+  /** The names of the adapters that have returned the number of rows of a write. That depends on the driver beneath them. */
+  readonly #counting = new Set<string>()
   #isClosed = false
-  #hasWarned = false
 
   private constructor(
     client: unknown,
@@ -112,7 +116,8 @@ export class LocalDatabase implements TableDatabase {
     this.client = client
     this.schema = schema
     this.orm = orm
-    this.#own = own
+    this.#unanswered = UnansweredWork.of(own)
+    this.#own = this.#unanswered?.orm ?? own
     this.createsTables = createsTables
     // The ORM has already rolled back the transaction of a failed statement.
     this.dialect = { tables: TABLE_SQL[orm.dialect], isRefusal: () => false }
@@ -127,14 +132,15 @@ export class LocalDatabase implements TableDatabase {
   ): Promise<LocalDatabase> {
     const createTables = booleanOption(where, 'createTables', options.createTables, true)
     const sessionSettings = booleanOption(where, 'sessionSettings', options.sessionSettings, true)
-    const orm = await reaching(
+    const found = await reaching(
       where,
       async () => (await ormOf(`${where}: the client`, client)) ?? driverOf(client),
     )
     // A string is probably a URL, which may hold a password.
     if (typeof client === 'string')
       throw optionError('OPTION_INVALID', `${where}: the client is a string; allowed: ${CLIENTS}`)
-    if (orm === undefined) throw invalidOption(where, 'the client', client, CLIENTS)
+    if (found === undefined) throw invalidOption(where, 'the client', client, CLIENTS)
+    const orm = uncheckedOrm(found)
     const { schema } = options
     if (
       schema !== undefined &&
@@ -145,7 +151,7 @@ export class LocalDatabase implements TableDatabase {
     const database = new LocalDatabase(client, orm, own, createTables, schema, sessionSettings)
     await reaching(where, async () => {
       if (orm.dialect === 'postgres') await database.#readPrivileges()
-      if (orm.dialect === 'mysql') await database.#checkProxy(where, options)
+      if (orm.dialect === 'mysql') await database.#checkMysql(where, options)
       if (orm.dialect === 'postgres' && module)
         await checkNoRowsLeftBehind(await database.open(), schema, module)
       await locateTables(database)
@@ -155,7 +161,7 @@ export class LocalDatabase implements TableDatabase {
 
   /** True if `writeResultOf` knows the result of a write of `query`. */
   get countsRows(): boolean {
-    return this.#counting.has(this.#own)
+    return this.#counting.has(this.#own.name)
   }
 
   /** True if a transaction with one of fenbu's statements takes a single round trip to PostgreSQL, as with `pg`. */
@@ -213,6 +219,13 @@ export class LocalDatabase implements TableDatabase {
     isOwn = false,
     waiter: string = where,
   ): Promise<LocalSession> | LocalSession {
+    if (isOfAnotherDatabase(transaction, this.client)) {
+      const text = `${where}: the argument tx is the result of tx.use for another database: pass that of the client which the outbox, inbox or workflows were opened with`
+      throw txError('TX_NOT_IN_TRANSACTION', text)
+    }
+    if (this.orm.dialect === 'sqlite' && isSqliteBranch(transaction))
+      return sessionInSqliteBranch(transaction)
+
     const query = Object(transaction) === transaction ? this.orm.queryIn(transaction as object) : undefined
     const open = (found: Query | undefined): LocalSession =>
       this.#sessionIn(where, transaction, found, isOwn, waiter)
@@ -229,7 +242,6 @@ export class LocalDatabase implements TableDatabase {
     const { orm } = this
     const options = {
       usesSavepoint: this.#usesSavepoint,
-      onUnprotected: () => this.#warnOfBinaryProtocol(),
       onCommitted: () => warnOfLateInsert(waiter),
     }
     const refusal = (): Error => {
@@ -253,7 +265,7 @@ export class LocalDatabase implements TableDatabase {
     return {
       query: queryOf(orm.dialect, orm.dialect === 'sqlite' ? checked : reported, false),
       isOwn,
-      countsRows: () => this.#counting.has(orm),
+      countsRows: () => this.#counting.has(orm.name),
       ...(isOwn && commitOf(orm, transaction as object)),
     }
   }
@@ -261,13 +273,7 @@ export class LocalDatabase implements TableDatabase {
   /** Runs a handler in a new transaction of the ORM, behind a `HandlerGuard`. */
   async transaction<Result>(
     handler: (transaction: object) => Promise<Result>,
-    {
-      signal,
-      rollbackMs = Number.POSITIVE_INFINITY,
-      stopper,
-      refusesCommit,
-      defersBegin,
-    }: HandlerOptions = {},
+    { signal, rollbackMs, stopper, defersBegin, onAbandoned }: HandlerOptions,
   ): Promise<Result> {
     const { orm } = this
     const limited = (running: Promise<Result>): Promise<Result> =>
@@ -280,35 +286,45 @@ export class LocalDatabase implements TableDatabase {
 
     // On a shared connection the rollback waits for the handler, whose later statements would otherwise commit by themselves.
     const untilAborted = async (transaction: object): Promise<Result> => {
-      signal?.throwIfAborted()
+      signal.throwIfAborted()
       return abortable(handler(transaction), orm.sharesConnection ? undefined : signal)
     }
 
     let guard: HandlerGuard | undefined
     let send: Send | undefined
     let enclosed: Promise<Result> | undefined
+    let commitMs: number | undefined
     const begun = async (transaction: object): Promise<Result> => {
-      if (refusesCommit) guard?.refuseCommit()
+      guard?.noteBegun()
       const running = limited(untilAborted(transaction))
-      if (send && orm.dialect !== 'sqlite' && !this.avoidsSettings && Number.isFinite(rollbackMs))
-        keepAliveDuring(running, send, rollbackMs)
+      if (send && orm.dialect !== 'sqlite' && !this.avoidsSettings) keepAliveDuring(running, send, rollbackMs)
       enclosed = guard ? guard.enclose(running) : running
       const result = await enclosed
-      signal?.throwIfAborted()
+      signal.throwIfAborted()
+      commitMs = performance.now()
       return result
+    }
+    // A KILL would end the wait of a commit for its replica, and a redelivery would then take it for durable.
+    const stopUnlessCommitting: StatementStopper = async (connection) => {
+      const stop = await stopper?.(connection)
+      return stop && (() => (commitMs === undefined ? stop() : undefined))
     }
     const earliestMs = Math.min(rollbackMs, orm.timeoutMs ?? rollbackMs)
     await limitedTransaction(orm, begun, {
-      idleMs: Number.isFinite(earliestMs) && !this.avoidsSettings ? idleLimitMs(earliestMs) : undefined,
+      idleMs: this.avoidsSettings ? undefined : idleLimitMs(earliestMs),
       avoidsSetConfig: !defersBegin || !this.#maySetConfig,
       signal,
-      stopper,
+      stopper: stopper && stopUnlessCommitting,
       defersBegin,
       guard: (direct) => {
         send = direct
         guard = new HandlerGuard(orm.dialect, direct, signal, this.#usesSavepoint)
         return guard
       },
+    }).catch((error) => {
+      const end = commitMs === undefined ? undefined : this.#unanswered?.endOf(error, signal, commitMs)
+      if (end) onAbandoned?.(end)
+      throw error
     })
     // Knex resolves as soon as the handler calls `rollback()` or `commit()`, whatever the handler does afterwards.
     return enclosed!
@@ -317,6 +333,12 @@ export class LocalDatabase implements TableDatabase {
   /** Refuses later statements of fenbu's own, for which some ORMs would reconnect. `within` keeps working. */
   close(): void {
     this.#isClosed = true
+    this.stopPolling()
+  }
+
+  /** Stops asking the server whether abandoned statements have ended. Later statements are still sent. */
+  stopPolling(): void {
+    this.#unanswered?.close()
   }
 
   async #readPrivileges(): Promise<void> {
@@ -325,24 +347,16 @@ export class LocalDatabase implements TableDatabase {
       (await session.query(`select 'yes' as found where ${POSTGRES_MAY_SET_CONFIG}`)).length > 0
   }
 
-  async #checkProxy(where: string, { sessionSettings }: LocalOptions): Promise<void> {
+  async #checkMysql(where: string, { sessionSettings }: LocalOptions): Promise<void> {
+    await checkUsesTextProtocol(where, this.#own)
     if (this.avoidsSettings) await checkWorksWithoutSettings(where, this.#own)
     this.#usesSavepoint = this.avoidsSettings || (await defersSetTransaction(this.#own))
     if (this.#usesSavepoint && sessionSettings === undefined) warnOfProxy(where)
   }
 
   #noteCount<Rows extends readonly unknown[]>(orm: Orm, rows: Rows): Rows {
-    if (writeResultOf(rows)) this.#counting.add(orm)
+    if (writeResultOf(rows)) this.#counting.add(orm.name)
     return rows
-  }
-
-  #warnOfBinaryProtocol(): void {
-    if (this.#hasWarned) return
-    this.#hasWarned = true
-    warn(
-      `${this.orm.name} uses the binary protocol of MySQL, with which a publish(), once(), guard() or start() that is in flight when your transaction rolls back can commit by itself: create its adapter with new PrismaMariaDb(config, { useTextProtocol: true })`,
-      { type: 'FenbuBinaryProtocol' },
-    )
   }
 
   async #queryAlone(

@@ -1,4 +1,4 @@
-import { kafkaTopic, stepHandler } from 'fenbu/transaction'
+import { kafkaTopic, outsideTransaction, stepHandler } from 'fenbu/transaction'
 import { forEach, uniqueName, until } from '../../cell.js'
 import {
   callAndRollBack,
@@ -60,6 +60,10 @@ export const rows = {
     const { transactions, db } = await openTransactions()
     return delivering(transactions.idempotent('audit', db, fn))
   }),
+  outsideTransaction: awaited(['transaction outsideTransaction(work)'], async (fn) => {
+    const { transactions } = await openTransactions()
+    return () => transactions.run(() => outsideTransaction(fn))
+  }),
   participant: awaited(['transaction Transactions.participant(methods)'], openParticipant, {
     needs: ['postgres'],
   }),
@@ -105,6 +109,11 @@ export const rows = {
       return () => db.transaction().execute((tx) => inbox.guard(tx, fn))
     }),
   ),
+  'inbox.keyed': awaited(['transaction Inbox.keyed(work)'], async (fn) => {
+    const { db, inbox } = await openInbox()
+    return () =>
+      db.transaction().execute((tx) => inbox.keyed(tx, { scope: 'ada', key: uniqueName(), request: 1 }, fn))
+  }),
   'inbox.once': awaited(['transaction Inbox.once(work)'], async (fn) => {
     const { db, inbox } = await openInbox()
     return () =>

@@ -42,9 +42,6 @@ export const rows = onEngines({
   },
   'function of a handler': { covers: ['transaction Inbox.idempotent'], run: consumer('reply') },
   'commit of a handler': { clients: ALL_CLIENTS, run: consumer('commit') },
-  'handler without a timeout': {
-    run: async (scenario) => ({ ...(await paysOnce(scenario, openHandler, PAYMENT)), ...UNLIMITED }),
-  },
 
   once: {
     covers: ['transaction Inbox.once'],
