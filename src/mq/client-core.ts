@@ -27,6 +27,7 @@ import { HandlerTimeout } from './failures/handler-timeout.ts'
 import { IsolationMutex } from './failures/isolation.ts'
 import { type KeyAndDelay, resolveKeyAndDelay } from './messages/key-and-delay.ts'
 import { type HandlerLimit, type MessageFormat, NO_OPTIONS, type Stamp } from './messages/message-format.ts'
+import { HEADER, withHeaders } from './messages/message-headers.ts'
 import {
   type ConsumeOptions,
   type ConsumerKind,
@@ -95,6 +96,15 @@ export interface ConsumerSetup {
   readonly timeoutRemedy?: BaseConsumerSetup['timeoutRemedy']
   readonly onInterrupted?: BaseConsumerSetup['onInterrupted']
   readonly onSubscribed?: BaseConsumerSetup['onSubscribed']
+}
+
+/** The parts that make a message a request. */
+interface OutgoingRequest {
+  readonly properties: MessageProperties
+  /** Resolves when the reply queue exists. */
+  readonly ready: Promise<unknown> | undefined
+  /** The requester's timeout, if the message expires with it. */
+  readonly timeoutMs?: number
 }
 
 /** Minimum number of queues and exchanges for which the client does not repeat a warning. */
@@ -179,7 +189,7 @@ export class ClientCore {
     format: MessageFormat,
     value: unknown,
     options: SendOptions = NO_OPTIONS,
-    request?: { readonly properties: MessageProperties; readonly ready: Promise<unknown> | undefined },
+    request?: OutgoingRequest,
   ): Promise<void> {
     try {
       const timeoutMs = this.timeoutMs(target.name, options)
@@ -188,11 +198,13 @@ export class ClientCore {
           ? PLAIN
           : resolveKeyAndDelay(target.name, options, target.isOrdered, this.stamp.wallMs())
       const isRepeat = options.messageId !== undefined && this.publisher.mayHaveSent(options.messageId)
-      const properties = format.properties(
+      const plain = format.properties(
         isRepeat ? { ...options, mayBeDuplicate: true } : options,
         keyAndDelay,
         request?.properties,
       )
+      const properties =
+        request?.timeoutMs === undefined ? plain : withHeaders(plain, [[HEADER.TIMEOUT, request.timeoutMs]])
       const destination = target.destination(keyAndDelay)
       const body = format.encode(value)
       const envelope = {

@@ -15,6 +15,7 @@ export type MqClientErrorCode =
   | 'MQ_HANDLER_TIMEOUT'
   | 'MQ_REPLY_TIMEOUT'
   | 'MQ_REQUEST_FAILED'
+  | 'MQ_REQUEST_SKIPPED'
   | 'MQ_NOT_REPLICATED'
   | 'MQ_PARTITIONS_MISMATCH'
   | 'MQ_SUBSCRIPTION_CONFLICT'
@@ -103,6 +104,12 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
       'The handler of a request failed on its last attempt, threw `nonRetryable` or exceeded `handlerTimeoutMs`, or its result could not be sent.',
     remedy:
       'The message quotes the failure, and `cause.code` is its code, if it has one. A request whose handler failed is in `<queue>.dead`.',
+  },
+  MQ_REQUEST_SKIPPED: {
+    outcome: 'not-executed',
+    meaning:
+      'An overloaded consumer skipped a request, because it had less time left than the handler needs.',
+    remedy: 'Try again later. If it lasts, add consumers or raise their concurrency.',
   },
   MQ_NOT_REPLICATED: {
     outcome: 'not-executed',

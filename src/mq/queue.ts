@@ -4,6 +4,7 @@ import type { ClientCore, Consumer } from './client-core.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './consuming/batcher.ts'
 import { checkedHandler } from './consuming/checked-handler.ts'
 import type { Delivery, MessageContext } from './consuming/delivery.ts'
+import { LateRequests } from './consuming/late-requests.ts'
 import type { DeadLetter, DeadLetterMethods } from './dead-letters.ts'
 import { nonRetryable } from './failures/retry-errors.ts'
 import type { JsonForm } from './messages/json-form.ts'
@@ -18,7 +19,7 @@ import {
 import { tableOption } from './messages/table-option.ts'
 import { shortText } from './options.ts'
 import { TARGET, type Target } from './publishing/outgoing-message.ts'
-import { type Requests, replyWithFailure, replyWithResult } from './publishing/requests.ts'
+import { type Requests, replyWithFailure, replyWithResult, replyWithSkip } from './publishing/requests.ts'
 import { QUEUE_CHECK, type QueueCheck } from './publishing/topic-check.ts'
 import { RawQueue } from './raw-queue.ts'
 import { DelayLadder } from './topology/delay-ladder.ts'
@@ -75,8 +76,8 @@ export interface Queue<Body, Reply = unknown, Received = Body, ReceivedReply = R
    */
   send(body: Body, options?: SendOptions): Promise<void>
   /**
-   * Sends a message and resolves with its handler's return value. Rejects as `send` does, and with `MQ_REPLY_TIMEOUT`
-   * and `MQ_REQUEST_FAILED`, whose `cause.code` is the code of the handler's error.
+   * Sends a message and resolves with its handler's return value. Rejects as `send` does, and with `MQ_REPLY_TIMEOUT`,
+   * `MQ_REQUEST_SKIPPED` if the consumer is overloaded, and `MQ_REQUEST_FAILED`, whose `cause.code` is the code of the handler's error.
    */
   request(body: Body, options?: SendOptions): Promise<ReceivedReply>
   /** Starts a consumer, which then recovers by itself. Rejects with the broker's refusal or `MQ_UNREACHABLE`. */
@@ -215,6 +216,8 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     options?: ConsumeOptions,
     batcher?: Batcher<Body>,
   ): Promise<Consumer<Body>> {
+    const isBatched = batcher !== undefined
+    const late = new LateRequests(this.#core.world.clock)
     const consumer = await this.#core.consume(
       {
         queue: this.name,
@@ -222,8 +225,9 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
         layout: this.#layout,
         batcher,
         handle: (delivery, limit) => {
-          const handled = this.#format.handle(delivery, handler, limit, batcher !== undefined)
-          return delivery.message.properties.replyTo === undefined ? handled : this.#answer(delivery, handled)
+          if (delivery.message.properties.replyTo === undefined)
+            return this.#format.handle(delivery, handler, limit, isBatched)
+          return this.#answer(delivery, late, () => this.#format.handle(delivery, handler, limit, isBatched))
         },
         onDeadLetter: (delivery, error) => replyWithFailure(this.#core, this.#format, delivery, error),
       },
@@ -232,10 +236,21 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     return { ...consumer, ...this.#deadLetterMethods }
   }
 
-  async #answer(delivery: Delivery, handled: unknown): Promise<void> {
+  async #answer(delivery: Delivery, late: LateRequests, handle: () => unknown): Promise<void> {
+    const reason = late.reasonToSkip(delivery)
+    if (reason !== undefined) {
+      delivery.isSkipped = true
+      replyWithSkip(this.#core, this.#format, delivery, reason)
+      return
+    }
+
+    const { clock } = this.#core.world
+    const startedMs = clock.monotonicMs()
     try {
-      await replyWithResult(this.#core, this.#format, delivery, await handled)
+      await replyWithResult(this.#core, this.#format, delivery, await handle())
+      late.ended(delivery, clock.monotonicMs() - startedMs)
     } catch (error) {
+      late.ended(delivery, undefined)
       // The requester learns of a timeout at once, so no later attempt may succeed.
       throw isFenbuError(error, 'MQ_HANDLER_TIMEOUT') ? nonRetryable(error) : error
     }

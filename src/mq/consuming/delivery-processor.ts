@@ -410,7 +410,6 @@ export class DeliveryProcessor {
   #conclude(run: Run, outcome: Outcome): void {
     if (!this.#executing.remove(run.node!)) return
     if (outcome === 'handled' && run.marker === undefined && run.timeoutRecorded === undefined) {
-      this.counters.handled++
       this.#finish(run.delivery)
       run.attemptEnded!()
     } else void this.#recordOutcome(run, outcome).then(run.attemptEnded)
@@ -425,7 +424,6 @@ export class DeliveryProcessor {
       await run.marker?.remove()
       delivery.settle()
     } else if (outcome === 'handled') {
-      this.counters.handled++
       this.#finish(delivery)
       // Without an id the redelivery cannot be recognised as handled, and only the marker ends the repetition.
       const mayRepeat = delivery.identity === undefined && this.#isCauseOfLoss(run)
@@ -480,6 +478,7 @@ export class DeliveryProcessor {
   }
 
   #finish(delivery: Delivery): void {
+    if (!delivery.isSkipped) this.counters.handled++
     delivery.settle()
     // The redelivery of a rejected message must not be acknowledged without a run.
     if (delivery.rejection) return

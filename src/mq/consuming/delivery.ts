@@ -71,6 +71,8 @@ export class Delivery {
   /** Monotonic time of arrival. */
   readonly receivedMs: number
   isAcknowledged = false
+  /** True for a request that is acknowledged without a run, because its reply would be late. */
+  isSkipped = false
   /** Set by a handler of a `RawQueue` before it ends, so that `settle` rejects the message. */
   rejection: { readonly requeue: boolean } | undefined
   /** True if the consumer knows of another copy of the message. */

@@ -11,6 +11,8 @@ interface Expiring {
 
 /** Least time that a message may wait in the process if the clocks disagree about its expiry, in ms. */
 const DISPUTED_WAIT_MS_MIN = 1_000
+/** Time by which the ways to and from the broker can delay a message beyond its expiry, in ms. */
+const ARRIVAL_MS_MAX = 100
 
 /**
  * True if the message has expired where the broker cannot discard it: in this process, or as a copy or delayed message,
@@ -31,6 +33,17 @@ export function isExpired(delivery: Expiring, clock: Clock): boolean {
   const ttlMs = Number(expiration)
   const hasExpiredHere = ttlMs > 0 && overdueMs < waitedMs
   return hasExpiredHere || waitedMs > Math.max(ttlMs, DISPUTED_WAIT_MS_MIN)
+}
+
+/** Time until the message expires, in ms; negative afterwards. */
+export function remainingMs(delivery: Expiring, clock: Clock): number {
+  const leftMs = expiresAtMs(delivery, clock) - clock.wallMs()
+  const waitedMs = clock.monotonicMs() - delivery.receivedMs
+  const ttlMs = Number(delivery.message.properties.expiration)
+
+  // As in `isExpired`, only the wait in this process counts if the message seems to have arrived after its expiry.
+  const isDisputed = leftMs + waitedMs < -ARRIVAL_MS_MAX && ttlMs > 0
+  return isDisputed ? ttlMs - waitedMs : leftMs
 }
 
 /** Wall-clock time at which the message expires; infinite if it never does. */

@@ -24,6 +24,10 @@ export const HEADER = {
   CRASHED: 'fenbu-crashed',
   /** Expiry in ms since 1970. AMQP's `expiration` is relative, and the broker removes it when it dead-letters a retry. */
   EXPIRES_AT: 'fenbu-expires-at',
+  /** On a request that expires when its requester stops waiting: that timeout, in ms. */
+  TIMEOUT: 'fenbu-timeout',
+  /** On a failure reply: true if the consumer has skipped the request. */
+  SKIPPED: 'fenbu-skipped',
   /** On a dead letter whose properties could not be decoded: their original bytes. */
   PROPERTIES: 'fenbu-properties',
   /** On an empty body: true for `undefined`, and false for a value that its codec encodes as zero bytes. */

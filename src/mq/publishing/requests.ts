@@ -20,7 +20,6 @@ import { HEADER } from '../messages/message-headers.ts'
 import type { SendOptions } from '../messages/message-options.ts'
 import type { Destination, Target } from './outgoing-message.ts'
 import { REPLIES_PREFIX, ReplyQueue } from './reply-queue.ts'
-import { RequestTimeouts } from './request-timeouts.ts'
 
 /** Longest time for which a handled request waits for the confirm of its reply on a working connection, in ms. */
 const REPLY_WAIT_MS = 2_000
@@ -34,6 +33,8 @@ interface Waiting {
   readonly answered: (reply: unknown) => void
   readonly failed: (error: unknown) => void
   readonly format: MessageFormat
+  /** The number of messages that the client had sent again before this request. */
+  readonly resentBefore: number
 }
 
 /** Request/reply over queues: tracks a client's pending requests and consumes their replies. */
@@ -41,7 +42,6 @@ export class Requests {
   readonly #core: ClientCore
   /** Pending requests by correlation id. */
   readonly #waiting = new Map<string, Waiting>()
-  readonly #timeouts = new RequestTimeouts()
   #newestQueue: ReplyQueue | undefined
   #queues = 0
   /** True once a reply queue has been ready. From then on, the wait for another counts against a request's time limit. */
@@ -51,7 +51,7 @@ export class Requests {
     this.#core = core
   }
 
-  /** Rejects as `ClientCore.send` does, and with `MQ_REPLY_TIMEOUT` and `MQ_REQUEST_FAILED`. */
+  /** Rejects as `ClientCore.send` does, and with `MQ_REPLY_TIMEOUT`, `MQ_REQUEST_FAILED` and `MQ_REQUEST_SKIPPED`. */
   async request(
     destination: Target,
     format: MessageFormat,
@@ -93,7 +93,12 @@ export class Requests {
       else startTimer()
       const onAbort = (): void => failed(signal?.reason)
       signal?.addEventListener('abort', onAbort, { once: true })
-      this.#waiting.set(correlationId, { answered, failed, format })
+      this.#waiting.set(correlationId, {
+        answered,
+        failed,
+        format,
+        resentBefore: this.#core.publisher.counters.resent,
+      })
       finish = () => {
         isFinished = true
         timer?.cancel()
@@ -104,19 +109,13 @@ export class Requests {
     try {
       // The request expires with its timeout, so that it is not handled after the caller has given up.
       const limits = { ...options, messageId, expiresMs: options.expiresMs ?? timeoutMs }
-      const more = { properties: { replyTo: queue.name, correlationId }, ready }
-      const [answer] = await Promise.all([reply, this.#core.send(destination, format, body, limits, more)])
-      this.#timeouts.answered(destination.name)
-      return answer
-    } catch (error) {
-      const { publishing, world } = this.#core
-      if (isFenbuError(error, 'MQ_REQUEST_FAILED')) this.#timeouts.answered(destination.name)
-      // While the broker is unreachable or blocks this client, a timeout says nothing about the consumers.
-      if (isFenbuError(error, 'MQ_REPLY_TIMEOUT') && publishing.state === 'connected') {
-        const { expiresMs } = options
-        this.#timeouts.timedOut(destination.name, world.clock.monotonicMs(), { timeoutMs, expiresMs })
+      const more = {
+        properties: { replyTo: queue.name, correlationId },
+        ready,
+        ...(options.expiresMs == null && { timeoutMs }),
       }
-      throw error
+      const [answer] = await Promise.all([reply, this.#core.send(destination, format, body, limits, more)])
+      return answer
     } finally {
       finish()
       queue.release()
@@ -155,6 +154,12 @@ export class Requests {
     const waiting = this.#waiting.get(properties.correlationId ?? '')
     if (waiting === undefined) return
     const failure = properties.headers?.get(HEADER.ERROR)
+    if (typeof failure === 'string' && properties.headers!.get(HEADER.SKIPPED) === true) {
+      // A second copy of the request may still run.
+      const mayHaveCopy = this.#core.publisher.counters.resent > waiting.resentBefore
+      waiting.failed(mqClientError('MQ_REQUEST_SKIPPED', failure, mayHaveCopy ? { outcome: 'unknown' } : {}))
+      return
+    }
     if (typeof failure === 'string') {
       const code = properties.headers!.get(HEADER.ERROR_CODE)
       const cause = Object.assign(new Error(failure), code === undefined ? {} : { code })
@@ -223,7 +228,21 @@ export function replyWithFailure(
   error: unknown,
 ): void {
   if (!delivery.message.properties.replyTo?.startsWith(REPLIES_PREFIX)) return
-  reply(core, format, delivery, { error }).catch(() => undefined)
+  reply(core, format, delivery, { headers: failureHeaders(error) }).catch(() => undefined)
+}
+
+/** Tells the requester in the background that its request will not run. Without the reply, it times out. */
+export function replyWithSkip(
+  core: ClientCore,
+  format: MessageFormat,
+  delivery: Delivery,
+  reason: string,
+): void {
+  const headers = new Map<string, FieldValue>([
+    [HEADER.ERROR, `the consumer of ${JSON.stringify(delivery.subscription)} is overloaded: ${reason}`],
+    [HEADER.SKIPPED, true],
+  ])
+  reply(core, format, delivery, { headers }).catch(() => undefined)
 }
 
 /** The reply outlives the delivery's channel: a redelivery of a handled request is skipped, and would get none. */
@@ -231,7 +250,7 @@ async function reply(
   core: ClientCore,
   format: MessageFormat,
   { message }: Delivery,
-  answer: { readonly value: unknown } | { readonly error: unknown },
+  answer: { readonly value: unknown } | { readonly headers: FieldTable },
 ): Promise<void> {
   const { replyTo, correlationId, messageId } = message.properties
   if (replyTo === undefined) return
@@ -240,7 +259,7 @@ async function reply(
     contentType: format.contentType,
     messageId: core.stamp.nextMessageId(),
     ...(correlation !== undefined && { correlationId: correlation }),
-    ...('error' in answer && { headers: failureHeaders(answer.error) }),
+    ...('headers' in answer && answer),
   }
   const body = format.encode('value' in answer ? answer.value : undefined)
   const all = 'value' in answer ? format.propertiesFor(answer.value, body, properties) : properties
