@@ -24,7 +24,7 @@ const transaction = {
 }
 const plainPool = { ...transaction, stack: 'plain-pool' }
 
-/** `hasTarget` marks the settings that the manual recommends, and all transactions with default options. */
+/** `hasTarget` marks the settings that the manual recommends, and the defaults of RPC, requests and transactions. */
 export const CASES = {
   rpc: {
     ...rpc,
@@ -32,7 +32,7 @@ export const CASES = {
     options: { bulkhead: SHORT_QUEUE },
     hasTarget: true,
   },
-  'rpc-defaults': { ...rpc, settings: 'fenbu, defaults' },
+  'rpc-defaults': { ...rpc, settings: 'fenbu, defaults', hasTarget: true },
   nestjs: { ...rpc, stack: 'nestjs', settings: 'NestJS over TCP, defaults' },
   bulkhead: { ...guard, settings: 'fenbu, `maxWaitMs`', options: SHORT_WAIT, hasTarget: true },
   'bulkhead-defaults': { ...guard, settings: 'fenbu, defaults', options: QUEUED },
@@ -42,7 +42,7 @@ export const CASES = {
     options: { expiresMs: TIMEOUT_MS.request / 2 },
     hasTarget: true,
   },
-  'request-defaults': { ...request, settings: 'fenbu, defaults' },
+  'request-defaults': { ...request, settings: 'fenbu, defaults', hasTarget: true },
   local: {
     ...transaction,
     settings: 'fenbu, one database, defaults',

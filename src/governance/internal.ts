@@ -54,6 +54,7 @@ export {
   mayHedge,
   mayRetry,
   type NextStep,
+  OverloadLimit,
   OWN_PAUSE_MS,
   PauseMeter,
   PRIORITIES,

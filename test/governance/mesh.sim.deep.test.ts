@@ -22,7 +22,9 @@ describe('the simulated mesh', () => {
   })
 
   it('has the goodput that the page states for the defaults under twice the load', () => {
-    expect(page).toContain(`| ${ran('twice the load', 'defaults').row.join(' | ')} |`)
+    const { row } = ran('twice the load', 'defaults')
+    expect(page).toContain(`| ${row.join(' | ')} |`)
+    expect(Number.parseFloat(row[1])).toBeGreaterThan(80)
   })
 
   it('keeps at least 90 % of its capacity as goodput under twice the load with a low adaptive limit', () => {

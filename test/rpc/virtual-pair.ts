@@ -20,6 +20,7 @@ export interface PairOptions {
   readonly way?: Partial<PipeOptions>
   readonly client?: Partial<RpcClientOptions>
   readonly maxConnectionAgeMs?: number
+  readonly governance?: object
   readonly limits?: Partial<typeof SERVER_LIMITS>
 }
 
@@ -35,7 +36,7 @@ export class VirtualPair {
   /** Several objects of methods are several instances. */
   constructor(
     methods: object | readonly object[],
-    { way, client, limits, maxConnectionAgeMs = 0 }: PairOptions = {},
+    { way, client, limits, governance, maxConnectionAgeMs = 0 }: PairOptions = {},
   ) {
     this.network = new VirtualNetwork(this.time, seededRandom(1), {
       nature: () => ({ delayMsMax: 0, capacityBytes: 2 ** 20, splitting: 0, ...way }),
@@ -44,7 +45,11 @@ export class VirtualPair {
     const { registry } = this
     this.providers = [methods].flat().map((implementation, at) => {
       const provider = new Provider(
-        { limits: { ...SERVER_LIMITS, ...limits }, life: { ...KEEPALIVE_DEFAULTS, maxConnectionAgeMs } },
+        {
+          governance,
+          limits: { ...SERVER_LIMITS, ...limits },
+          life: { ...KEEPALIVE_DEFAULTS, maxConnectionAgeMs },
+        },
         world,
       )
       provider.provide('s', implementation)

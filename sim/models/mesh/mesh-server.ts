@@ -1,4 +1,9 @@
-import { AdaptiveConcurrency, type AttemptOutcome } from '../../../src/governance/core/index.ts'
+import {
+  AdaptiveConcurrency,
+  type AttemptOutcome,
+  OverloadLimit,
+  SERVER_ADAPTIVE_DEFAULTS,
+} from '../../../src/governance/core/index.ts'
 import { chance, type VirtualTime } from '../../simulator/index.ts'
 import { type MeshPolicy, SERVICE_MS, type ServerFaults, WORKERS } from './mesh-options.ts'
 
@@ -12,6 +17,9 @@ export interface Attempt {
 interface Work {
   readonly attempt: Attempt
   readonly arrivedMs: number
+  hasEnded: boolean
+  /** Time at which its deadline passed. */
+  timedOutMs?: number
 }
 
 /** A splittable source of random numbers. */
@@ -27,6 +35,7 @@ export class MeshServer {
   readonly #policy: MeshPolicy
   readonly #faults: ServerFaults
   readonly #admission: AdaptiveConcurrency | undefined
+  readonly #overload: OverloadLimit | undefined
   #queue: Work[] = []
   #head = 0
   #busy = 0
@@ -37,17 +46,32 @@ export class MeshServer {
     this.#policy = policy
     this.#faults = faults
     this.#admission = policy.adaptive && new AdaptiveConcurrency(policy.adaptive)
+    this.#overload = policy.adaptive === SERVER_ADAPTIVE_DEFAULTS ? new OverloadLimit() : undefined
   }
 
   receive(attempt: Attempt): void {
     const nowMs = this.#time.nowMs
     if (this.#isDown(nowMs)) attempt.answer('failed')
     else if (this.#isFaulty(nowMs) && chance(this.#random, this.#faults.failing ?? 0)) attempt.answer('error')
+    else if (this.#overload?.admits(nowMs, attempt.deadlineMs - nowMs, 'normal') === false)
+      attempt.answer('refused')
     else if (this.#admission && !this.#admission.acquire('normal')) attempt.answer('refused')
-    else {
-      this.#queue.push({ attempt, arrivedMs: nowMs })
-      this.#work()
+    else this.#enqueue({ attempt, arrivedMs: nowMs, hasEnded: false })
+  }
+
+  #enqueue(work: Work): void {
+    const overload = this.#overload
+    if (overload) {
+      const timeoutMs = work.attempt.deadlineMs - work.arrivedMs
+      overload.started()
+      this.#time.after(Math.max(0, timeoutMs), () => {
+        if (work.hasEnded) return
+        work.timedOutMs = this.#time.nowMs
+        overload.timedOut(work.timedOutMs, work.arrivedMs, timeoutMs)
+      })
     }
+    this.#queue.push(work)
+    this.#work()
   }
 
   #work(): void {
@@ -73,8 +97,12 @@ export class MeshServer {
   }
 
   /** Reports the call as an RPC provider does. */
-  #ended({ attempt, arrivedMs }: Work): void {
+  #ended(work: Work): void {
+    const { attempt, arrivedMs, timedOutMs } = work
     const { nowMs } = this.#time
+    work.hasEnded = true
+    if (timedOutMs !== undefined) this.#overload?.abandonedEnded(timedOutMs)
+    else this.#overload?.responded(nowMs, arrivedMs, attempt.deadlineMs - arrivedMs)
     this.#admission?.onEnd(nowMs, nowMs - arrivedMs, nowMs >= attempt.deadlineMs ? 'expired' : 'success')
   }
 

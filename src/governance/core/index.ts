@@ -38,6 +38,7 @@ export {
   SHEDDING_DEFAULTS,
   type SheddingOptions,
 } from './capacity/load-shedder.ts'
+export { OverloadLimit } from './capacity/overload-limit.ts'
 export { PRIORITIES, PRIORITY_SHARES, type Priority, shareOf } from './capacity/priority.ts'
 export {
   LAST_GOOD_DEFAULTS,

@@ -16,7 +16,7 @@ interface OverloadAdvice {
 }
 
 /**
- * Warns when most calls of one service, bulkhead or queue have timed out for ten seconds. Only the user knows the
+ * Warns when most calls of one service or bulkhead have timed out for ten seconds. Only the user knows the
  * capacity, so the warning names the option that limits the wait.
  *
  * A series begins with a timeout, and ends as soon as the timeouts are no longer the majority of its calls. That

@@ -141,7 +141,7 @@ export const WARNING_TYPES = {
     remedy: 'Correct the hook. Further failures are not reported.',
   },
   FenbuOverload: {
-    meaning: 'Many calls or messages have timed out for some time.',
+    meaning: 'Many calls have timed out for some time.',
     remedy: 'Set the limit that the message names, or add capacity.',
   },
   FenbuPool: {

@@ -13,6 +13,7 @@ import {
   LoadShedder,
   LoopDelay,
   limitStoreOption,
+  OverloadLimit,
   PRIORITIES,
   type ResolvedAdaptiveOptions,
   type ResolvedBulkheadOptions,
@@ -38,8 +39,9 @@ import type { ServerCall } from './call/server-call.ts'
 /** Governance options for all calls of a server. */
 export interface ServerGovernanceOptions {
   /**
-   * Adaptive concurrency limit for each method. On by default, starting at 2,000 with a minimum of 100, which is far
-   * above the concurrency of a healthy method. `false` turns it off.
+   * Adaptive concurrency limit for each method. On by default: it starts at 2,000, and rising latency lowers it to no less
+   * than 100. When most calls of a method without a bulkhead time out, a second limit falls until they end in time. Options replace
+   * both limits, and `false` turns the limit off.
    */
   readonly adaptive?: AdaptiveOptions | false
   /**
@@ -85,11 +87,13 @@ interface ProviderPolicy {
   readonly limits: RateLimits | undefined
   readonly permits: Permits | undefined
   readonly adaptive: AdaptiveConcurrency | undefined
+  /** Undefined if the application has chosen the method's concurrency, with a bulkhead or with `adaptive`. */
+  readonly overload: OverloadLimit | undefined
   readonly shedder: LoadShedder | undefined
   readonly priority: Priority | undefined
   readonly settings: Settings
   readonly counters: AdmissionCounters
-  /** Undefined for a built-in service, which has no options. */
+  /** Undefined with `overload`, which needs no option, and for a built-in service, which has none. */
   readonly overloadWarning: CallOverloadWarning | undefined
 }
 
@@ -134,7 +138,7 @@ export interface ProvidedMethodStatus {
   readonly bulkheadRefused: number
   /** Number of calls rejected by load shedding. */
   readonly shed: number
-  /** Number of calls rejected by adaptive concurrency. */
+  /** Number of calls rejected by adaptive concurrency, including the limit after timeouts. */
   readonly tooMany: number
 }
 
@@ -167,10 +171,9 @@ export class ProviderGovernance {
     this.#clock = clock
     if (rules !== undefined && typeof rules.subscribe !== 'function')
       throw invalidOption(where, 'rules', rules, 'a source of rules, such as rulesFromFile(...)')
-    this.#adaptive =
-      adaptive === false
-        ? undefined
-        : resolveAdaptiveOptions(`${where}: adaptive`, adaptive ?? SERVER_ADAPTIVE_DEFAULTS)
+    if (adaptive !== false)
+      this.#adaptive =
+        adaptive == null ? SERVER_ADAPTIVE_DEFAULTS : resolveAdaptiveOptions(`${where}: adaptive`, adaptive)
     if (shedding !== false)
       this.#shedder = new LoadShedder(
         resolveSheddingOptions(`${where}: shedding`, { ...SERVER_SHEDDING_DEFAULTS, ...shedding }),
@@ -203,9 +206,16 @@ export class ProviderGovernance {
    */
   start(call: ServerCall, waiter: ServerCallWaiter): void {
     const policy = this.#policyOf(call.provided)
-    const { adaptive, limits, permits, shedder, counters, priority: ruled } = policy
+    const { adaptive, overload, limits, permits, shedder, counters, priority: ruled } = policy
     const priority = ruled ?? priorityOf(call) ?? 'normal'
     if (shedder !== undefined) this.#shed(shedder, call, priority, counters)
+    if (
+      overload !== undefined &&
+      !overload.admits(call.arrivedMs, call.deadline - call.arrivedMs, priority)
+    ) {
+      counters.tooMany++
+      throw noTime(call, overload, priority)
+    }
     if (adaptive !== undefined && !adaptive.acquire(priority)) {
       counters.tooMany++
       throw tooMany(call, adaptive, priority)
@@ -213,6 +223,8 @@ export class ProviderGovernance {
     call.adaptive = adaptive
     call.shedder = shedder
     if (limits !== undefined || permits !== undefined) this.#requestAdmission(call, policy, waiter)
+    overload?.started()
+    call.overloadLimit = overload
     call.overloadWarning = policy.overloadWarning
     call.governed = true
     this.#inFlight++
@@ -222,6 +234,7 @@ export class ProviderGovernance {
   end(call: ServerCall, nowMs: number): void {
     if (!call.governed) return
     this.#release(call)
+    call.leaveOverloadLimit(nowMs)
     const durationMs = nowMs - call.arrivedMs
     const late = call.aborted && nowMs >= call.deadline
     if (!call.aborted) call.shedder?.onEnd(nowMs, durationMs)
@@ -256,6 +269,7 @@ export class ProviderGovernance {
   /** Releases a call that was rejected after waiting. Its wait does not count as the method's latency. */
   refused(call: ServerCall, nowMs: number, refusal: unknown): void {
     this.#release(call)
+    call.leaveOverloadLimit(nowMs)
     call.adaptive?.onEnd(nowMs, 0, 'ignored')
     count(this.#policyOf(call.provided).counters, refusal)
   }
@@ -321,16 +335,20 @@ export class ProviderGovernance {
     this.#limits.keep(before?.settings.limits, settings.limits)
     const sameAdaptive = JSON.stringify(before?.settings.adaptive) === JSON.stringify(settings.adaptive)
     if (settings.adaptive !== undefined && !sameAdaptive) before?.adaptive?.reconfigure(settings.adaptive)
+    const hasDefaults = settings.adaptive === SERVER_ADAPTIVE_DEFAULTS && settings.bulkhead === undefined
     return {
       book,
       settings,
       limits: settings.limits && this.#limits.of(settings.limits),
       permits: settings.bulkhead && this.#bulkheads.permitsOf(method, settings.bulkhead),
       adaptive: settings.adaptive && (before?.adaptive ?? new AdaptiveConcurrency(settings.adaptive)),
+      overload: hasDefaults ? (before?.overload ?? new OverloadLimit()) : undefined,
       shedder: settings.shedding ? new LoadShedder(settings.shedding) : this.#shedder,
       priority: settings.priority,
       counters: before?.counters ?? { checked: 0, limited: 0, bulkheadFull: 0, shed: 0, tooMany: 0 },
-      overloadWarning: this.#services.get(method.service)?.overloadWarnings.of(settings.bulkhead),
+      overloadWarning: hasDefaults
+        ? undefined
+        : this.#services.get(method.service)?.overloadWarnings.of(settings.bulkhead),
     }
   }
 
@@ -369,5 +387,13 @@ function tooMany(call: ServerCall, { limit, inFlight }: AdaptiveConcurrency, pri
   return new GovernanceRefusal(
     'GOVERNANCE_OVERLOADED',
     `${call.service}.${call.method}: ${inFlight} calls are in flight and the adaptive limit is ${limit}; calls of ${priority} priority are rejected`,
+  )
+}
+
+function noTime(call: ServerCall, { inFlight }: OverloadLimit, priority: Priority): Error {
+  const timeoutMs = Math.round(call.deadline - call.arrivedMs)
+  return new GovernanceRefusal(
+    'GOVERNANCE_OVERLOADED',
+    `${call.service}.${call.method}: recent calls have timed out, and ${inFlight} are in flight; calls of ${priority} priority with ${timeoutMs} ms left are rejected`,
   )
 }

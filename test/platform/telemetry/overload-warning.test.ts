@@ -1,10 +1,7 @@
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { govern } from '../../../src/governance/index.ts'
-import { connectIn } from '../../../src/mq/connect.ts'
-import { nodeMqClientWorld } from '../../../src/mq/world.ts'
 import { OverloadWarning } from '../../../src/platform/telemetry/index.ts'
 import { createRpcClientIn } from '../../../src/rpc/client/index.ts'
-import { startServer } from '../../../src/testing/index.ts'
 import { FakeWorld } from '../../governance/fake-world.ts'
 import { emittedWarnings } from '../../mq/emitted-warnings.ts'
 import { virtualWorld } from '../../rpc/simulation/virtual-world.ts'
@@ -44,9 +41,9 @@ describe('the overload warning', () => {
 
 describe('an RPC service', () => {
   /** Calls a service five times a second. Its handler holds the only connection of a pool for 400 ms. */
-  async function loaded({ provider, consumer, foreign, call = (job) => job.run() }) {
+  async function loaded({ server, provider, consumer, foreign, call = (job) => job.run() }) {
     const warnings = overloadWarnings()
-    const pair = new VirtualPair({ ping() {} })
+    const pair = new VirtualPair({ ping() {} }, { governance: server })
     const { time, network, registry } = pair
     let pool = Promise.resolve()
     const run = () => (pool = pool.then(() => new Promise((resolve) => time.after(400, resolve))))
@@ -68,14 +65,24 @@ describe('an RPC service', () => {
     return job.with({ signal: controller.signal }).hang()
   }
   const queued = { maxConcurrent: 3, maxQueued: 50 }
+  const unlimited = { adaptive: false }
   const large = { bulkhead: { maxConcurrent: 100 } }
 
   it.each([
-    ['the defaults', {}, [/provider of job .* run\).* set bulkhead: { maxConcurrent }/]],
+    ['the defaults', {}, []],
+    [
+      'no adaptive limit',
+      { server: unlimited },
+      [/provider of job .* run\).* set bulkhead: { maxConcurrent }/],
+    ],
     ['a bulkhead that is too large', { provider: large }, [/lower bulkhead.maxConcurrent \(now 100\)/]],
     ['a queue', { provider: { bulkhead: queued } }, [/lower bulkhead.maxWaitMs \(now 1000\) .*maxQueued/]],
     ['a bulkhead that fits', { provider: { bulkhead: { maxConcurrent: 1 } } }, []],
-    ['callers that cancel at their deadline', { call: abortedAfter(990) }, [/set bulkhead/]],
+    [
+      'callers that cancel at their deadline',
+      { server: unlimited, call: abortedAfter(990) },
+      [/set bulkhead/],
+    ],
     ['callers that cancel early', { consumer: large, call: abortedAfter(100) }, []],
     ['a minority of timeouts', { consumer: large, call: (job, i) => (i % 4 ? job.ping() : job.hang()) }, []],
   ])('gives the right advice, or none, with %s', async (_, options, expected) => {
@@ -83,7 +90,7 @@ describe('an RPC service', () => {
   })
 
   it('warns in a consumer that has a bulkhead', async () => {
-    expect(await loaded({ consumer: { bulkhead: queued } })).toContainEqual(
+    expect(await loaded({ server: unlimited, consumer: { bulkhead: queued } })).toContainEqual(
       expect.stringMatching(/consumer of job .* lower bulkhead.maxWaitMs \(now 1000\)/),
     )
   })
@@ -113,46 +120,4 @@ it.each([
     await world.passed(1_000)
   }
   expect(warnings()).toEqual(matching(...expected))
-})
-
-it('a requester names expiresMs for each queue in which most requests time out', async () => {
-  const warnings = overloadWarnings()
-  const server = await startServer()
-  onTestFinished(() => server.close())
-
-  // The test advances the clock, and fires the timers of the requests.
-  const timeoutMs = 123_000
-  const fake = new FakeWorld()
-  const { clock, timers } = nodeMqClientWorld
-  const world = {
-    ...nodeMqClientWorld,
-    clock: { wallMs: () => clock.wallMs(), monotonicMs: () => fake.nowMs },
-    timers: {
-      ...timers,
-      after: (ms, action) => (ms === timeoutMs ? fake.timers.after(1, action) : timers.after(ms, action)),
-    },
-  }
-  const mq = connectIn(world, server.amqpUrl)
-  onTestFinished(() => mq.close())
-  const expiries = { unset: undefined, long: 100_000, short: 23_000, mixed: undefined }
-  await mq.queue('mixed').consume(() => 1)
-
-  for (let round = 0; round < 5; round++) {
-    await mq.queue('mixed').request(1)
-    const codes = Object.entries(expiries).map(([name, expiresMs]) =>
-      mq
-        .queue(name)
-        .request(1, { timeoutMs, expiresMs })
-        .catch(({ code }) => code),
-    )
-    fake.pass(2_500)
-    expect(new Set(await Promise.all(codes))).toEqual(new Set(['MQ_REPLY_TIMEOUT']))
-  }
-  expect(warnings()).toEqual(
-    matching(
-      /^5 of 5 requests to .*unset.* set expiresMs to about 61500/,
-      /long.* lower expiresMs \(now 100000\) to about 61500/,
-      /short.* add consumers .* lower expiresMs \(now 23000\)/,
-    ),
-  )
 })

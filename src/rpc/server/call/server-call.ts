@@ -4,6 +4,7 @@ import {
   causedByCaller,
   isShortened,
   type LoadShedder,
+  type OverloadLimit,
 } from '../../../governance/internal.ts'
 import { AsyncContext } from '../../../platform/async-context/index.ts'
 import type { Clock, FenbuError } from '../../../platform/base/index.ts'
@@ -84,6 +85,8 @@ export class ServerCall implements AmbientCall, Deadline {
   adaptive: AdaptiveConcurrency | undefined
   shedder: LoadShedder | undefined
   admission: Admission | undefined
+  /** The limit that counts the call, until its handler has ended or has opened a stream. */
+  overloadLimit: OverloadLimit | undefined
   overloadWarning: CallOverloadWarning | undefined
   /** `waits`: the call is not yet admitted. `ready`: its handler can run as soon as it is. */
   waits = false
@@ -95,6 +98,8 @@ export class ServerCall implements AmbientCall, Deadline {
   #abortReason: FenbuError | undefined
   #aborted = false
   #counted = false
+  /** Time at which the caller gave up, as `overloadLimit` was told. */
+  #abandonedMs: number | undefined
   /** True while an abort is withheld from the handler. */
   #shielded = false
   #deadline: number
@@ -226,6 +231,26 @@ export class ServerCall implements AmbientCall, Deadline {
     else if (this.answered) this.overloadWarning?.endedInTime()
   }
 
+  /** Ends the call's part in `overloadLimit`. */
+  leaveOverloadLimit(nowMs: number): void {
+    // A handler that blocks the event loop ends before the timer of its deadline can fire.
+    if (nowMs >= this.deadline) this.#abandon(nowMs)
+
+    const limit = this.overloadLimit
+    this.overloadLimit = undefined
+    if (this.#abandonedMs !== undefined) limit?.abandonedEnded(this.#abandonedMs)
+    else limit?.responded(nowMs, this.arrivedMs, this.deadline - this.arrivedMs)
+  }
+
+  #abandon(nowMs: number): void {
+    const limit = this.overloadLimit
+    if (limit === undefined || this.#abandonedMs !== undefined) return
+
+    this.#abandonedMs = nowMs
+    if (this.#hasTimedOut(nowMs)) limit.timedOut(nowMs, this.arrivedMs, this.deadline - this.arrivedMs)
+    else limit.cancelled(nowMs)
+  }
+
   #hasTimedOut(nowMs: number): boolean {
     if (nowMs >= this.deadline) return true
     if (this.#abortReason === undefined) return false
@@ -253,6 +278,7 @@ export class ServerCall implements AmbientCall, Deadline {
     // The call is over for its caller, while a handler that hangs may never end.
     const nowMs = this.#clock.monotonicMs()
     this.countResult(nowMs, this.elapsedMicros(nowMs))
+    this.#abandon(nowMs)
     if (this.#shielded) return
 
     this.#aborted = true
