@@ -217,6 +217,26 @@ export function describeNacos(name: string, start, { isRnacos = false } = {}): v
         expect(await client.service(service, where).hello('键盘')).toBe('hello 键盘')
       })
 
+      it("writes the names of a nested interface as Java does, and finds Java's providers of one", async () => {
+        const [outer, app] = [unique('demo.Api'), unique('app-')]
+        const [service, escaped] = [`${outer}$V1$Orders`, `${outer}___V1___Orders`]
+        const { address } = await provide(service, { app }, { version: '2.0' })
+        expect(await listedAt(server.url, `providers:${escaped}:2.0:`)).toMatchObject([
+          { metadata: { interface: service, path: service } },
+        ])
+        expect(await readConfig(await sessionAt(server.url), { dataId: escaped, group: 'mapping' }, {})).toBe(
+          app,
+        )
+
+        const metadata = { protocol: 'tri', interface: service, path: service }
+        await registerForeign(server.url, `providers:${escaped}::`, { port: 1, metadata })
+        await registerForeign(server.url, `providers:${service}:3.0:`, { port: 10, metadata })
+        await expect.poll(() => listedAt(server.url, `providers:${service}:3.0:`)).toHaveLength(1)
+        const registry = await openDubbo()
+        await shows(registry.watch(service), 'port').toEqual([1, 10, address.port].sort())
+        expect((await registry.services()).filter((name) => name.startsWith(outer))).toEqual([service])
+      })
+
       it('registers by application with exports that all its starts share, and follows an operator there', async () => {
         const [service, app] = [unique('demo.Greeter'), unique('app-')]
         const watch = (await openDubbo()).watch(service)

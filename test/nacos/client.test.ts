@@ -1,10 +1,11 @@
 // Situations that only the stand-in can produce or observe.
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { openDubboRegistry } from '../../src/dubbo/index.ts'
 import { rulesFromUrl } from '../../src/governance/index.ts'
 import { openRuleStore } from '../../src/governance/rules/url-rules.ts'
-import { replaceConfig } from '../../src/platform/engines/nacos/index.ts'
+import { nacosFindings, readConfig, replaceConfig } from '../../src/platform/engines/nacos/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
+import { openSpringRegistry } from '../../src/spring-cloud/index.ts'
 import { kept } from '../dubbo/stand-ins.ts'
 import { timeoutRules } from '../governance/rule-source-contract.ts'
 import { recordWarnings } from '../workflow/setup.ts'
@@ -13,8 +14,8 @@ import { startNacosStandIn } from './stand-in.ts'
 
 const ORDER = { service: 'order', host: '127.0.0.1', port: 7001 }
 
-async function start() {
-  const server = await startNacosStandIn()
+async function start(options = {}) {
+  const server = await startNacosStandIn(options)
   onTestFinished(server.stop)
   const open = async (url = server.url, how = openRegistry, options = {}) =>
     kept(await how(url, { cacheFolder: false, coalesceMs: 1, verifyMs: 600_000, ...options }))
@@ -160,4 +161,96 @@ it('says that a removal is refused after the password has changed', async () => 
   const registration = await (await open()).register(ORDER)
   server.changePassword()
   await expect(registration.deregister()).rejects.toThrow('refuses the removal')
+})
+
+describe('on a server that reports a failed compare-and-set as a success', () => {
+  it('adds its application to a mapping that another one has changed meanwhile', async () => {
+    const { server, open } = await start({ reportsConflicts: false })
+    const provide = async (app) =>
+      (await open(server.url, openDubboRegistry, { app })).register({ ...ORDER, service: 'demo.Stock' })
+    await provide('first')
+    server.interfere('demo.Stock', (apps) => `${apps},java`)
+
+    await provide('second')
+    const mapping = { dataId: 'demo.Stock', group: 'mapping' }
+    expect(await readConfig(await sessionAt(server.url), mapping, {})).toBe('first,java,second')
+  })
+
+  it('reports rules that another writer has kept from taking effect, and leaves them out of the history', async () => {
+    const { server } = await start({ reportsConflicts: false })
+    const store = kept(await openRuleStore(server.url))
+    await store.set(timeoutRules(1))
+    server.interfere('fenbu.rules', () => JSON.stringify({ version: 2, atMs: 5, document: timeoutRules(2) }))
+
+    await expect(store.set(timeoutRules(3))).rejects.toMatchObject({ code: 'GOVERNANCE_RULES_CHANGED' })
+    expect((await store.read(2)).book.document).toEqual(timeoutRules(2))
+  })
+
+  it('gives a write that never appears an unknown outcome', async () => {
+    const { server } = await start()
+    server.interfere('entry', () => undefined)
+    const [id, change] = [
+      { dataId: 'entry', group: 'g' },
+      { content: 'a', type: 'text' },
+    ]
+    await expect(
+      replaceConfig(await sessionAt(server.url), id, change, { timeoutMs: 1_000 }),
+    ).rejects.toMatchObject({
+      code: 'ENGINE_UNREACHABLE',
+      outcome: 'unknown',
+    })
+  })
+})
+
+it('keeps rules on a server without the naming service, and refuses that server as a registry', async () => {
+  const { server, open } = await start({ hasNaming: false })
+  recordWarnings()
+  await kept(await openRuleStore(server.url)).set(timeoutRules(5))
+  const rules = kept(await rulesFromUrl(server.url))
+  await rules.ready()
+  expect(rules.current.version).toBe(1)
+  expect(await nacosFindings(await sessionAt(server.url), {})).toMatchObject([
+    { severity: 'advice', what: expect.stringContaining('no naming service') },
+  ])
+
+  await expect((await open()).ready()).rejects.toMatchObject({
+    code: 'REGISTRY_REFUSED',
+    message: expect.stringContaining('no naming service'),
+  })
+  const stranger = kept(await openRuleStore(server.url.replace(/:[^:@]*@/, ':hunter2@')))
+  await expect(stranger.versions()).rejects.toThrow('refuses the login')
+})
+
+it('prefers the current state of an instance to the copy that a crashed member has left', async () => {
+  const { server, open } = await start()
+  const registration = await (await open()).register({ ...ORDER, weight: 100 })
+  const watch = (await open(server.url, openRegistry, { confirmGraceMs: 0 })).watch('order')
+  const shown = () =>
+    watch.current?.instances.map(({ port, state, weight }) => `${port} ${state} ${weight}`).sort()
+  const expire = server.keepCopies()
+
+  await registration.update({ weight: 5 })
+  await expect.poll(shown).toEqual(['7001 up 5'])
+  await registration.update({ state: 'draining' })
+  await expect.poll(shown).toEqual(['7001 draining 5'])
+
+  // The other instance shows that the consumer has read the list again.
+  await registration.deregister()
+  await (await open()).register({ ...ORDER, port: 7002 })
+  await expect.poll(shown).toEqual(['7001 draining 5', '7002 up 100'])
+  expire()
+  await expect.poll(shown).toEqual(['7002 up 100'])
+})
+
+it.each([
+  ['order', openRegistry],
+  ['order', openSpringRegistry],
+  ['providers:order:1.0.0:', openDubboRegistry],
+])('registers %s in the cluster of the URL', async (name, how) => {
+  const { server, open } = await start()
+  await (await open(`${server.url}?cluster=HZ-1`, how)).register({
+    ...ORDER,
+    version: how === openSpringRegistry ? undefined : '1.0.0',
+  })
+  expect(server.clustersOf(name)).toEqual(['HZ-1'])
 })

@@ -40,7 +40,8 @@ export function grpcServer({ answer, received }) {
   })
 }
 
-export async function startNacosStandIn({ hasLogin = true } = {}) {
+/** Without `hasNaming`, it is in the function mode `config`. Without `reportsConflicts`, it answers as Nacos 2.2 on Derby. */
+export async function startNacosStandIn({ hasLogin = true, hasNaming = true, reportsConflicts = true } = {}) {
   const port = await freeNacosPort()
   /** By HTTP/2 session: its two-way stream, its instances by service, and the keys that it has subscribed to. */
   const clients = new Map()
@@ -50,6 +51,9 @@ export async function startNacosStandIn({ hasLogin = true } = {}) {
   const tokens = new Map()
   const counts = {}
   let validPassword = PASSWORD
+  /** The clients of a member that has crashed. */
+  const outdated = new Set()
+  let beforePublish = () => {}
 
   const push = ({ stream }, type, body = {}) => stream.writable && stream.write(encodeMessage({ type, body }))
   const later = (key, value, type, body) =>
@@ -60,7 +64,7 @@ export async function startNacosStandIn({ hasLogin = true } = {}) {
 
   function serviceChanged(key) {
     const hosts = () =>
-      [...clients.values()]
+      [...outdated, ...clients.values()]
         .flatMap(({ instances }) => instances.get(key) ?? [])
         .map((host) => {
           const edit = edits.get(`${key} ${host.ip}:${host.port}`)
@@ -110,9 +114,11 @@ export async function startNacosStandIn({ hasLogin = true } = {}) {
       return content === undefined ? failure(300, 'config data not exist') : { content }
     },
     ConfigPublishRequest(_, body) {
+      if (!/^[\w.:-]+$/.test(body.dataId)) return failure(400, "Param 'dataId' is illegal")
+      if (beforePublish(body) === 'drop') return
       const before = configs.get(configKey(body))
       if (before !== undefined && body.casMd5 !== md5Of(before))
-        return failure(500, 'Cas publish fail, server md5 may have changed.')
+        return reportsConflicts ? failure(500, 'Cas publish fail, server md5 may have changed.') : {}
       changeConfig(body, body.content)
     },
     ConfigRemoveRequest: (_, body) => changeConfig(body, undefined),
@@ -122,6 +128,7 @@ export async function startNacosStandIn({ hasLogin = true } = {}) {
     if (client === undefined) return failure(301, 'Connection is unregistered.')
     client.expiry.refresh()
     if (type === 'HealthCheckRequest') return {}
+    if (!hasNaming && !type.startsWith('Config')) return failure(302, 'RequestHandler Not Found')
     const user = hasLogin ? [...tokens].find(([token]) => bytes.includes(token))?.[1] : 'admin'
     if (user === undefined) return failure(403, 'Code: 403, Message: token invalid!.')
     if (ACCOUNTS[user].test(type)) return failure(403, 'Code: 403, Message: authorization failed!.')
@@ -203,6 +210,28 @@ export async function startNacosStandIn({ hasLogin = true } = {}) {
     pushToAll(type) {
       for (const client of clients.values()) push(client, type, { requestId: '1' })
     },
+    /** Runs `edit` just before the next write of the entry. It returns another writer's content, or undefined to drop the write. */
+    interfere(dataId, edit) {
+      beforePublish = (body) => {
+        if (body.dataId !== dataId) return
+        beforePublish = () => {}
+        const content = edit(configs.get(configKey(body)))
+        return content === undefined ? 'drop' : changeConfig(body, content)
+      }
+    },
+    /** Keeps the present instances listed, as the other members do after a crash. Returns a function that expires them. */
+    keepCopies() {
+      for (const { instances } of clients.values()) outdated.add({ instances: new Map(instances) })
+      return () => {
+        const keys = [...outdated].flatMap(({ instances }) => [...instances.keys()])
+        outdated.clear()
+        for (const key of keys) serviceChanged(key)
+      }
+    },
+    clustersOf: (serviceName) =>
+      cache
+        .get(serviceKey({ namespace: 'public', groupName: 'DEFAULT_GROUP', serviceName }))
+        .map(({ clusterName }) => clusterName),
     /** Loses the instances of a service, although their connections last. */
     erase(serviceName) {
       const key = serviceKey({ namespace: 'public', groupName: 'DEFAULT_GROUP', serviceName })

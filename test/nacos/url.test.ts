@@ -26,6 +26,7 @@ it.each([
   ['nacos://a/开发', 'write its id'],
   ['nacos://a/dev?namespace=test', 'more than one namespace'],
   ['nacos://a?group=a+b', 'the group is invalid'],
+  ['nacos://a?cluster=a_b', 'the cluster is invalid'],
   ['nacos://a:65000', 'the port plus 1000'],
 ])('refuses %s', (url, reason) => {
   expect(() => parseNacosUrl(url)).toThrow(expect.objectContaining({ code: 'ENGINE_URL_INVALID' }))

@@ -5,6 +5,8 @@
 //   config   <interface>, in the group `mapping`       the applications that provide it, separated by commas
 //   service  <application>                             its instances, each with the revision of its exports
 //   config   <application>, in the group <revision>    the exports, unless the instance serves them itself
+//
+// Names and ids have `___` for the `$` of a nested interface, and ids also `-` for `/`. Metadata and contents are unchanged.
 import { describeError, isFenbuError } from '../../platform/base/index.ts'
 import { engineError } from '../../platform/engines/index.ts'
 import {
@@ -47,7 +49,11 @@ export class DubboNacosLayout implements NacosLayout {
   /** Nacos cannot list the mappings, so an interface that is registered only by application is missing. */
   async services(view: NacosView): Promise<readonly string[]> {
     const names = (await view.names()).filter((name) => name.startsWith(PROVIDERS))
-    return await servicesIn({ ...view, names: async () => names }, (_listed, name) => [interfaceIn(name)])
+    return await servicesIn({ ...view, names: async () => names }, ({ metadata }, name) => {
+      // The name does not tell whether `___` stands for `$`.
+      const declared = metadata['interface']
+      return [declared !== undefined && isNameOf(declared, name) ? declared : interfaceIn(name)]
+    })
   }
 
   async instances(service: string, view: NacosView): Promise<readonly Instance[]> {
@@ -71,7 +77,7 @@ export class DubboNacosLayout implements NacosLayout {
 
   namesOf({ service, version, group }: Instance): readonly string[] {
     const name = `${PROVIDERS}${service}:${toDubboVersion(version) ?? ''}:${group === 'default' ? '' : group}`
-    return this.#app === undefined ? [name] : [name, this.#app]
+    return this.#app === undefined ? [serviceNameOf(name)] : [name, this.#app].map(serviceNameOf)
   }
 
   describe(name: string, own: OwnAtAddress): NacosInstance | undefined {
@@ -81,13 +87,14 @@ export class DubboNacosLayout implements NacosLayout {
 
     // Dubbo takes its weight from the parameters, so that of Nacos is left to operators.
     const { host, port, service } = last
-    if (name !== this.#app) {
-      const metadata = { ...paramsOf(last, this.#app), protocol: 'tri', path: service, category: 'providers' }
+    const app = this.#app
+    if (app === undefined || name !== serviceNameOf(app)) {
+      const metadata = { ...paramsOf(last, app), protocol: 'tri', path: service, category: 'providers' }
       return { host, port, weight: 1, metadata }
     }
 
     const metadata = {
-      [REVISION]: exportsOf(name, instances).revision,
+      [REVISION]: exportsOf(app, instances).revision,
       [STORAGE]: 'remote',
       [ENDPOINTS]: JSON.stringify([{ port, protocol: 'tri' }]),
       timestamp: String(own[0].registeredMs),
@@ -96,18 +103,19 @@ export class DubboNacosLayout implements NacosLayout {
   }
 
   async prepare(name: string, own: OwnAtAddress, session: NacosSession): Promise<void> {
-    if (this.#app === undefined) return await this.#reportMissingApp(own[0].service, session)
-    if (name !== this.#app) return
+    const app = this.#app
+    if (app === undefined) return await this.#reportMissingApp(own[0].service, session)
+    if (name !== serviceNameOf(app)) return
 
     const instances = own.filter(isUp)
-    const { revision, content } = exportsOf(name, instances)
-    const entry = { dataId: name, group: revision }
+    const { revision, content } = exportsOf(app, instances)
+    const entry = configIdOf(app, revision)
     // Another instance that creates the entry first writes the same content.
     if ((await readConfig(session, entry, {})) === undefined)
       await replaceConfig(session, entry, { before: undefined, content, type: 'json' }, {})
 
     const services = new Set(instances.map(({ service }) => service))
-    await Promise.all([...services].map((service) => addToMapping(session, service, name)))
+    await Promise.all([...services].map((service) => addToMapping(session, service, app)))
   }
 
   /** The exports of each application that the mapping of the service names. */
@@ -120,9 +128,11 @@ export class DubboNacosLayout implements NacosLayout {
     const apps = await appsOf(service, view.config, (error) => ignored('mapping', describeError(error)))
 
     const lists = apps.map(async (app) => {
-      const members = (await view.instances(app)).filter(({ isHealthy }) => isHealthy).flatMap(membersIn)
+      const members = (await view.instances(serviceNameOf(app)))
+        .filter(({ isHealthy }) => isHealthy)
+        .flatMap(membersIn)
       const exports = await this.#applications.exportsOf(app, service, members, {
-        read: (revision) => view.config({ dataId: app, group: revision }),
+        read: (revision) => view.config(configIdOf(app, revision)),
         unreadable: (revision, detail) => ignored(`${app} ${revision}`, detail),
       })
       return [app, exports] as const
@@ -143,16 +153,30 @@ function isUp({ state }: Instance): boolean {
   return state === 'up'
 }
 
+/** As Dubbo's `NacosNamingServiceWrapper` does. */
+function serviceNameOf(name: string): string {
+  return name.replaceAll('$', '___')
+}
+
+/** As Dubbo's `NacosConfigServiceWrapper` does. */
+function configIdOf(dataId: string, group: string): ConfigId {
+  const escaped = (text: string): string => serviceNameOf(text).replaceAll('/', '-')
+  return { dataId: escaped(dataId), group: escaped(group) }
+}
+
+/** True if the providers of the interface register under this name, whether or not they have replaced its `$`. */
+function isNameOf(service: string, name: string): boolean {
+  return name.startsWith(PROVIDERS) && serviceNameOf(interfaceIn(name)) === serviceNameOf(service)
+}
+
 function interfaceIn(name: string): string {
   return name.slice(PROVIDERS.length).replace(/:.*/s, '')
 }
 
 async function exportsByInterface(service: string, view: NacosView): Promise<readonly Export[]> {
   // The name without a version and a group is always read, so that its first provider is announced.
-  const listed = (await view.names()).filter(
-    (name) => name.startsWith(PROVIDERS) && interfaceIn(name) === service,
-  )
-  const names = new Set([`${PROVIDERS}${service}::`, ...listed])
+  const listed = (await view.names()).filter((name) => isNameOf(service, name))
+  const names = new Set([serviceNameOf(`${PROVIDERS}${service}::`), ...listed])
 
   const instances = (await Promise.all([...names].map((name) => view.instances(name)))).flat()
   return instances
@@ -174,7 +198,11 @@ function membersIn({ host, port, weight, metadata }: ListedInstance): Member[] {
 }
 
 function mappingOf(service: string): ConfigId {
-  return { dataId: service, group: 'mapping' }
+  return configIdOf(service, 'mapping')
+}
+
+function canBeDataId(name: string): boolean {
+  return DATA_ID.test(mappingOf(name).dataId)
 }
 
 /** An account that may not read configurations still finds the providers that register by interface. */
@@ -183,9 +211,9 @@ async function appsOf(
   read: (id: ConfigId) => Promise<string | undefined>,
   refused?: (error: unknown) => void,
 ): Promise<readonly string[]> {
-  if (!DATA_ID.test(service)) return []
+  if (!canBeDataId(service)) return []
   try {
-    return namesIn(await read(mappingOf(service))).filter((app) => DATA_ID.test(app))
+    return namesIn(await read(mappingOf(service))).filter(canBeDataId)
   } catch (error) {
     if (!isFenbuError(error, 'ENGINE_REFUSED')) throw error
     refused?.(error)

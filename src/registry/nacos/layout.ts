@@ -13,13 +13,22 @@ export interface NacosLayout {
   /** Returns the services that have a provider. */
   services(view: NacosView): Promise<readonly string[]>
   /** Reads the instances of a service. The driver validates them, and keeps the first of each id. */
-  instances(service: string, view: NacosView): Promise<readonly Instance[]>
+  instances(service: string, view: NacosView): Promise<readonly InstanceCopy[]>
   /** The names under which an own instance is registered. */
   namesOf(instance: Instance): readonly string[]
   /** Describes the own instances that have one name and one address. Undefined if consumers must not see them. */
   describe(name: string, own: OwnAtAddress): NacosInstance | undefined
   /** Writes the configuration entries that a consumer needs as soon as it sees the result of `describe`. Idempotent. */
   prepare?(name: string, own: OwnAtAddress, session: NacosSession): Promise<void>
+}
+
+/**
+ * An instance as one connection has registered it. When a member of a cluster crashes, the others list the instances of its
+ * connections for 3 more minutes, beside those that the same providers have registered again.
+ */
+export interface InstanceCopy extends Instance {
+  /** Higher in a later state of the same id. Undefined if the layout or the record has no such counter. */
+  readonly revision?: number
 }
 
 export type OwnAtAddress = readonly [Instance, ...Instance[]]

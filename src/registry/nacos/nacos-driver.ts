@@ -52,7 +52,7 @@ export class NacosDriver implements RegistryDriver {
     options: ResolvedRegistryOptions,
     layout: NacosLayout = new NativeNacosLayout(options.root),
   ) {
-    this.#engine = new NacosEngine(url, options.tls)
+    this.#engine = new NacosEngine(url, options.tls, { needsNaming: true })
     this.url = this.#engine.url.shown
     const { hosts, namespace, group } = this.#engine.url
     this.#place = `${hosts.map(formatAddress).sort()} ${namespace} ${group}`

@@ -11,7 +11,7 @@ import {
 import type { IgnoredRecord, Instance } from '../core/index.ts'
 import type { ListReader, ReaderEvents } from '../driver.ts'
 import { FoundInstances } from '../foreign/found-instances.ts'
-import type { NacosLayout, NacosView } from './layout.ts'
+import type { InstanceCopy, NacosLayout, NacosView } from './layout.ts'
 import type { NameListing } from './name-listing.ts'
 
 /** Reads a service in any layout, and subscribes to everything that the layout reads. */
@@ -25,6 +25,8 @@ export class NacosReader implements ListReader {
   readonly #createdMs = performance.now()
   /** The names that it has read. A restarted server lists a name only when its providers are back, and does not announce that. */
   readonly #names = new Set<string>()
+  /** The newest copy that it has seen of each id that the last read has listed. */
+  #newest = new Map<string, InstanceCopy>()
 
   constructor(
     engine: NacosEngine,
@@ -50,11 +52,22 @@ export class NacosReader implements ListReader {
 
     const ignored = new Map<string, IgnoredRecord>()
     const found = await this.#layout.instances(this.#service, this.#viewOf(session, ignored, signal))
-    return this.#found.validated(found, ignored)
+    return this.#found.validated(this.#withoutOutdated(found), ignored)
   }
 
-  /** It keeps nothing from earlier reads, and each session has subscriptions of its own. */
+  /** Every read is complete, and each session has subscriptions of its own. */
   disturbed(): void {}
+
+  /** An outdated copy can outlast the current one, and would show a provider that has deregistered as up again. */
+  #withoutOutdated(found: readonly InstanceCopy[]): readonly InstanceCopy[] {
+    const copies = found.map((copy) => {
+      const known = this.#newest.get(copy.id)
+      return known && (known.revision ?? 0) > (copy.revision ?? 0) ? known : copy
+    })
+    // The first copy of an id is the newest.
+    this.#newest = new Map(copies.toReversed().map((copy) => [copy.id, copy]))
+    return copies
+  }
 
   #viewOf(session: NacosSession, ignored: Map<string, IgnoredRecord>, signal: AbortSignal): NacosView {
     return {

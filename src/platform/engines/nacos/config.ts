@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { abortable, sleep } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
 import type { EngineCallOptions } from '../engine.ts'
+import { engineError } from '../errors.ts'
 import { CALL_TIMEOUT_MS } from './connection.ts'
 import type { NacosMessage } from './payload.ts'
 import { ERROR_CODE, isSuccess, messageOf, type NacosSession } from './session.ts'
@@ -57,8 +58,9 @@ export async function readConfig(
 }
 
 /**
- * Writes an entry by compare-and-set, and returns false if it has other content than `before`. The server updates its cache
- * after its reply, so this waits up to the timeout until a read no longer returns `before`.
+ * Writes an entry by compare-and-set, and returns true if a read then shows `content`. False means that another writer has
+ * come first, or has already replaced it. The server updates its cache after its reply, so this waits until a read no longer
+ * returns `before`. If an accepted write does not appear within the timeout, it fails with `ENGINE_UNREACHABLE`.
  */
 export async function replaceConfig(
   session: NacosSession,
@@ -76,18 +78,25 @@ export async function replaceConfig(
       reply.body['errorCode'] === ERROR_CODE.server &&
       /cas publish fail|duplicate/i.test(String(reply.body['message'])),
   }
-  const isReplaced = isSuccess(await session.request(request, options))
+  const isAccepted = isSuccess(await session.request(request, options))
 
   const endMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS)
   let after = await readConfig(session, id, options)
-  while (after === before && performance.now() < endMs) {
+  while (after === before && after !== content && performance.now() < endMs) {
     await sleep(nodeTimers, POLL_MS, options.signal)
     after = await readConfig(session, id, options)
   }
 
-  // With its embedded database, Nacos 2.5.1 can report success to both of two clients that create an entry at once.
-  const isOvertaken = before === undefined && after !== undefined && after !== content
-  return isReplaced && !isOvertaken
+  if (isAccepted && after === before && after !== content)
+    throw engineError(
+      'ENGINE_UNREACHABLE',
+      `${session.url.shown} has accepted ${request.what}, but still returns the earlier content`,
+      { outcome: 'unknown' },
+    )
+
+  // The reply alone proves nothing. With its embedded database, Nacos 2.0 to 2.2 reports success although the MD5 did not
+  // match, and 2.5.1 can report it to both of two clients that create an entry at once.
+  return isAccepted && after === content
 }
 
 /** Succeeds also if the entry does not exist. */

@@ -20,8 +20,8 @@ export async function nacosFindings(
     return (await isRefused(removeConfig(session, entry, options))) ? 'w' : undefined
   }
   const [cannotList, cannotRegister, forRules, forDubbo] = await Promise.all([
-    isRefused(serviceNames(session, options)),
-    isRefused(deregisterInstance(session, PROBE, { host: '127.0.0.1', port: 1 })),
+    session.hasNaming && isRefused(serviceNames(session, options)),
+    session.hasNaming && isRefused(deregisterInstance(session, PROBE, { host: '127.0.0.1', port: 1 })),
     lackedAction(group),
     lackedAction('mapping'),
   ])
@@ -41,6 +41,12 @@ export async function nacosFindings(
     )
 
   return found([
+    {
+      is: !session.hasNaming,
+      severity: 'advice',
+      what: 'the server has no naming service, so it can hold rules, but cannot be a registry',
+      todo: 'if it should be one, start it without the function mode config',
+    },
     advice(
       cannotList,
       `read all services of the group ${group}, which fenbu services and Dubbo's consumers do`,

@@ -18,13 +18,13 @@ import {
 } from '../../host/index.ts'
 import { ConnectionLog } from '../connection-log.ts'
 import type { EngineCallOptions } from '../engine.ts'
-import { closedError } from '../errors.ts'
+import { closedError, engineError } from '../errors.ts'
 import { noAnswerWithin } from '../time-limit.ts'
 import { AccessToken } from './access-token.ts'
 import { configKeyOf } from './config.ts'
 import { CALL_TIMEOUT_MS, NacosConnection } from './connection.ts'
 import { NacosHttpApi } from './http-api.ts'
-import { checkLogin, serviceKeyOf } from './naming.ts'
+import { checkNaming, serviceKeyOf } from './naming.ts'
 import type { NacosMessage } from './payload.ts'
 import { grpcAddressOf } from './ports.ts'
 import { ERROR_CODE, isSuccess, messageOf, NacosSession, noAnswer } from './session.ts'
@@ -55,6 +55,7 @@ export class NacosEngine {
   problem: Error | undefined
 
   readonly #tls: TlsOptions | undefined
+  readonly #needsNaming: boolean
   readonly #lookup: LookupFunction = rotatingLookup()
   readonly #http: NacosHttpApi
   readonly #token: AccessToken | undefined
@@ -66,13 +67,21 @@ export class NacosEngine {
   #attempts: number
   #state: 'new' | 'started' | 'closed' = 'new'
 
-  /** Does no I/O. Throws `ENGINE_URL_INVALID`, and the errors of invalid TLS options. */
-  constructor(url: string, tls?: TlsOptions) {
+  /**
+   * Does no I/O. Throws `ENGINE_URL_INVALID`, and the errors of invalid TLS options. With `needsNaming`, it refuses a server
+   * that keeps only configurations.
+   */
+  constructor(
+    url: string,
+    tls?: TlsOptions,
+    { needsNaming = false }: { readonly needsNaming?: boolean } = {},
+  ) {
     this.url = parseNacosUrl(url)
     const { shown, login, hosts } = this.url
     if (tls !== undefined) checkClientTls(tls)
 
     this.#tls = tls
+    this.#needsNaming = needsNaming
     this.#http = new NacosHttpApi(shown, tls)
     this.#token = login && new AccessToken((server) => this.#http.logIn(server, login))
     this.#log = new ConnectionLog('nacos', shown)
@@ -149,7 +158,12 @@ export class NacosEngine {
     try {
       const bounds = { signal, timeoutMs: HANDSHAKE_MS, timedOut: () => noAnswerWithin(HANDSHAKE_MS) }
       await runWithTimeout(peerTimers, bounds, (limit) => shakeHands(connection, url, limit))
-      await checkLogin(session, { signal })
+      session.hasNaming = await checkNaming(session, { signal })
+      if (this.#needsNaming && !session.hasNaming)
+        throw engineError(
+          'ENGINE_REFUSED',
+          `${url.shown} has no naming service, so it cannot be a registry; start Nacos without the function mode config`,
+        )
       signal.throwIfAborted()
       if (connection.isClosed) throw new Error('the server closed the connection')
     } catch (error) {

@@ -3,6 +3,7 @@ import { abortable, propertyOf } from '../../base/index.ts'
 import type { Address } from '../../host/index.ts'
 import type { EngineCallOptions } from '../engine.ts'
 import { engineError } from '../errors.ts'
+import type { NacosMessage } from './payload.ts'
 import { ERROR_CODE, lacksPermission, messageOf, type NacosRequest, type NacosSession } from './session.ts'
 
 /** Java's `Integer.MAX_VALUE`. The server pages through an unordered set, so only a single page is complete. */
@@ -24,9 +25,14 @@ export interface ListedInstance extends NacosInstance {
   readonly isHealthy: boolean
 }
 
-/** Fails unless the server accepts the login, or needs none. The account need not have any permission. */
-export async function checkLogin(session: NacosSession, options: EngineCallOptions): Promise<void> {
-  await session.request({ ...serviceListRequest(session, 1), isExpected: lacksPermission }, options)
+/**
+ * Fails unless the server accepts the login, or needs none. The account need not have any permission. Returns false if the
+ * server has no naming service, as in the function mode `config`. Such a server checks the login only at a later request.
+ */
+export async function checkNaming(session: NacosSession, options: EngineCallOptions): Promise<boolean> {
+  const isMissing = ({ body }: NacosMessage): boolean => body['errorCode'] === ERROR_CODE.noHandler
+  const isExpected = (reply: NacosMessage): boolean => lacksPermission(reply) || isMissing(reply)
+  return !isMissing(await session.request({ ...serviceListRequest(session, 1), isExpected }, options))
 }
 
 /** Returns the names of all services. One that has lost its last instance stays for about a minute. */
@@ -90,15 +96,15 @@ export async function registerInstances(
   if (others.length === 0)
     return await write(session, service, 'InstanceRequest', {
       type: 'registerInstance',
-      instance: encoded(first),
+      instance: encoded(session, first),
     })
-  const instances = [first, ...others].map(encoded)
+  const instances = [first, ...others].map((instance) => encoded(session, instance))
   await write(session, service, 'BatchInstanceRequest', { type: 'batchRegisterInstance', instances })
 }
 
 /** Nacos removes all instances of the service that this session has registered, and r-nacos only the one at `address`. */
 export function deregisterInstance(session: NacosSession, service: string, address: Address): Promise<void> {
-  const instance = encoded({ ...address, weight: 1, metadata: {} })
+  const instance = encoded(session, { ...address, weight: 1, metadata: {} })
   return write(session, service, 'InstanceRequest', { type: 'deregisterInstance', instance })
 }
 
@@ -123,9 +129,9 @@ function located({ url }: NacosSession, serviceName: string): object {
   return { namespace: url.namespace, groupName: url.group, serviceName }
 }
 
-function encoded({ host, port, weight, metadata, instanceId }: NacosInstance): object {
+function encoded({ url }: NacosSession, { host, port, weight, metadata, instanceId }: NacosInstance): object {
   const state = { healthy: true, enabled: true, ephemeral: true }
-  return { ip: host, port, weight, metadata, instanceId, clusterName: 'DEFAULT', ...state }
+  return { ip: host, port, weight, metadata, instanceId, clusterName: url.cluster, ...state }
 }
 
 /** An invalid address is kept, so that the registry counts and reports the instance. */

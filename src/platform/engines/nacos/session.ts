@@ -47,6 +47,8 @@ export class NacosSession {
   readonly url: NacosUrl
   readonly server: Address
   readonly subscriptions: Subscriptions
+  /** False for a server that keeps only configurations. The engine sets it while it connects. */
+  hasNaming: boolean = true
   readonly #connection: NacosConnection
   readonly #token: AccessToken | undefined
 

@@ -11,6 +11,8 @@ const PARTS = /^nacos:\/\/(?:([^/?#]*)@)?([^/?#@]+)(?:\/([^/?#]*)\/?)?(?:\?([^#]
 /** The server's own rules. */
 const NAMESPACE = /^[\w-]{1,64}$/
 const GROUP = /^[\w.:-]{1,128}$/
+const CLUSTER = /^[0-9a-zA-Z-]{1,64}$/
+const PARAMETERS = ['group', 'namespace', 'cluster']
 
 export interface NacosLogin {
   readonly username: string
@@ -26,6 +28,8 @@ export interface NacosUrl {
   /** The id of the namespace. */
   readonly namespace: string
   readonly group: string
+  /** The cluster in which instances are registered. Consumers read all clusters. */
+  readonly cluster: string
 }
 
 /** Also accepts `?namespace=`, as Dubbo writes it. Throws `ENGINE_URL_INVALID` and `HOST_ADDRESS_INVALID`. */
@@ -39,8 +43,8 @@ export function parseNacosUrl(given: string): NacosUrl {
     throw invalid(`the port is too large, because gRPC uses the port plus ${GRPC_PORT_OFFSET}`)
 
   const parameters = new URLSearchParams(query)
-  if ([...parameters.keys()].some((name) => name !== 'group' && name !== 'namespace'))
-    throw invalid(`it has a parameter other than group and namespace; ${SYNTAX}`)
+  if ([...parameters.keys()].some((name) => !PARAMETERS.includes(name)))
+    throw invalid(`it has a parameter other than group, namespace and cluster; ${SYNTAX}`)
   const only = (name: string, values: readonly (string | undefined)[]): string | undefined => {
     const distinct = [...new Set(values.filter(Boolean))]
     if (distinct.length > 1) throw invalid(`it names more than one ${name}`)
@@ -53,6 +57,8 @@ export function parseNacosUrl(given: string): NacosUrl {
   const group = only('group', parameters.getAll('group')) ?? 'DEFAULT_GROUP'
   if (!GROUP.test(group))
     throw invalid('the group is invalid; allowed: up to 128 letters, digits, _, -, . and :')
+  const cluster = only('cluster', parameters.getAll('cluster')) ?? 'DEFAULT'
+  if (!CLUSTER.test(cluster)) throw invalid('the cluster is invalid; allowed: up to 64 letters, digits and -')
 
   const [, username, password] = /^([^:]+):(.+)$/s.exec(userInfo ?? '') ?? []
   const hasLogin = username !== undefined && password !== undefined
@@ -62,5 +68,5 @@ export function parseNacosUrl(given: string): NacosUrl {
     ? { username: decodeURIComponent(username), password: decodeURIComponent(password) }
     : undefined
 
-  return { shown: withoutCredentials(given), hosts, login, namespace, group }
+  return { shown: withoutCredentials(given), hosts, login, namespace, group, cluster }
 }
