@@ -2,6 +2,7 @@ import {
   awaitUndo,
   checkKnownOptions,
   checkOptions,
+  subscribed,
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
@@ -360,7 +361,7 @@ export class ClientCore {
       })
 
       this.#runningHooks++
-      const result = ON_DEAD.call(() => onDead(error, delivery.context))
+      const result = ON_DEAD.call(() => subscribed(onDead(error, delivery.context)))
       void Promise.allSettled([result]).then(() => this.#runningHooks--)
     }
     const { layout, batcher } = setup

@@ -1,15 +1,13 @@
 import type { MessageHandler } from '../mq/index.ts'
-import { ambientCall } from '../rpc/internal.ts'
 import { type Declaration, methodsOf } from './decorators.ts'
 import type { Wrapper } from './listed-handles.ts'
 import { definedMethod } from './metadata.ts'
-import { allValues, lastValue, subscribed } from './observables.ts'
 
 export type ServiceDeclaration = Extract<Declaration, { type: 'service' }>
 
-/** Turns the decorated methods of a provider or controller, which may return Observables, into fenbu's handlers. */
+/** Turns the decorated methods of a provider or controller into fenbu's handlers. */
 export interface Handlers {
-  /** For a `@Consume` or `@Subscribe` method. A message is acknowledged when its Observable has completed. */
+  /** For a `@Consume` or `@Subscribe` method. */
   forMessages(owner: Wrapper, name: PropertyKey): MessageHandler<unknown>
   /** For a method of a `@Provide` class. The handler of an async generator is one too. */
   forCalls(
@@ -25,20 +23,17 @@ export const DIRECT_HANDLERS: Handlers = {
   forMessages:
     ({ instance }, name) =>
     (body, context) =>
-      subscribed(instance[name](body, context), lastValue, context),
+      instance[name](body, context),
 
-  forCalls({ instance }, name, isStream) {
+  forCalls({ instance }, name) {
     const method = instance[name]
     // `provide` recognises a streaming method by its being an async generator, and a bound one still is.
-    if (isAsyncGenerator(method)) return method.bind(instance)
+    if (isAsyncGenerator(method) || !isAsyncGenerator(definedMethod(instance, name)))
+      return method.bind(instance)
     // The wrapper of an instrumented provider is a plain function.
-    if (isAsyncGenerator(definedMethod(instance, name)))
-      return async function* (...args) {
-        return yield* method.apply(instance, args)
-      }
-
-    const subscribe = isStream ? allValues : lastValue
-    return (...args) => subscribed(method.apply(instance, args), subscribe, ambientCall())
+    return async function* (...args) {
+      return yield* method.apply(instance, args)
+    }
   },
 }
 

@@ -13,6 +13,7 @@ export type { CallSummary } from './core/index.ts'
 export { rpcError, STATISTICS_SERVICE } from './core/shared.ts'
 export { withCertificates } from './provider-tls.ts'
 export type { RecentStatistics } from './server/built-in/statistics.ts'
+export { allValues } from './server/schema/observable-stream.ts'
 export {
   type CountedCall,
   checkCallsOfStep,

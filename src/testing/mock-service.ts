@@ -1,4 +1,4 @@
-import { invalidOption } from '../platform/base/index.ts'
+import { invalidOption, subscribed } from '../platform/base/index.ts'
 import type { Client } from '../rpc/index.ts'
 
 /** The methods of a mock: any of the service's. Each may return its result without a promise. */
@@ -38,7 +38,7 @@ export function mockService<T extends object>(methods: NoInfer<MockMethods<T>>):
 
 function answerOf(run: () => unknown): unknown {
   try {
-    const result = run()
+    const result = subscribed(run())
     return Symbol.asyncIterator in Object(result) ? result : Promise.resolve(result)
   } catch (error) {
     return Promise.reject(error)

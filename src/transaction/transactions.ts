@@ -6,6 +6,7 @@ import {
   checkFunction,
   describeError,
   invalidOption,
+  subscribed,
   TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
@@ -13,7 +14,7 @@ import {
 import { valueFor } from '../platform/frameworks/index.ts'
 import type { WorkLimits } from '../platform/sql/internal.ts'
 import { AbandonedAttempts, isSerializationFailure, locateTables, txError } from '../platform/sql/internal.ts'
-import { type MetricSource, warningOfObservables, warnOfDrainTimeout } from '../platform/telemetry/index.ts'
+import { type MetricSource, warnOfDrainTimeout } from '../platform/telemetry/index.ts'
 import { renewed } from '../protocols/atomic-commit/index.ts'
 import type { Client } from '../rpc/index.ts'
 import { OverdueWork, type WatchedLog } from './coordinator/overdue-work.ts'
@@ -265,12 +266,12 @@ export class Transactions implements AsyncClosable {
     checkFunction('run', 'its last argument', work)
     const { key, request, independent } = checkRunOptions(options)
     const outer = independent ? undefined : transactionToJoin(this, this.#databases, key)
-    if (outer) return outer.join(work)
+    if (outer) return outer.join((tx) => subscribed(work(tx)))
 
     const callers = independent || key !== undefined ? undefined : currentScopes()
     const withView = (tx: OpenTransaction): Promise<Result> => {
       tx.callers = callers
-      return work(tx.view)
+      return subscribed(work(tx.view))
     }
     if (key === undefined) return this.#start(withView)
     if (this.#keys === undefined)
@@ -324,7 +325,7 @@ export class Transactions implements AsyncClosable {
       reportEnd = database.pool?.reportToCaller(signal, tx.holder, () => tx.poolWait)
       return pass(await branch, () => {
         hasStarted = true
-        return tx.perform(() => work(tx.view))
+        return tx.perform(() => subscribed(work(tx.view)))
       })
     }
 
@@ -365,7 +366,6 @@ export class Transactions implements AsyncClosable {
   ): (message: Message, context: Context) => Promise<void> {
     const barrier = this.#barrierOf('idempotent', database)
     trackSubscriptions()
-    const handle = warningOfObservables(`the idempotent handler ${name}`, handler)
     return async (message, context) => {
       const { messageId } = context
       if (messageId === undefined)
@@ -380,7 +380,7 @@ export class Transactions implements AsyncClosable {
       await this.#behindBarrier<void>(
         barrier,
         (branch, handle) => barrier.message(branch, delivery, handle),
-        (tx) => handle(message, tx, context),
+        (tx) => handler(message, tx, context),
         { signal: signalOf(context) },
       )
     }

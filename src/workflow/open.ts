@@ -3,9 +3,9 @@ import {
   checkKnownOptions,
   invalidOption,
   shown,
+  subscribed,
   withReloadAdvice,
 } from '../platform/base/index.ts'
-import { warningOfObservables } from '../platform/telemetry/index.ts'
 import { parseCron, timetableOf } from './cron.ts'
 import { runsOf, triggerOf, workflowOf } from './handles.ts'
 import {
@@ -88,8 +88,8 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
       const next = parseCron(where, cron, timeZone, store.clock.nowMs())
 
       // A job such as `() => sendReport()` returns whatever its last call does, which need not be storable.
-      const watched = warningOfObservables(`the job ${shown(name)}`, job as WorkflowFunction)
-      const run: WorkflowFunction = async (flow, tick) => void (await watched(flow, tick))
+      const run: WorkflowFunction = async (flow, tick) =>
+        void (await subscribed((job as WorkflowFunction)(flow, tick)))
       runtime.define(
         where,
         {

@@ -1,14 +1,7 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { defer } from 'rxjs'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { z } from 'zod'
 import { connect } from '../../src/index.ts'
-import { defineService } from '../../src/rpc/index.ts'
 import { warnOfAdvertisedAddress } from '../../src/rpc/server/advertised-address.ts'
 import { startServer } from '../../src/testing/index.ts'
-import { openSqlite } from '../../src/transaction/index.ts'
 
 function warningsOf(type) {
   const problems = []
@@ -80,41 +73,4 @@ describe('a provider', () => {
     warnOfAdvertisedAddress({ host, port: 7001 }, options)
     expect(problems).toEqual(problem === undefined ? [] : [expect.stringContaining(problem)])
   })
-})
-
-it('each handler and step that returns an Observable causes one warning', async () => {
-  const problems = warningsOf('FenbuObservable')
-  const directory = mkdtempSync(join(tmpdir(), 'fenbu-observables-'))
-  onTestFinished(() => rmSync(directory, { recursive: true }))
-  await using shop = await openSqlite(`sqlite:${join(directory, 'shop.db')}`)
-  const transactions = { log: `sqlite:${join(directory, 'log.db')}`, databases: { shop } }
-  await using app = await connect('embedded:', { transactions, consume: { timeoutMs: 60_000 } })
-  const cold = () => defer(async () => {})
-
-  await app.provide(defineService('mail', { methods: { send: { input: [z.string()] } } }), { send: cold })
-  await app.provide('stock', { left: async () => ({ subscribe: 'weekly' }) })
-  for (const to of ['ann', 'bob']) await app.service('mail').send(to)
-  await app.service('stock').left()
-
-  await app.queue('single').consume(async () => cold())
-  await app.queue('batch').consumeBatches(cold, { batchSize: 1 })
-  await app.queue('once').consume(app.transactions.idempotent('once', shop, cold))
-  await app.topic('placed').subscribe('delivery', cold)
-  for (const queue of ['single', 'single', 'batch', 'once']) await app.queue(queue).send(1)
-  await app.topic('placed').publish(1)
-
-  const step = app.transactions.step('reserve', { action: cold, cancel: cold, confirm: async () => cold() })
-  await app.transaction((tx) => tx.call(step, 1))
-
-  await expect
-    .poll(() => problems.map((problem) => problem.split(' returned an Observable')[0]).toSorted())
-    .toEqual([
-      'action of the step reserve',
-      'confirm of the step reserve',
-      'the handler of mail.send',
-      'the handler of queue "batch"',
-      'the handler of queue "single"',
-      'the handler of topic "placed"',
-      'the idempotent handler once',
-    ])
 })

@@ -1,7 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { readFileSync } from 'node:fs'
 import { ConflictException, HttpException } from '@nestjs/common'
-import { of } from 'rxjs'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { FenbuError } from '../../src/platform/base/index.ts'
@@ -247,13 +246,6 @@ describe('a compensation', () => {
     await order.cancel(1)
     await workflows.advance(0)
     expect(undone).toEqual(['hold', 5])
-  })
-
-  it('that returns an Observable does not count as done', async () => {
-    const status = await runOnce((flow) =>
-      flow.step('a', () => Promise.reject(Declined('no')), { compensate: () => of(1) }),
-    )
-    expect(status.problem.message).toContain('lastValueFrom')
   })
 })
 

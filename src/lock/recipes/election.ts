@@ -1,4 +1,12 @@
-import { describeError, isFenbuError, LinkedSignal, sleep, withTimeout } from '../../platform/base/index.ts'
+import {
+  describeError,
+  isFenbuError,
+  LinkedSignal,
+  lastValue,
+  sleep,
+  subscribed,
+  withTimeout,
+} from '../../platform/base/index.ts'
 import { guardListeners, loggable, warn, warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { LockWorld } from '../world.ts'
@@ -49,7 +57,7 @@ export class Candidate {
         // Recorded before it starts, because the work may call `close()` synchronously.
         const working = Promise.resolve().then(() => {
           term.signal.throwIfAborted()
-          return work(term)
+          return subscribed(work(term), (observable) => lastValue(observable, term.signal))
         })
         this.#working = working
         const result = await working

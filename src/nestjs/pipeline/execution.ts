@@ -9,12 +9,27 @@ import {
   type NestInterceptor,
 } from '@nestjs/common'
 import { type Observable, tap } from 'rxjs'
-import { abortableWait, describeError, isFenbuError, isHttpAnswer } from '../../platform/base/index.ts'
+import {
+  abortableWait,
+  describeError,
+  isFenbuError,
+  isHttpAnswer,
+  isObservable,
+  lastValue,
+  type Observable as Subscribable,
+  subscribed,
+} from '../../platform/base/index.ts'
 import { nestAnswerOf } from '../../platform/frameworks/index.ts'
-import { isObservable, type Observable as Subscribable, warn } from '../../platform/telemetry/index.ts'
-import { type AmbientCall, ambientCall, destroyNodeStream, iteratorOf, rpcError } from '../../rpc/internal.ts'
+import { warn } from '../../platform/telemetry/index.ts'
+import {
+  type AmbientCall,
+  allValues,
+  ambientCall,
+  destroyNodeStream,
+  iteratorOf,
+  rpcError,
+} from '../../rpc/internal.ts'
 import { catches, nameOf } from '../metadata.ts'
-import { allValues, lastValue, subscribed } from '../observables.ts'
 import { Interception, type MethodRun } from './interception.ts'
 import { abandoned } from './level-run.ts'
 import type { PipelineMethod } from './method.ts'
@@ -74,7 +89,7 @@ export class Execution {
   async result(): Promise<unknown> {
     this.#reportMethodStart()
     try {
-      const result = await lastValue(await this.#afterGuards(() => this.#intercepted()), undefined)
+      const result = await lastValue(await this.#afterGuards(() => this.#intercepted()))
       this.#checkResponse()
       return result
     } catch (error) {
@@ -232,7 +247,7 @@ export class Execution {
       const filters = await this.#method.enhancers<ExceptionFilter>('filters', this.#scope)
       filter = filters.findLast((each) => catches(each, error))
       const host = executionContext(this.#method.type, this.#method.handler, this.#request, response)
-      await subscribed(filter?.catch(error, host), lastValue, { signal: this.#signal })
+      await subscribed(filter?.catch(error, host), (values) => lastValue(values, this.#signal))
     } catch (thrown) {
       // A filter for microservices fails with the body of its reply, as in `throwError(() => exception.getError())`.
       const answer = this.#call && !isHttpAnswer(error) ? nestAnswerOf(error) : undefined

@@ -3,7 +3,6 @@ import { warnAtStart } from '../../platform/telemetry/index.ts'
 import type { Flow, ScheduleOptions, Tick, Workflows } from '../../workflow/index.ts'
 import type { Wrapper } from '../listed-handles.ts'
 import { decoratedParameters, definedMethod, ENHANCER_KINDS, enhancersOf, nameOf } from '../metadata.ts'
-import { lastValue, subscribed } from '../observables.ts'
 import { isSingleton } from '../pipeline/scope.ts'
 import { missingOption } from './provider.ts'
 
@@ -64,8 +63,7 @@ export function addSchedules(owners: Iterable<Wrapper>, workflows: Workflows | u
       labelsByName.set(name, label)
       warnOfEnhancers(instance, method, label)
 
-      const job = (flow: Flow, tick: Tick): unknown =>
-        subscribed(instance[method](flow, tick), lastValue, undefined)
+      const job = (flow: Flow, tick: Tick): unknown => instance[method](flow, tick)
       workflows.schedule(name, cron, job, options)
     }
 }

@@ -59,6 +59,7 @@ export { FILE_ERRORS, type FileErrorCode, fileError } from './file-errors.ts'
 export { isHttpAnswer } from './http-exception.ts'
 export { LinkedList, type ListNode } from './linked-list.ts'
 export { MinHeap } from './min-heap.ts'
+export { isObservable, lastValue, type Observable, subscribed } from './observables.ts'
 export { builtInTypeOf, opaqueTypeOf } from './opaque.ts'
 export {
   booleanOption,

@@ -23,7 +23,6 @@ export {
   type MetricSource,
   Metrics,
 } from './metrics.ts'
-export { isObservable, type Observable, warningOfObservables } from './observable-warning.ts'
 export { OverloadWarning } from './overload-warning.ts'
 export { expose, prometheusText } from './prometheus.ts'
 export { TaskLog } from './task-log.ts'

@@ -131,10 +131,6 @@ export const WARNING_TYPES = {
     meaning: 'A transaction has committed, but its `NOTIFY` may be lost.',
     remedy: 'Let the listeners also poll for the change.',
   },
-  FenbuObservable: {
-    meaning: 'A function returned an Observable, to which fenbu does not subscribe.',
-    remedy: 'Return `lastValueFrom(observable)`.',
-  },
   FenbuObserverFailure: {
     meaning:
       'A tracing SDK or another hook that observes every operation failed. The operation is unaffected.',

@@ -1,4 +1,4 @@
-import { checkFunction, checkRecord, invalidOption } from '../../platform/base/index.ts'
+import { checkFunction, checkRecord, invalidOption, subscribed } from '../../platform/base/index.ts'
 import { txError } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
@@ -51,7 +51,7 @@ export function participantOf<Methods extends ParticipantMethods>(
         throw txError('TX_NESTED', text)
       }
       branchesOfCalls.set(call, branches)
-      return branches.prepare(name, call.signal, (tx) => work.call(methods, tx.view, ...values))
+      return branches.prepare(name, call.signal, (tx) => subscribed(work.call(methods, tx.view, ...values)))
     }
     return [method, handler]
   })

@@ -1,5 +1,5 @@
 import { runningSubscription } from '../../mq/shared.ts'
-import { warningOfObservables } from '../../platform/telemetry/index.ts'
+import { subscribed } from '../../platform/base/index.ts'
 import type { StepOperation } from '../core/index.ts'
 
 /**
@@ -35,19 +35,14 @@ export interface Step<Input, Result> {
 // biome-ignore lint/suspicious/noExplicitAny: each step has an input and a result of its own.
 export type AnyStep = Step<any, any>
 
-/** The functions of a step, each of which causes a warning if it returns an Observable. */
-export function watchedFunctions<Input, Result>(
-  name: string,
+/** The functions of a step, with a subscription to each Observable that they return. */
+export function subscribingFunctions<Input, Result>(
   functions: StepFunctions<Input, Result>,
 ): StepFunctions<Input, Result> {
-  const watched = <Value>(operation: string, run: (input: Input, call: StepCall) => Value) =>
-    warningOfObservables(`${operation} of the step ${name}`, run)
   return {
-    action: watched('action', (input, call) => functions.action(input, call)),
-    cancel: watched('cancel', (input, call) => functions.cancel(input, call)),
-    ...(functions.confirm && {
-      confirm: watched('confirm', (input, call) => functions.confirm!(input, call)),
-    }),
+    action: (input, call) => subscribed(functions.action(input, call)),
+    cancel: (input, call) => subscribed(functions.cancel(input, call)),
+    ...(functions.confirm && { confirm: (input, call) => subscribed(functions.confirm!(input, call)) }),
   }
 }
 

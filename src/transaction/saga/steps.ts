@@ -30,7 +30,7 @@ import { Actions } from './actions.ts'
 import type { Pivots } from './pivot.ts'
 import { runStep } from './running-step.ts'
 import { sagaResource } from './saga-resource.ts'
-import { type AnyStep, type Step, type StepFunctions, watchedFunctions } from './step.ts'
+import { type AnyStep, type Step, type StepFunctions, subscribingFunctions } from './step.ts'
 import type { StepCalls } from './step-calls.ts'
 import { skippingEmptyCancels } from './unstarted-actions.ts'
 
@@ -119,7 +119,7 @@ export class Steps {
     if (functions.confirm !== undefined) checkFunction(`step ${name}`, 'confirm', functions.confirm)
     const step = {
       name,
-      functions: skippingEmptyCancels(functions, watchedFunctions(name, functions)),
+      functions: skippingEmptyCancels(functions, subscribingFunctions(functions)),
       ...traits,
     }
     this.#known.set(name, step)

@@ -1,7 +1,7 @@
 import { abortable, isFenbuError, LinkedSignal } from '../../platform/base/index.ts'
 import { AttemptTimer } from '../../platform/base/internal.ts'
 import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
-import { guardListeners, isObservable, log, loggable } from '../../platform/telemetry/index.ts'
+import { guardListeners, log, loggable } from '../../platform/telemetry/index.ts'
 import { checkCallsOfStep, STEP_KEY } from '../../rpc/internal.ts'
 import {
   type Attempt,
@@ -237,11 +237,6 @@ export class Attempts {
 
   #encoded({ index, step }: Call, result: unknown): Encoded {
     const label = labelOf(this.#function.effectAt(index).operation)
-    if (isObservable(result)) {
-      const message = `a function of ${label} has returned an Observable, whose work has not run: return lastValueFrom(observable)`
-      throw new DefectError({ code: 'WORKFLOW_VALUE_INVALID', message })
-    }
-
     const encoded = encodeResult(`the result of ${label}`, step.operation === 'action' ? result : undefined)
     if (typeof encoded !== 'string') throw new DefectError(encoded)
     return encoded

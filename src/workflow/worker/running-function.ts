@@ -1,5 +1,5 @@
 import { AsyncContext } from '../../platform/async-context/index.ts'
-import { assert, propertyOf, shownError } from '../../platform/base/index.ts'
+import { assert, isObservable, lastValue, propertyOf, shownError } from '../../platform/base/index.ts'
 import { guardListeners } from '../../platform/telemetry/index.ts'
 import {
   type Defect,
@@ -163,7 +163,8 @@ export class RunningFunction {
     let end: Request
     try {
       const workflowFunction = this.#definition.run
-      const result = await workflowFunction(this.#flow(), decode(this.#run.record.input))
+      const value = await workflowFunction(this.#flow(), decode(this.#run.record.input))
+      const result = isObservable(value) ? await lastValue(value) : value
       end = this.mayHaveReturnedEarly() ? { type: 'interrupted' } : returned(result)
     } catch (error) {
       const thrown = readableErrorOf(error)

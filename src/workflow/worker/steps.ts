@@ -1,4 +1,4 @@
-import { withTimeout } from '../../platform/base/index.ts'
+import { subscribed, withTimeout } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/engines/index.ts'
 import { runStep } from '../../transaction/saga/shared.ts'
 import type { Call } from '../core/index.ts'
@@ -17,7 +17,9 @@ export class Steps {
     graceMs: number,
   ): Promise<unknown> {
     const { signal } = attempt
-    const running = runStep({ ...step, attempt }, async ({ metadata }) => work({ metadata, signal }))
+    const running = runStep({ ...step, attempt }, async ({ metadata }) =>
+      subscribed(work({ metadata, signal })),
+    )
     if (step.operation === 'action')
       signal.addEventListener('abort', () => this.#abandon(step, running, graceMs))
     return running

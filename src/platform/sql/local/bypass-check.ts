@@ -1,5 +1,5 @@
 import { asOwnWork, currentScopes, type HandlerScope, inScopes } from '../../async-context/internal.ts'
-import { type SqlSyntax, splitStatements } from '../../base/index.ts'
+import { type SqlSyntax, splitStatements, subscribed } from '../../base/index.ts'
 import { identityOf, isSameObject } from '../../frameworks/index.ts'
 import type { ClientObserver, Orm, WriteCheck, WritingOperation } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
@@ -55,7 +55,7 @@ export class BypassCheck {
     return [...enclosing, { name, remedy, clients: this.#identities, isRunning }]
   }
 
-  /** Runs a function, and checks its writes until it has ended. */
+  /** Runs a function, and checks its writes until it has ended, or the Observable that it returns has completed. */
   async watch<Result>(work: () => Promise<Result>): Promise<Result> {
     const handler = { client: this.#handlers.client, isRunning: true }
     const context: HandlerContext = {
@@ -67,7 +67,7 @@ export class BypassCheck {
     // An inbox keeps running handlers after its `close`.
     const stop = observeAll(this.#clients)
     try {
-      return await inContext(context, async () => work())
+      return await inContext(context, async () => subscribed(work()))
     } finally {
       handler.isRunning = false
       stop()

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { AsyncContext } from '../../../platform/async-context/index.ts'
-import { FenbuError } from '../../../platform/base/index.ts'
+import { FenbuError, subscribed } from '../../../platform/base/index.ts'
 import type { Connection } from '../../../platform/host/index.ts'
 import { describedWithStack, warn } from '../../../platform/telemetry/index.ts'
 import {
@@ -63,7 +63,7 @@ export class CallerCallbacks {
 
   run(index: number, args: readonly unknown[]): unknown {
     const callback = this.#args[index] as AnyFunction
-    return this.#context.run(() => callback(...args))
+    return this.#context.run(() => subscribed(callback(...args)))
   }
 }
 

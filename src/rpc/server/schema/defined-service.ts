@@ -64,6 +64,7 @@ function makeDefinedService(
     version,
     methods: Object.keys(definitions),
     idempotent: idempotentNames(definitions),
+    streams: Object.keys(definitions).filter((method) => definitions[method]!.stream !== undefined),
     callbacks: Object.keys(definitions).filter((method) => needsFunction(definitions[method]!)),
   })
   const methods = new Map<string, ProvidedMethod>()

@@ -2,11 +2,14 @@ import {
   checkKnownOptions,
   type FenbuError,
   invalidOption,
+  lastValue,
+  type Observable,
   shown,
   stringOption,
+  subscribed,
   textsOption,
 } from '../../../platform/base/index.ts'
-import { warningOfObservables } from '../../../platform/telemetry/index.ts'
+import { ambientCall } from '../../call-context.ts'
 import {
   checkVersion,
   isLocalName,
@@ -19,6 +22,7 @@ import {
 } from '../../core/index.ts'
 import type { DeduplicateOptions } from '../deduplication/options.ts'
 import type { ServiceGovernanceOptions } from '../provider-governance.ts'
+import { allValues } from './observable-stream.ts'
 
 /** Options of `provide`. */
 export interface ProvideOptions<T> extends ServiceGovernanceOptions {
@@ -130,12 +134,13 @@ function makeMethod(
   if (typeof member !== 'function')
     throw methodsInvalid(where, `methods names ${shown(name)}, which is not a method of the implementation`)
   const bound = member.bind(implementation) as (...args: unknown[]) => unknown
-  const run = warningOfObservables(`the handler of ${service.service}.${name}`, bound)
+  const subscribe = (observable: Observable): unknown =>
+    (streams ? allValues : lastValue)(observable, ambientCall()?.signal)
   return {
     name,
     service,
     idempotent,
-    run,
+    run: (...args) => subscribed(bound(...args), subscribe),
     statistics: new MethodStatistics(),
     recent: new RecentCalls(),
     ...((streams || isAsyncGenerator(member)) && { streams: true }),
