@@ -1,6 +1,7 @@
 import type { ConsumeOptions, SubscribeOptions } from '../mq/index.ts'
 import type { AnyServiceDefinition, DefinedProvideOptions, ProvideOptions } from '../rpc/index.ts'
 import type { Wrapper } from './listed-handles.ts'
+import { rememberMethod, rememberMethods } from './method-versions.ts'
 import { type FenbuOptionsFactory, resolveDecoratorOptions } from './options-factory.ts'
 
 /** A service or a consumer that a class declares. */
@@ -17,8 +18,6 @@ export interface Served {
 
 interface Consumer {
   readonly method: PropertyKey
-  /** The method as the decorator has seen it. Another decorator may have replaced it since. */
-  readonly decorated: unknown
   /** The name of the queue or topic. */
   readonly name: string
 }
@@ -39,7 +38,10 @@ export function Provide(
   options?: DefinedProvideOptions & FenbuOptionsFactory<DefinedProvideOptions>,
 ): ClassDecorator
 export function Provide(service: string | AnyServiceDefinition, options: object = {}): ClassDecorator {
-  return (type) => declare(type.prototype, { type: 'service', service, options })
+  return (type) => {
+    rememberMethods(type.prototype)
+    declare(type.prototype, { type: 'service', service, options })
+  }
 }
 
 /** Makes the method the handler of a queue. It receives the body and the `MessageContext`. */
@@ -47,8 +49,10 @@ export function Consume(
   queue: string,
   options: ConsumeOptions & FenbuOptionsFactory<ConsumeOptions> = {},
 ): MethodDecorator {
-  return (prototype, method, descriptor) =>
-    declare(prototype, { type: 'queue', method, decorated: descriptor?.value, name: queue, options })
+  return (prototype, method, descriptor) => {
+    rememberMethod(prototype, method, descriptor)
+    declare(prototype, { type: 'queue', method, name: queue, options })
+  }
 }
 
 /** Makes the method a subscriber of a topic. Processes that use the same `subscriber` name share its messages. */
@@ -57,15 +61,10 @@ export function Subscribe(
   subscriber: string,
   options: SubscribeOptions & FenbuOptionsFactory<SubscribeOptions> = {},
 ): MethodDecorator {
-  return (prototype, method, descriptor) =>
-    declare(prototype, {
-      type: 'topic',
-      method,
-      decorated: descriptor?.value,
-      name: topic,
-      subscriber,
-      options,
-    })
+  return (prototype, method, descriptor) => {
+    rememberMethod(prototype, method, descriptor)
+    declare(prototype, { type: 'topic', method, name: topic, subscriber, options })
+  }
 }
 
 /** The declarations of an instance or prototype, including inherited ones. One that a subclass repeats counts once, with its new options. */

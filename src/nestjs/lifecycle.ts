@@ -6,11 +6,10 @@ import type {
 } from '@nestjs/common'
 import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
 import type { App } from '../app/index.ts'
-import type { Queue, Topic } from '../mq/index.ts'
+import type { MessageHandler, Queue, Topic } from '../mq/index.ts'
 import { type AsyncClosable, optionError } from '../platform/base/index.ts'
 import { identityOf, isSameObject } from '../platform/frameworks/index.ts'
-import { warn } from '../platform/telemetry/index.ts'
-import { declarationsOf, type Served, servedBy } from './decorators.ts'
+import { type Declaration, declarationsOf, servedBy } from './decorators.ts'
 import { DIRECT_HANDLERS, type Handlers, serviceImplementation } from './handlers.ts'
 import { FEATURE_ID, isHandleToken, isStepToken, queueToken, topicToken } from './injection.ts'
 import { checkListedTopics, handleFor, type Wrapper } from './listed-handles.ts'
@@ -18,9 +17,22 @@ import { definedMethod } from './metadata.ts'
 import type { Pipeline } from './pipeline/pipeline.ts'
 import { isSingleton } from './pipeline/scope.ts'
 import { checkSharedQueues } from './shared-queues.ts'
-import { warnOfSkippedEnhancers } from './skipped-enhancers.ts'
+import { checkNothingSkipped } from './skipped-enhancers.ts'
 import { addSchedules, checkScopeOfSchedules, hasSchedules } from './workflows/schedules.ts'
 import type { WorkflowLifecycle } from './workflows/workflow-lifecycle.ts'
+
+interface Consumer {
+  readonly owner: Wrapper
+  readonly declaration: Exclude<Declaration, { type: 'service' }>
+  readonly handler: MessageHandler<unknown>
+}
+
+/** The options of the root module that concern the life cycle. */
+interface LifecycleOptions {
+  readonly name?: string | undefined
+  readonly serve?: boolean | undefined
+  readonly pipeline?: boolean | undefined
+}
 
 /** Starts the services, consumers and workflows, and shuts the application down with Nest. */
 export class Lifecycle
@@ -35,6 +47,8 @@ export class Lifecycle
   readonly #handlers: Handlers
   readonly #workflows: WorkflowLifecycle | undefined
   readonly #serves: boolean
+  /** False if the application has not said whether its enhancers apply to calls and messages. */
+  readonly #hasPipelineOption: boolean
   readonly #databaseUsers: AsyncClosable[] = []
   /** The tables whose metrics the application has. */
   readonly #outboxTables: (readonly [client: object, schema: string | undefined])[] = []
@@ -47,7 +61,7 @@ export class Lifecycle
     config: ApplicationConfig,
     pipeline: Pipeline | undefined,
     workflows: WorkflowLifecycle | undefined,
-    { serve = true, name }: { readonly serve?: boolean | undefined; readonly name?: string | undefined },
+    { serve = true, name, pipeline: pipelineOption }: LifecycleOptions,
   ) {
     this.service = name
     this.#app = app
@@ -57,6 +71,7 @@ export class Lifecycle
     this.#handlers = this.#pipeline ?? DIRECT_HANDLERS
     this.#workflows = workflows
     this.#serves = serve
+    this.#hasPipelineOption = pipelineOption !== undefined
 
     // A test may have replaced the workflows or the application with a partial substitute.
     const metrics = workflows?.workflows.metrics
@@ -86,17 +101,22 @@ export class Lifecycle
   /** Closes the application because a provider could not be created. The failure of a lazily loaded module leaves it running. */
   abandonStart(): void {
     // It is not awaited, so that Nest reports the cause, and not the error of another factory that finds the application closed.
-    if (!this.#hasBootstrapped) void Promise.allSettled([this.#closeAfterFailedStart()])
+    if (!this.#hasBootstrapped) void Promise.allSettled([this.closeAfterFailedStart()])
   }
 
   async onApplicationBootstrap(): Promise<void> {
     this.#hasBootstrapped = true
     const wrappers = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
-    if (wrappers.filter(({ token }) => token === Lifecycle).length > 1)
-      warn(
-        'FenbuModule.forRoot is imported more than once, so modules may inject the handles of another connection, and each connection starts every service and consumer; import it once, and open a second broker with connect of fenbu/mq',
-        { type: 'FenbuNestOptions' },
+    const roots = wrappers
+      .filter(({ token }) => token === Lifecycle)
+      .map(({ instance }): Lifecycle => instance)
+    if (roots.length > 1) {
+      await Promise.all(roots.map((root) => root.closeAfterFailedStart()))
+      throw optionError(
+        'OPTION_INVALID',
+        'FenbuModule.forRoot is imported more than once, so each connection would start every service and consumer; import it once, and open a second broker with connect of fenbu/mq',
       )
+    }
 
     try {
       for (const wrapper of wrappers) checkScope(wrapper, this.#pipeline !== undefined)
@@ -110,7 +130,7 @@ export class Lifecycle
       this.#workflows?.trackRequests()
       if (this.#serves) await this.#serve(wrappers)
     } catch (error) {
-      await this.#closeAfterFailedStart()
+      await this.closeAfterFailedStart()
       throw error
     }
   }
@@ -129,7 +149,7 @@ export class Lifecycle
   }
 
   /** Nest runs no shutdown hook after a failed start, and open connections and workflows would keep the process alive. */
-  async #closeAfterFailedStart(): Promise<void> {
+  async closeAfterFailedStart(): Promise<void> {
     await this.#stop()
     await this.onApplicationShutdown()
   }
@@ -170,7 +190,7 @@ export class Lifecycle
       try {
         return await own.call(instance)
       } catch (error) {
-        await this.#closeAfterFailedStart()
+        await this.closeAfterFailedStart()
         throw error
       }
     })
@@ -181,25 +201,30 @@ export class Lifecycle
     const served = await servedBy(owners)
     checkSharedQueues(served)
     addSchedules(owners, this.#workflows?.workflows)
-    if (this.#pipeline === undefined) warnOfSkippedEnhancers(served, this.#config)
+    if (!this.#hasPipelineOption) checkNothingSkipped(served, this.#config)
+
+    // Making a handler checks its method, and no call or message may arrive before every check has passed.
+    const services = served.flatMap(({ owner, declaration }) =>
+      declaration.type === 'service'
+        ? [{ ...declaration, implementation: serviceImplementation(owner, declaration, this.#handlers) }]
+        : [],
+    )
+    const consumers = served.flatMap(({ owner, declaration }) =>
+      declaration.type === 'service'
+        ? []
+        : [{ owner, declaration, handler: this.#handlers.forMessages(owner, declaration.method) }],
+    )
+    await this.#pipeline?.checkValidation()
 
     // Services start first, because the first message may make a consumer call one of them.
-    for (const each of served) await this.#provide(each)
-    for (const each of served) await this.#consume(each, wrappers)
-    this.#pipeline?.warnOfUnvalidatedMethods()
+    for (const { service, implementation, options } of services)
+      await this.#app.provide(service as string, implementation, options)
+    for (const consumer of consumers) await this.#consume(consumer, wrappers)
     this.#workflows?.start()
   }
 
-  async #provide({ owner, declaration }: Served): Promise<void> {
-    if (declaration.type !== 'service') return
-    const implementation = serviceImplementation(owner, declaration, this.#handlers)
-    await this.#app.provide(declaration.service as string, implementation, declaration.options)
-  }
-
-  async #consume({ owner, declaration }: Served, wrappers: readonly Wrapper[]): Promise<void> {
-    if (declaration.type === 'service') return
+  async #consume({ owner, declaration, handler }: Consumer, wrappers: readonly Wrapper[]): Promise<void> {
     const { name, method, options } = declaration
-    const handler = this.#handlers.forMessages(owner, method)
     // The client tells two handlers on one queue apart by their source, which is the same for all these wrappers.
     handler.toString = () => `${String(owner.name)}: ${definedMethod(owner.instance, method)}`
 

@@ -34,6 +34,11 @@ export function enhancersOf(kind: EnhancerKind, target: unknown): readonly objec
   return typeof target === 'function' ? (Reflect.getMetadata(ENHANCER_KEYS[kind], target) ?? []) : []
 }
 
+/** The enhancers of several versions of one method, each once. */
+export function enhancersOfAll(kind: EnhancerKind, versions: readonly object[]): readonly object[] {
+  return [...new Set(versions.flatMap((version) => enhancersOf(kind, version)))]
+}
+
 /** Whether the `@Catch` of an exception filter covers the error. */
 export function catches(filter: object, error: unknown): boolean {
   const types: readonly (new () => unknown)[] = Reflect.getMetadata(CATCH_KEY, filter.constructor) ?? []

@@ -1,11 +1,18 @@
 import type { DynamicModule, FactoryProvider, ModuleMetadata } from '@nestjs/common'
-import { ApplicationConfig, DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
+import {
+  ApplicationConfig,
+  DiscoveryModule,
+  DiscoveryService,
+  HttpAdapterHost,
+  ModulesContainer,
+} from '@nestjs/core'
 import { type App, type ConnectOptions, type ConnectTargets, connect } from '../app/index.ts'
 import { NO_ENGINES, targetsOfEnvironment } from '../app/internal.ts'
 import { checkFunction, checkKnownOptions, invalidOption } from '../platform/base/index.ts'
 import { isSameObject } from '../platform/frameworks/index.ts'
 import type { Workflows } from '../workflow/index.ts'
 import type { PausedWorkflows } from '../workflow/internal.ts'
+import { failDroppedReplies } from './dropped-replies.ts'
 import { type FenbuFeatureOptions, featureProviders } from './feature.ts'
 import { FenbuHealthIndicator } from './health-indicator.ts'
 import { FEATURE_ID, FENBU_APP, FENBU_WORKFLOWS } from './injection.ts'
@@ -27,7 +34,8 @@ export interface FenbuModuleOptions extends ConnectOptions {
   readonly url?: string | URL | ConnectTargets | undefined
   /**
    * True to run Nest's guards, interceptors, pipes and exception filters, including the global ones, for the methods of
-   * `@Provide`, `@Consume` and `@Subscribe`, and to allow request-scoped providers there. Default false.
+   * `@Provide`, `@Consume` and `@Subscribe`, and to allow request-scoped providers there. False to skip them. Default: they
+   * do not run, and the start fails with `OPTION_INVALID` if one other than a global filter would be skipped.
    */
   readonly pipeline?: boolean | undefined
   /**
@@ -48,10 +56,10 @@ export interface FenbuModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'>
 
 /**
  * A provider through which the factories of the root module share their results. The factory of `FENBU_APP` fills in the
- * options, so that a test that overrides it does not need them.
+ * options, so that a test that overrides it does not need them. Such a test cannot set `pipeline`, and must not be refused for that.
  */
 class RootState {
-  options: FenbuModuleOptions = {}
+  options: FenbuModuleOptions = { pipeline: false }
   pipeline: Pipeline | undefined
   workflows: PausedWorkflows | undefined
 }
@@ -166,7 +174,15 @@ async function workflowsOf(root: RootState, app: App): Promise<object> {
 function lifecycleProvider(): FactoryProvider {
   return {
     provide: Lifecycle,
-    inject: [RootState, FENBU_APP, FENBU_WORKFLOWS, DiscoveryService, ApplicationConfig, HttpAdapterHost],
+    inject: [
+      RootState,
+      FENBU_APP,
+      FENBU_WORKFLOWS,
+      DiscoveryService,
+      ApplicationConfig,
+      HttpAdapterHost,
+      ModulesContainer,
+    ],
     useFactory(
       root: RootState,
       app: App,
@@ -174,7 +190,9 @@ function lifecycleProvider(): FactoryProvider {
       discovery: DiscoveryService,
       config: ApplicationConfig,
       http: HttpAdapterHost,
+      modules: ModulesContainer,
     ) {
+      failDroppedReplies(modules)
       const { options, pipeline } = root
       const ofWorkflows = isSameObject(NO_WORKFLOWS, workflows)
         ? undefined

@@ -11,7 +11,7 @@ import { defer, from, isObservable, mergeMap, of, throwError } from 'rxjs'
 import { describeError, isThenable, withoutQuotedValues } from '../platform/base/index.ts'
 import { DefinedError, RemoteError } from '../rpc/index.ts'
 import { retriedEvents } from './retried-events.ts'
-import { unusedReplies } from './unused-replies.ts'
+import { INTERNAL_REPLY, unusedReplies } from './unused-replies.ts'
 
 /**
  * Answers an HTTP request with the status and body of the `HttpException` or `RpcException` that another service has thrown.
@@ -117,7 +117,7 @@ function answerOf(error: RemoteError | DefinedError): HttpException | undefined 
 
 /** Nest's own error replies have `status` and `message`. */
 function replyOf(answer: HttpException | undefined): object {
-  if (answer === undefined) return { status: 'error', message: 'Internal server error' }
+  if (answer === undefined) return { ...INTERNAL_REPLY }
 
   const response = answer.getResponse()
   const body = typeof response === 'object' && !Array.isArray(response) ? response : { message: response }

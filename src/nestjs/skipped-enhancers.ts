@@ -1,42 +1,37 @@
 import type { ApplicationConfig } from '@nestjs/core'
-import { warnAtStart } from '../platform/telemetry/index.ts'
+import { optionError } from '../platform/base/index.ts'
 import { methodsOf, type Served } from './decorators.ts'
-import { decoratedParameters, definedMethod, type EnhancerKind, enhancersOf, nameOf } from './metadata.ts'
+import { decoratedParameters, type EnhancerKind, enhancersOf, enhancersOfAll, nameOf } from './metadata.ts'
+import { versionsOf } from './method-versions.ts'
 import { globalEnhancers } from './pipeline/scope.ts'
 
-/** Warns of the enhancers and parameter decorators that would apply to the served methods with `pipeline: true`. */
-export function warnOfSkippedEnhancers(served: readonly Served[], config: ApplicationConfig): void {
+/** Refuses the enhancers and parameter decorators that would apply to the served methods only with `pipeline: true`. */
+export function checkNothingSkipped(served: readonly Served[], config: ApplicationConfig): void {
   if (served.length === 0) return
 
-  const guards = new Set([...boundTo(served, 'guards'), ...globalFor(served, 'guards', config)])
-  if (guards.size > 0)
-    warnAtStart(
-      `guards do not run for the methods of @Provide, @Consume and @Subscribe, so these are skipped: ${[...guards].join('; ')}. Run them with the option pipeline: true of FenbuModule, or check the callers of services with provide.authorize or provide.interceptors`,
-      'FenbuSkippedGuards',
-    )
-
   // Global filters are left out, because they exist to write HTTP responses.
-  const others = new Set([
-    ...boundTo(served, 'pipes'),
-    ...globalFor(served, 'pipes', config),
-    ...boundTo(served, 'interceptors'),
-    ...globalFor(served, 'interceptors', config),
+  const skipped = new Set([
+    ...(['guards', 'pipes', 'interceptors'] as const).flatMap((kind) => [
+      ...boundTo(served, kind),
+      ...globalFor(served, kind, config),
+    ]),
     ...boundTo(served, 'filters'),
     ...served.flatMap(parameterDecoratorsOf),
   ])
-  if (others.size > 0)
-    warnAtStart(
-      `pipes, interceptors, exception filters and parameter decorators do not run for the methods of @Provide, @Consume and @Subscribe, so these are skipped: ${[...others].join('; ')}. The sender supplies every argument, and results are sent unchanged. Run them with the option pipeline: true of FenbuModule`,
-      'FenbuSkippedEnhancers',
-    )
+  if (skipped.size === 0) return
+  throw optionError(
+    'OPTION_INVALID',
+    `the methods of @Provide, @Consume and @Subscribe would skip: ${[...skipped].join('; ')}. Set the option pipeline of FenbuModule: true to run them for calls and messages, or false if they are meant only for HTTP`,
+  )
 }
 
 function boundTo(served: readonly Served[], kind: EnhancerKind): string[] {
   return served.flatMap(({ owner: { instance }, declaration }) => [
     ...described(enhancersOf(kind, instance.constructor), nameOf(instance)),
-    ...methodsOf(declaration).flatMap((method) =>
-      described(enhancersOf(kind, definedMethod(instance, method)), `${nameOf(instance)}.${String(method)}`),
-    ),
+    ...methodsOf(declaration).flatMap((method) => {
+      const { own, overridden } = versionsOf(instance, method)
+      return described(enhancersOfAll(kind, [...own, ...overridden]), `${nameOf(instance)}.${String(method)}`)
+    }),
   ])
 }
 

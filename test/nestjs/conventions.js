@@ -157,7 +157,7 @@ export function conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, se
       )
     },
 
-    async 'warns of the guards of classes, methods and the application that it skips'() {
+    async 'refuses to start without the option pipeline, and lists the guards that it would skip'() {
       const guard = (name) =>
         ({
           [name]: class {
@@ -182,12 +182,10 @@ export function conventions({ common, core, rxjs, fenbu, fenbuNest, fenbuRpc, se
       Injectable({ scope: Scope.REQUEST })(Tenant)
       const globals = [guard('Throttle'), Tenant].map((useClass) => ({ provide: core.APP_GUARD, useClass }))
 
-      await withNest({ providers: [Users, ...globals] }, ({ entries }) => {
-        assert.equal(entries.length, 1)
-        assert.match(
-          entries[0][1],
-          /skipped: Jwt on Users; Admin on Users.remove; Sender on Users.onMail; Throttle, Tenant on the whole application.*pipeline: true/,
-        )
+      await assert.rejects(withNest({ providers: [Users, ...globals] }, assert.fail), {
+        code: 'OPTION_INVALID',
+        message:
+          /skip: Jwt on Users; Admin on Users.remove; Sender on Users.onMail; Throttle, Tenant on the whole application.*option pipeline/,
       })
       await withNest({ providers: globals }, ({ entries }) => assert.deepEqual(entries, []))
     },

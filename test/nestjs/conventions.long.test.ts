@@ -11,7 +11,7 @@ import { startServer, type TestServer } from '../../src/testing/index.ts'
 import { configuration } from './configuration.js'
 import { conventions } from './conventions.js'
 import { pipeline } from './pipeline/index.js'
-import { warnings } from './warnings.js'
+import { refusals } from './refusals.js'
 import { workflows } from './workflows.js'
 
 describe('FenbuModule', () => {
@@ -25,7 +25,7 @@ describe('FenbuModule', () => {
   for (const [title, test] of Object.entries({
     ...conventions(given),
     ...configuration(given),
-    ...warnings(given),
+    ...refusals(given),
   }))
     it(title, test)
 

@@ -1,6 +1,6 @@
 import 'reflect-metadata'
-import { Module } from '@nestjs/common'
-import { NestFactory } from '@nestjs/core'
+import { Inject, Module } from '@nestjs/common'
+import { ModulesContainer, NestFactory } from '@nestjs/core'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { Consume, FENBU_APP, FenbuModule, Subscribe, topicToken } from '../../src/nestjs/index.ts'
 import { openFileBank } from '../transaction/file-bank.ts'
@@ -71,7 +71,7 @@ it.each([false, true])(
     const on = (exchange) => ({ name: 'created', exchange, exchangeType: 'fanout' })
     await expect(
       start({ pipeline }, moduleWith(on('users'), Users), moduleWith(on('orders'), Orders)),
-    ).rejects.toMatchObject({ code: 'MQ_SUBSCRIPTION_CONFLICT' })
+    ).rejects.toMatchObject({ code: 'OPTION_INVALID' })
   },
 )
 
@@ -114,7 +114,7 @@ it('refuses the bare name of a topic that another module lists with only an exch
   await expect(start({}, ...modules)).rejects.toMatchObject(NO_EXCHANGE)
 })
 
-it('warns of two methods on one queue, and refuses them if they expect their own bindings', async () => {
+it('refuses two methods on one queue, but not one class in two modules', async () => {
   const moduleOf = (decoratorFor) => {
     class Notices {
       sms() {}
@@ -126,11 +126,24 @@ it('warns of two methods on one queue, and refuses them if they expect their own
     return Feature
   }
   const problem = 'Notices.sms and Notices.email both consume'
-  expect(await warningsOf(moduleOf(() => Consume('notices')))).toContain(problem)
+  await expect(
+    start(
+      {},
+      moduleOf(() => Consume('notices')),
+    ),
+  ).rejects.toThrow(problem)
 
   const bound = (routingKey) =>
     Subscribe('notices', 'sender', { bindings: [{ exchange: 'amq.direct', routingKey }] })
   await expect(start({}, moduleOf(bound))).rejects.toThrow(problem)
+
+  class Mailer {
+    send() {}
+  }
+  Consume('mails')(Mailer.prototype, 'send')
+  const modules = [class First {}, class Second {}]
+  for (const type of modules) Module({ providers: [Mailer] })(type)
+  expect(await warningsOf(...modules)).toBe('[]')
 })
 
 it('does not check the substitute of a topic, even one that has every property', async () => {
@@ -144,9 +157,25 @@ it('has no warning for a topic with a routing key on the default exchange', asyn
   expect(await warningsOf(moduleWith({ name: 'created', routingKey: 'k' }))).toBe('[]')
 })
 
-it('warns of a second forRoot', async () => {
-  const warn = vi.fn()
-  const logger = { debug() {}, info() {}, warn, error() {} }
-  await start({ logger }, FenbuModule.forRoot({ url: 'embedded:', logger }))
-  expect(JSON.stringify(warn.mock.calls)).toContain('imported more than once')
+it('refuses a second forRoot, and closes both connections', async () => {
+  const apps = []
+  class Second {}
+  Module({ imports: [FenbuModule.forRoot({ url: 'embedded:' })] })(Second)
+  class Probe {
+    constructor(modules) {
+      this.modules = modules
+    }
+    onModuleInit() {
+      for (const { providers } of this.modules.values()) apps.push(providers.get(FENBU_APP)?.instance ?? [])
+    }
+  }
+  Inject(ModulesContainer)(Probe, undefined, 0)
+  Module({ providers: [Probe] })(Second)
+
+  await expect(start({}, Second)).rejects.toMatchObject({
+    code: 'OPTION_INVALID',
+    message: expect.stringContaining('imported more than once'),
+  })
+  expect(apps.flat()).toHaveLength(2)
+  for (const app of apps.flat()) await expect(async () => app.queue('late').send(1)).rejects.toThrow(/closed/)
 })

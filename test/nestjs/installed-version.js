@@ -14,12 +14,12 @@ import { applications } from './application.js'
 import { configuration } from './configuration.js'
 import { conventions } from './conventions.js'
 import { pipeline } from './pipeline/index.js'
-import { warnings } from './warnings.js'
+import { refusals } from './refusals.js'
 import { workflows } from './workflows.js'
 
 const server = await startServer()
 const given = { common, core, rxjs, fenbu, fenbuMq, fenbuNest, fenbuRpc, serverUrl: () => server.url }
-for (const subject of [conventions, configuration, warnings, pipeline, workflows])
+for (const subject of [conventions, configuration, refusals, pipeline, workflows])
   for (const test of Object.values(subject(given))) await test()
 await validatesAndSerializes()
 await server.close()

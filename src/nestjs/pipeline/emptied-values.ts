@@ -14,16 +14,6 @@ export function emptiedPath(before: unknown, after: unknown, path: string): stri
   return undefined
 }
 
-/** True for an object with at least one defined property, except for a list, a `Map` or bytes. */
-export function hasProperties(value: unknown): boolean {
-  return isObject(value) && !(Symbol.iterator in value) && hasContent(value)
-}
-
-/** True for a plain object, or an instance of the parameter's class, that has no defined property. */
-export function isEmptyDto(value: unknown, metatype: unknown): boolean {
-  return isObject(value) && (isPlain(value) || value.constructor === metatype) && !hasContent(value)
-}
-
 function isPlain(value: object): boolean {
   return Object.getPrototypeOf(value) === Object.prototype
 }

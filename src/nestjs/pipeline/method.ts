@@ -1,27 +1,23 @@
-import {
-  type ArgumentMetadata,
-  type ExecutionContext,
-  type PipeTransform,
-  type Type,
-  ValidationPipe,
-} from '@nestjs/common'
+import type { ArgumentMetadata, ExecutionContext, PipeTransform, Type } from '@nestjs/common'
 import type { ApplicationConfig } from '@nestjs/core'
 import { optionError } from '../../platform/base/index.ts'
-import { warnAtStart } from '../../platform/telemetry/index.ts'
-import { declarationsOf } from '../decorators.ts'
 import type { Wrapper } from '../listed-handles.ts'
 import {
   type DecoratedParameter,
   decoratedParameters,
+  definedMethod,
   ENHANCER_KINDS,
   type EnhancerKind,
   enhancersOf,
+  enhancersOfAll,
   nameOf,
   parameterTypes,
 } from '../metadata.ts'
-import { emptiedPath, hasProperties, isEmptyDto } from './emptied-values.ts'
+import { versionsOf } from '../method-versions.ts'
+import { emptiedPath } from './emptied-values.ts'
 import type { FenbuRequest } from './request.ts'
 import { globalEnhancers, type RequestScope } from './scope.ts'
+import type { SenderParameter } from './validation.ts'
 
 /** The keys of `@Body` (and `@Payload`), `@Query` and `@Param`, which stand for data that the sender chooses. */
 const SENDER_DATA = /^[345]:/
@@ -40,7 +36,6 @@ export class PipelineMethod {
   readonly #config: ApplicationConfig
   readonly #types: readonly unknown[] | undefined
   readonly #parameters = new Map<number, DecoratedParameter>()
-  #hasWarnedOfEmptying = false
 
   constructor(owner: Wrapper, name: string | symbol, config: ApplicationConfig) {
     // The instance of a scoped provider is a placeholder with the prototype of its class.
@@ -62,9 +57,9 @@ export class PipelineMethod {
           `parameter ${parameter.index + 1} of ${this.label} has a decorator such as @Req or @Headers, which a call or message cannot fill; read the request with a decorator of createParamDecorator`,
         )
       if (parameter.factory === undefined && typeof parameter.data === 'string')
-        warnAtStart(
-          `parameter ${parameter.index + 1} of ${this.label} has a decorator that names the property ${JSON.stringify(parameter.data)}, but a call or message gives it the whole argument; remove the name, and read the property in the method`,
-          'FenbuSkippedEnhancers',
+        throw optionError(
+          'OPTION_INVALID',
+          `parameter ${parameter.index + 1} of ${this.label} has a decorator that names the property ${JSON.stringify(parameter.data)}, but a call or message would give it the whole argument; remove the name, and read the property in the method`,
         )
       this.#parameters.set(parameter.index, parameter)
     }
@@ -74,14 +69,27 @@ export class PipelineMethod {
       if (typeof enhancer === 'function') this.#providerOf(enhancer)
   }
 
-  /** True if a `ValidationPipe` applies, but cannot know the classes of the parameters, and so lets every value pass. */
-  get isUnvalidated(): boolean {
-    if (this.#types !== undefined || this.handler.length === 0) return false
+  /** The parameters that the sender fills, with the pipes that are known at the start. */
+  senderParameters(): SenderParameter[] {
+    const instanceOf = (pipe: object): unknown =>
+      typeof pipe === 'function' ? this.#providerOf(pipe).instance : pipe
     const [instances, scoped] = globalEnhancers(this.#config, 'pipes')
-    return [...instances, ...scoped.map(({ metatype }) => metatype), ...this.#bound('pipes')].some(
-      (pipe) =>
-        (typeof pipe === 'function' ? Object.create(pipe.prototype ?? null) : pipe) instanceof ValidationPipe,
-    )
+    const shared = [
+      ...instances,
+      ...scoped.map(({ instance }) => instance),
+      ...this.#bound('pipes').map(instanceOf),
+    ]
+
+    const { length } = definedMethod(this.owner.instance, this.name) as () => unknown
+    const indexes = [...Array(Math.max(length, this.#declaredCount())).keys()]
+    return indexes
+      .filter((index) => this.#parameters.get(index)?.factory === undefined)
+      .map((index) => ({
+        label: `parameter ${index + 1} of ${this.label}`,
+        hasTypes: this.#types !== undefined,
+        metatype: this.#types?.[index],
+        pipes: [...shared, ...(this.#parameters.get(index)?.pipes ?? []).map(instanceOf)],
+      }))
   }
 
   /** True if all scoped providers of a call are durable. Nest counts the global enhancers only for controllers. */
@@ -111,7 +119,7 @@ export class PipelineMethod {
     const pipes = await this.enhancers<PipeTransform>('pipes', scope)
     const given = request.message ? [request.body, request.message] : [...request.args]
     // An argument that the sender has left out must be validated too.
-    const declared = Math.max(this.#types?.length ?? 0, ...[...this.#parameters.keys()].map((at) => at + 1))
+    const declared = this.#declaredCount()
 
     const args: unknown[] = []
     for (let index = 0; index < declared || given.length > 0; index++) {
@@ -133,17 +141,18 @@ export class PipelineMethod {
     return args
   }
 
+  #declaredCount(): number {
+    return Math.max(this.#types?.length ?? 0, ...[...this.#parameters.keys()].map((at) => at + 1))
+  }
+
   async #piped(
     given: unknown,
     pipes: readonly PipeTransform[],
     metadata: ArgumentMetadata,
     index: number,
   ): Promise<unknown> {
-    // A pipe may change the value in place.
-    const hadProperties = pipes.length > 0 && metadata.type === 'body' && hasProperties(given)
     let value = given
     for (const pipe of pipes) value = await pipe.transform(value, metadata)
-    if (hadProperties && isEmptyDto(value, metadata.metatype)) this.#warnOfEmptying(index)
 
     // The value of a custom decorator is the application's own, and may have cycles.
     const emptied = metadata.type === 'body' ? emptiedPath(given, value, `argument ${index + 1}`) : undefined
@@ -154,39 +163,26 @@ export class PipelineMethod {
     )
   }
 
-  /** It is no error, because a DTO whose properties are all optional may rightly end up empty. */
-  #warnOfEmptying(index: number): void {
-    if (this.#hasWarnedOfEmptying) return
-    this.#hasWarnedOfEmptying = true
-    warnAtStart(
-      `a pipe has removed every property of argument ${index + 1} of ${this.label}, so the method gets an empty object. ValidationPipe with whitelist: true keeps only the properties that have a decorator of class-validator; give each one a decorator, such as @Allow(), or declare the parameter with an interface`,
-      'FenbuEmptiedArgument',
-    )
-  }
-
   /**
    * A method that overrides or wraps another inherits `@Provide` and `@Consume`, but not the decorators of the other method,
    * such as its guards and roles. It would be served without them.
    */
   #checkReplacedMethods(): void {
-    const { instance } = this.owner
-    const versions = declarationsOf(instance).flatMap((each) =>
-      each.type !== 'service' && each.method === this.name ? [each.decorated] : [],
+    const { own, overridden } = versionsOf(this.owner.instance, this.name)
+    const lostKeys = [...own, ...overridden]
+      .flatMap((version) => Reflect.getMetadataKeys(version))
+      .filter((key) => !HTTP_ONLY_KEYS.test(String(key)) && !Reflect.hasMetadata(key, this.handler))
+    // An override may choose other guards, but a wrapper with a guard of its own must not hide the inner ones.
+    const lostEnhancers = ENHANCER_KINDS.flatMap((kind) =>
+      enhancersOfAll(kind, own).filter((enhancer) => !enhancersOf(kind, this.handler).includes(enhancer)),
     )
-    for (let at = Object.getPrototypeOf(instance); at !== null; at = Object.getPrototypeOf(at))
-      versions.push(Object.getOwnPropertyDescriptor(at, this.name)?.value)
 
-    for (const replaced of versions) {
-      if (typeof replaced !== 'function') continue
-      const lost = Reflect.getMetadataKeys(replaced).filter(
-        (key) => !HTTP_ONLY_KEYS.test(String(key)) && !Reflect.hasMetadata(key, this.handler),
+    const lost = new Set([...lostEnhancers.map(nameOf), ...lostKeys.map(String)])
+    if (lost.size > 0)
+      throw optionError(
+        'OPTION_INVALID',
+        `${this.label} has been overridden, bound or wrapped without its decorators (${[...lost].join(', ')}), so they would not apply; repeat them on an overriding method, and write a decorator that wraps the method below them`,
       )
-      if (lost.length > 0)
-        throw optionError(
-          'OPTION_INVALID',
-          `${this.label} has been overridden, bound or wrapped without its decorators (${lost.map(String).join(', ')}), so they would not apply; repeat them on an overriding method, and write a decorator that wraps the method below them`,
-        )
-    }
   }
 
   #bound(kind: EnhancerKind): readonly object[] {

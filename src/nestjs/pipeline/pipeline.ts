@@ -1,8 +1,7 @@
 import type { ApplicationConfig } from '@nestjs/core'
 import type { MessageHandler } from '../../mq/index.ts'
-import { withTimeout } from '../../platform/base/index.ts'
+import { optionError, withTimeout } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/host/index.ts'
-import { warn } from '../../platform/telemetry/index.ts'
 import type { CurrentCall, ProvideOptions, ProviderInterceptor } from '../../rpc/index.ts'
 import { currentCall } from '../../rpc/internal.ts'
 import type { Handlers, ServiceDeclaration } from '../handlers.ts'
@@ -10,6 +9,7 @@ import type { Wrapper } from '../listed-handles.ts'
 import { Execution } from './execution.ts'
 import { PipelineMethod } from './method.ts'
 import { requestOf } from './request.ts'
+import { validationProblem } from './validation.ts'
 
 /** The drain times if the application has set none, in ms. */
 const DRAIN_MS = { calls: 10_000, messages: 30_000 }
@@ -19,7 +19,7 @@ type WorkKind = keyof typeof DRAIN_MS
 /** Makes the handlers of an application with `pipeline: true`. */
 export class Pipeline implements Handlers {
   readonly #config: ApplicationConfig
-  readonly #unvalidated = new Set<string>()
+  readonly #methods: PipelineMethod[] = []
   /** The methods of services, by `methodKey`. */
   readonly #provided = new Map<string, PipelineMethod>()
   /** The calls whose guards have run in `guardKeyedCalls`. */
@@ -84,13 +84,15 @@ export class Pipeline implements Handlers {
     await Promise.all([waitFor('calls'), waitFor('messages')])
   }
 
-  /** It is one warning, because the log drops a burst of them. */
-  warnOfUnvalidatedMethods(): void {
-    if (this.#unvalidated.size === 0) return
-    warn(
-      `ValidationPipe checks nothing for ${[...this.#unvalidated].join(', ')}, because the compiler has not emitted the types of the parameters. Give each method a decorator, such as @UsePipes(), and compile with emitDecoratorMetadata`,
-      { type: 'FenbuSkippedValidation' },
-    )
+  /** Refuses the methods, of all handlers made so far, whose arguments `ValidationPipe` would not check or would empty. */
+  async checkValidation(): Promise<void> {
+    const problems = new Set<string>()
+    for (const method of this.#methods) {
+      const found = await Promise.all(method.senderParameters().map(validationProblem))
+      const problem = found.find((each) => each !== undefined)
+      if (problem !== undefined) problems.add(problem)
+    }
+    if (problems.size > 0) throw optionError('OPTION_INVALID', [...problems].join('. '))
   }
 
   async #answer(kind: WorkKind, execution: Execution): Promise<unknown> {
@@ -105,7 +107,7 @@ export class Pipeline implements Handlers {
 
   #methodOf(owner: Wrapper, name: PropertyKey): PipelineMethod {
     const method = new PipelineMethod(owner, name as string | symbol, this.#config)
-    if (method.isUnvalidated) this.#unvalidated.add(method.label)
+    this.#methods.push(method)
     return method
   }
 }

@@ -1,8 +1,8 @@
 import { optionError, shown } from '../../platform/base/index.ts'
-import { warnAtStart } from '../../platform/telemetry/index.ts'
 import type { Flow, ScheduleOptions, Tick, Workflows } from '../../workflow/index.ts'
 import type { Wrapper } from '../listed-handles.ts'
-import { decoratedParameters, definedMethod, ENHANCER_KINDS, enhancersOf, nameOf } from '../metadata.ts'
+import { decoratedParameters, ENHANCER_KINDS, enhancersOfAll, nameOf } from '../metadata.ts'
+import { rememberMethod, versionsOf } from '../method-versions.ts'
 import { isSingleton } from '../pipeline/scope.ts'
 import { missingOption } from './provider.ts'
 
@@ -21,12 +21,13 @@ const declared = new WeakMap<object, readonly DeclaredSchedule[]>()
  * singleton, and the root module needs the option `workflows`.
  */
 export function Schedule(name: string, cron: string, options: ScheduleOptions = {}): MethodDecorator {
-  return (prototype, method) => {
+  return (prototype, method, descriptor) => {
     if (typeof prototype === 'function')
       throw optionError(
         'OPTION_INVALID',
         `${prototype.name}.${String(method)} has @Schedule, but is static; make it an instance method`,
       )
+    rememberMethod(prototype, method, descriptor)
     declared.set(prototype, [...(declared.get(prototype) ?? []), { name, cron, options, method }])
   }
 }
@@ -61,7 +62,7 @@ export function addSchedules(owners: Iterable<Wrapper>, workflows: Workflows | u
           `${other} and ${label} both have @Schedule(${shown(name)}); give each schedule its own name, and list its class in one module only`,
         )
       labelsByName.set(name, label)
-      warnOfEnhancers(instance, method, label)
+      checkNoEnhancers(instance, method, label)
 
       const job = (flow: Flow, tick: Tick): unknown => instance[method](flow, tick)
       workflows.schedule(name, cron, job, options)
@@ -69,16 +70,15 @@ export function addSchedules(owners: Iterable<Wrapper>, workflows: Workflows | u
 }
 
 /** Those of the class and the application are left out, because they are meant for other methods. */
-function warnOfEnhancers(instance: object, method: PropertyKey, label: string): void {
-  const skipped = ENHANCER_KINDS.flatMap((kind) => enhancersOf(kind, definedMethod(instance, method))).map(
-    nameOf,
-  )
+function checkNoEnhancers(instance: object, method: PropertyKey, label: string): void {
+  const { own } = versionsOf(instance, method)
+  const skipped = ENHANCER_KINDS.flatMap((kind) => enhancersOfAll(kind, own)).map(nameOf)
   if (Object.keys(decoratedParameters(instance, method as string | symbol)).length > 0)
     skipped.push('parameter decorators')
   if (skipped.length > 0)
-    warnAtStart(
-      `a tick of @Schedule skips ${skipped.join(', ')} on ${label}, even with pipeline: true; do that work in the method`,
-      'FenbuSkippedEnhancers',
+    throw optionError(
+      'OPTION_INVALID',
+      `a tick of @Schedule would skip ${skipped.join(', ')} on ${label}, even with pipeline: true; do that work in the method, or put @Schedule on a method of its own that calls this one`,
     )
 }
 

@@ -73,10 +73,6 @@ export const WARNING_TYPES = {
     meaning: 'The server of an `embedded:` URL has stopped after a failure.',
     remedy: 'Remove the cause, such as a full disk, and restart the process.',
   },
-  FenbuEmptiedArgument: {
-    meaning: 'A NestJS pipe has removed every property of an argument.',
-    remedy: 'Give each property a decorator of class-validator, or declare the parameter with an interface.',
-  },
   FenbuFullTextOrder: {
     meaning:
       'A full-text search across shards has a limit and no order, so it does not return the most relevant rows.',
@@ -115,9 +111,8 @@ export const WARNING_TYPES = {
     remedy: "Let the filter rethrow the error if `host.getType()` is `'fenbu'`.",
   },
   FenbuNestOptions: {
-    meaning:
-      'The options of `FenbuModule` conflict, as with a second `forRoot` or two consumers of one queue.',
-    remedy: 'Change the imports or the options, as the message says.',
+    meaning: 'NestJS modules list the queue or topic of a consumer with different options.',
+    remedy: 'List it with its options in the module of the consumer.',
   },
   FenbuNestRetry: {
     meaning: 'A NestJS interceptor keeps retrying after a timeout or a cancellation.',
@@ -211,20 +206,6 @@ export const WARNING_TYPES = {
   FenbuSharedClient: {
     meaning: 'The `pg` client that holds locks is in a transaction, whose rollback would undo them.',
     remedy: 'Pass a URL, or a client that runs no transactions.',
-  },
-  FenbuSkippedEnhancers: {
-    meaning:
-      'NestJS pipes, interceptors, filters or parameter decorators do not run for a served or scheduled method.',
-    remedy: 'Set `pipeline: true`, or do that work in the method.',
-  },
-  FenbuSkippedGuards: {
-    meaning: 'NestJS guards do not run for a served method.',
-    remedy: 'Set `pipeline: true`, or check the callers with `provide.authorize`.',
-  },
-  FenbuSkippedValidation: {
-    meaning:
-      '`ValidationPipe` checks nothing, because the compiler has not emitted the types of the parameters.',
-    remedy: 'Give the method a decorator, and compile with `emitDecoratorMetadata`.',
   },
   FenbuStreams: {
     meaning: 'Calls wait because open streams take the slots of their connection.',

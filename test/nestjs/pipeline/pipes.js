@@ -53,7 +53,7 @@ export function pipes({ common, core, fenbuNest }, helpers) {
       })
     },
 
-    async 'gives pipes the classes of plain parameters, and warns if the compiler has not emitted them'() {
+    async 'gives pipes the classes of plain parameters, and refuses to start if the compiler has not emitted them'() {
       class Line {}
       class Cart {
         add(_line, count) {
@@ -76,11 +76,17 @@ export function pipes({ common, core, fenbuNest }, helpers) {
         },
       })
 
-      await withPipeline([Cart, global(APP_PIPE, validation)], async ({ app, entries }) => {
+      const providers = [Cart, global(APP_PIPE, validation)]
+      await assert.rejects(withPipeline(providers, assert.fail), {
+        code: 'OPTION_INVALID',
+        message: /^ValidationPipe would check nothing for parameter 1 of Cart.remove, because/,
+      })
+
+      Reflect.defineMetadata('design:paramtypes', [Line], Cart.prototype, 'remove')
+      await withPipeline(providers, async ({ app }) => {
         assert.equal(await app.service('cart').add({ item: 'HHKB' }, '2'), 2)
         await assert.rejects(app.service('cart').add({}, '2'), status(400))
         await assert.rejects(app.service('cart').add(undefined, '2'), status(400))
-        assert.match(entries[0][1], /^ValidationPipe checks nothing for Cart.remove, because/)
       })
     },
   }
