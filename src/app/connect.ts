@@ -130,7 +130,7 @@ async function open(
   const isEngineDown = coordination
     ? coordination.client.state !== 'connected'
     : registry.status().state === 'down'
-  await waitForRules(rules, ownsRules && isEngineDown, options)
+  await waitForRules(rules, ownsRules && isEngineDown, limitStore, options)
 
   let transactions: AppTransactions | undefined
   if (options.transactions) {

@@ -1,5 +1,6 @@
 // The start-up wait for rules and shared limits. Calls work without either, so an outage only causes a warning.
 import type { LimitStore, RuleSource } from '../governance/index.ts'
+import { checkLocalRules } from '../governance/internal.ts'
 import { boundedWait, describeProblem } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/host/index.ts'
 import { UserHook, warnAtStart } from '../platform/telemetry/index.ts'
@@ -11,24 +12,31 @@ const SUBSCRIBE = new UserHook('subscribe of the rule source')
 const WAIT_MS_MAX = 5_000
 
 /**
- * Waits until each rule source of the application has rules or a problem, and warns of those without rules. `isStoreDown`
- * is true if the engine of `rules` has already failed to answer, so that a start on the cached lists is not delayed.
+ * Waits until each rule source of the application has rules or a problem. Throws as `checkLocalRules` does, and warns of other
+ * sources without rules. `isStoreDown` is true if the engine of `rules` has already failed to answer, so that a start on the cached lists is not delayed.
  */
 export async function waitForRules(
   rules: RuleSource | undefined,
   isStoreDown: boolean,
+  limitStore: LimitStore | undefined,
   options: ResolvedConnectOptions,
 ): Promise<void> {
   const sources = new Set([rules, options.consume.rules, options.provide.rules])
   const waits = [...sources].map(async (source) => {
     // The RPC client and server refuse a value that is no source.
     if (typeof source?.subscribe !== 'function') return
-    if (source === rules && isStoreDown) warnOfMissingRules(source, 'the engine has not answered')
-    else
-      await firstRules(source, options).catch((error: Error) => {
-        options.signal?.throwIfAborted()
-        warnOfMissingRules(source, describeProblem(error))
-      })
+
+    let reason: string | undefined
+    if (source === rules && isStoreDown) reason = 'the engine has not answered'
+    else reason = await firstRules(source, options).then(() => undefined, describeProblem)
+    options.signal?.throwIfAborted()
+
+    const { consume, provide } = options
+    if (source === (consume.rules ?? rules))
+      checkLocalRules(source, 'consumer', consume.limitStore ?? limitStore)
+    if (source === (provide.rules ?? rules))
+      checkLocalRules(source, 'provider', provide.limitStore ?? limitStore)
+    if (reason !== undefined) warnOfMissingRules(source, reason)
   })
   await Promise.all(waits)
 }

@@ -88,12 +88,14 @@ export {
   ServiceGovernance,
   ShortTimeouts,
   selects,
+  whoseLimit,
 } from './core/index.ts'
 export { LoopDelay } from './guard/loop-delay.ts'
+export { awaitLocalRules, checkLocalRules } from './rules/local-rules.ts'
 export { parseRuleFile } from './rules/rule-file.ts'
 export type { RuleRecord } from './rules/rule-record.ts'
 export { type RuleStore, ruleStore } from './rules/rule-store.ts'
 export { rulesFromTree } from './rules/tree-rules.ts'
 export { openRuleStore } from './rules/url-rules.ts'
-export { limitStoreOption } from './shared-limits/limit-store.ts'
+export { checkLimitStore, limitStoreOption } from './shared-limits/limit-store.ts'
 export { SharedLimiter } from './shared-limits/shared-limiter.ts'

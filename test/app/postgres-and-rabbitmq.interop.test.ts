@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
-import { connect, useLogger } from '../../src/index.ts'
+import { connect } from '../../src/index.ts'
 import { Inspector } from '../../src/tools/inspect/index.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { sharedPostgres, sharedRabbitMq } from '../interop/shared-engines.ts'
@@ -88,10 +88,6 @@ it('has RPC, locks, leaders, ids, sessions, sagas and an outbox', async () => {
 })
 
 it('applies local limits, and says that stored rules and shared limits need another engine', async () => {
-  const warnings = []
-  onTestFinished(
-    useLogger({ info() {}, warn: (_message, fields) => warnings.push(JSON.stringify(fields)), error() {} }),
-  )
   const app = await open()
   await app.provide('sms', { send: () => 'sent' })
   const limit = { type: 'token-bucket', perSecond: 0.001 }
@@ -101,8 +97,7 @@ it('applies local limits, and says that stored rules and shared limits need anot
   await expect(local.send()).rejects.toMatchObject({ code: 'GOVERNANCE_LIMITED' })
 
   const shared = { name: 'sms', whenStoreDown: 'allow' }
-  await app.service('sms', { ...PATIENT, limit: { ...limit, shared } }).send()
-  expect(warnings).toContainEqual(expect.stringContaining('The shared limit sms has no store'))
+  expect(() => app.service('sms', { limit: { ...limit, shared } })).toThrow('shared limit sms has no store')
   await expect(connect({ ...targets, limits: pooler.url })).rejects.toMatchObject({
     code: 'ENGINE_WRONG_ROLE',
   })

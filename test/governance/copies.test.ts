@@ -32,7 +32,8 @@ it.each([
   const fallback = type === 'value' ? { type, value: product() } : { type }
   const [guard, pair] = [govern({ fallback }), new VirtualPair({ read })]
   const proxy = pair.client.service('s', { fallback })
-  const call = () => (caller === 'a guard' ? guard.run(read) : pair.soon(proxy.read()))
+  const call = () =>
+    caller === 'a guard' ? guard.run(read, type === 'value' ? {} : { key: 'tea' }) : pair.soon(proxy.read())
   change(await call())
   answer = down
   change(await call())

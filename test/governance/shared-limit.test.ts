@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { RuleBook, resolveLimitOptions } from '../../src/governance/core/index.ts'
-import { govern, openLimitStore } from '../../src/governance/index.ts'
+import { govern, openLimitStore, rulesFromCode } from '../../src/governance/index.ts'
 import { PermitSource } from '../../src/governance/shared-limits/limit-store.ts'
 import { SharedLimiter } from '../../src/governance/shared-limits/shared-limiter.ts'
 import { connect } from '../../src/index.ts'
@@ -133,12 +133,14 @@ describe('a shared limit', () => {
 })
 
 describe('an application', () => {
-  it('without a limit store warns, and follows the policy of a shared limit', async () => {
+  it('without a limit store warns of a shared limit in a later rule, and follows its policy', async () => {
     const warnings = []
     const logger = { info() {}, error() {}, warn: (...record) => warnings.push(JSON.stringify(record)) }
-    const app = await connect('static:sms=127.0.0.1:1', { logger })
+    const rules = rulesFromCode({ format: 1, rules: [] })
+    const app = await connect('static:sms=127.0.0.1:1', { logger, governance: { rules } })
     onTestFinished(() => app.close())
-    await expect(app.service('sms', { limit: limitOf(1) }).send()).rejects.toThrow('whose store is down')
+    rules.set({ format: 1, rules: [{ service: 'sms', limit: limitOf(1) }] })
+    await expect(app.service('sms').send()).rejects.toThrow('whose store is down')
     expect(warnings.join()).toContain('The shared limit api has no store')
   })
 })

@@ -556,10 +556,10 @@ describe('a fallback', () => {
     const only = await shelf(registry, 'only')
     const service = callFrom(registry).service<Shelf>('shelf', { fallback: { type: 'last-good' } })
     const [ann, bob] = ['ann', 'bob'].map((tenant) => service.with({ metadata: { tenant } }))
-    expect(await ann!.with({ idempotencyKey: 'first' }).look('tea')).toBe('only')
+    expect(await ann!.look('tea')).toBe('only')
     expect(await service.with({ key: 'ann' }).look('tea')).toBe('only')
     only.failing = true
-    expect(await ann!.with({ idempotencyKey: 'second' }).look('tea')).toBe('only')
+    expect(await ann!.look('tea')).toBe('only')
     for (const other of [bob!, service, service.with({ key: 'bob' })])
       await expect(other.look('tea')).rejects.toMatchObject({ code: 'RPC_INTERNAL' })
   })

@@ -70,6 +70,7 @@ export {
   type ResolvedSharedTokenBucket,
   resolveLimitOptions,
   WARM_UP_MS_DEFAULT,
+  whoseLimit,
 } from './limits/limit-options.ts'
 export { type Admission, type Limiter, refusal, retryAfterMsOf } from './limits/limiter.ts'
 export { type Grant, PermitBatch } from './limits/permit-batch.ts'

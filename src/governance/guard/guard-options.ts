@@ -16,7 +16,12 @@ import {
 } from '../core/index.ts'
 import { type LimitStore, limitStoreOption } from '../shared-limits/limit-store.ts'
 import type { GuardEvent } from './guard-events.ts'
-import { type ResolvedRetryOptions, type RetryOptions, resolveRetryOptions } from './retrier.ts'
+import {
+  checkPredicate,
+  type ResolvedRetryOptions,
+  type RetryOptions,
+  resolveRetryOptions,
+} from './retrier.ts'
 
 /** The result to return when a call was rejected or failed. */
 export type FallbackOptions<Answer> =
@@ -33,7 +38,7 @@ export type FallbackOptions<Answer> =
       readonly value: Answer
     }
   | {
-      /** Returns the last successful result for the call's key. */
+      /** Returns the last successful result for the call's `key`, which `run` then requires. */
       readonly type: 'last-good'
       /** Most keys whose results are kept. Default 1,000. */
       readonly entriesMax?: number
@@ -92,6 +97,10 @@ export interface ResolvedGuardOptions<Answer> {
   readonly mock: MockOptions<Answer> | undefined
   readonly isFailure: (error: unknown) => boolean
   readonly on: ((event: GuardEvent) => void) | undefined
+  /** The reason why every call needs a key; undefined if it does not. */
+  readonly keyNeededBy: string | undefined
+  /** False if the guard would ignore the key of a call. */
+  readonly usesKey: boolean
 }
 
 const KNOWN = [
@@ -117,7 +126,8 @@ export function resolveGuardOptions<Answer>(options: GuardOptions<Answer>): Reso
   const limitStore = limitStoreOption('govern', options.limitStore)
   if (limitStore === undefined && policy.limits.some(isShared))
     throw fields.contradiction('a shared limit needs a store; pass limitStore: openLimitStore(url)')
-  for (const name of ['fallbackWhen', 'isFailure', 'on']) checkFunction(fields, name)
+  checkFunction(fields, 'on')
+  for (const name of ['fallbackWhen', 'isFailure']) checkPredicate(fields, name)
   if (options.fallbackWhen && !options.fallback)
     throw fields.contradiction('fallbackWhen without fallback: there is nothing to answer; give both')
   if (options.fallback) checkAnswer('govern.fallback', options.fallback, FALLBACK_TYPES)
@@ -127,6 +137,9 @@ export function resolveGuardOptions<Answer>(options: GuardOptions<Answer>): Reso
     throw fields.contradiction(
       `hedge.delayMs ${hedge.ms} is not below timeoutMs ${policy.timeoutMs}: no second attempt would ever begin`,
     )
+  const keyNeededBy = reasonForKey(policy, options.fallback)
+  const isKeyPassedOn =
+    options.fallback?.type === 'call' || options.mock?.type === 'call' || options.on !== undefined
   return {
     name: fields.text('name', 'guard'),
     policy,
@@ -138,7 +151,18 @@ export function resolveGuardOptions<Answer>(options: GuardOptions<Answer>): Reso
     mock: options.mock,
     isFailure: options.isFailure ?? isFailureByDefault,
     on: options.on,
+    keyNeededBy,
+    usesKey: keyNeededBy !== undefined || isKeyPassedOn,
   }
+}
+
+function reasonForKey(
+  { limits }: ResolvedPolicy,
+  fallback: FallbackOptions<unknown> | undefined,
+): string | undefined {
+  if (limits.some(({ keysMax }) => keysMax !== undefined)) return 'the limit is one per key'
+  if (fallback?.type !== 'last-good') return undefined
+  return 'the last-good fallback keeps one result per key, so name everything that the result depends on'
 }
 
 function isFailureByDefault(error: unknown): boolean {

@@ -3,6 +3,8 @@ import {
   checkKnownOptions,
   copyUnlessFrozen,
   invalidOption,
+  isThenable,
+  optionError,
   sleep,
 } from '../../platform/base/index.ts'
 import { callOrThrowLater, OverloadWarning, UserHook } from '../../platform/telemetry/index.ts'
@@ -143,6 +145,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
       checkFunction('run', 'fn', fn)
       if (options !== RUN_DEFAULTS) checkKnownOptions('run', options, RUN_OPTIONS)
       const { key = '', signal } = options
+      if (options !== RUN_DEFAULTS || this.#options.keyNeededBy !== undefined) this.#checkRunOptions(options)
       this.#counters.calls++
       if (this.#options.mock) return this.#mock(key)
 
@@ -191,14 +194,26 @@ class HookedGuard<Answer> implements Guard<Answer> {
     }
   }
 
-  #call(run: GuardedRun, attempt: number): GuardedCall {
-    const { key = '', priority = 'normal', permits = 1 } = run.options
-    const where = `${this.#options.name}.run`
+  /** Runs before the call, so that no fallback hides a mistake in its options. */
+  #checkRunOptions({ key = '', priority = 'normal', permits = 1 }: RunOptions): void {
+    const { name, keyNeededBy, usesKey } = this.#options
+    const where = `${name}.run`
     if (typeof key !== 'string') throw invalidOption(where, 'key', key, 'a text')
+    if (key === '' && keyNeededBy !== undefined)
+      throw invalidOption(where, 'key', undefined, `a text: ${keyNeededBy}`)
+    if (key !== '' && !usesKey)
+      throw optionError(
+        'OPTION_INVALID',
+        `${where}: the guard would ignore key, because all calls share its policies; add keysMax to its limit, or omit key`,
+      )
     if (!PRIORITIES.includes(priority))
       throw invalidOption(where, 'priority', priority, PRIORITIES.join(', '))
     if (!Number.isSafeInteger(permits) || permits < 1)
       throw invalidOption(where, 'permits', permits, 'a whole number from 1')
+  }
+
+  #call(run: GuardedRun, attempt: number): GuardedCall {
+    const { key = '', priority = 'normal', permits = 1 } = run.options
     return new GuardedCall(run, key, permits, priority, attempt, this.#now())
   }
 
@@ -426,7 +441,8 @@ class HookedGuard<Answer> implements Guard<Answer> {
 
   #usesFallback(error: unknown): boolean {
     const { fallbackWhen } = this.#options
-    return FALLBACK_WHEN.value(fallbackWhen, fallbackWhen(error))
+    const answer = FALLBACK_WHEN.value(fallbackWhen, fallbackWhen(error))
+    return answer && !isThenable(answer)
   }
 
   #isFailure(error: unknown): boolean {

@@ -2,7 +2,10 @@ import { isNotExecuted, withOverallOutcome } from '../../platform/base/index.ts'
 import { callerCauseOf, causedByCaller, type Priority } from '../core/index.ts'
 
 export interface RunOptions {
-  /** Key for per-key limits and the `last-good` fallback. */
+  /**
+   * Key of the call. A limit with `keysMax` and the `last-good` fallback require it, and a `call` fallback, a `call` mock and
+   * `on` receive it. A guard with none of these refuses it.
+   */
   readonly key?: string
   /** Aborting rejects with the signal's reason, releases the call's permits and aborts the function's signal. */
   readonly signal?: AbortSignal

@@ -1,4 +1,4 @@
-import { backoffMs, isNotExecuted } from '../../platform/base/index.ts'
+import { backoffMs, isNotExecuted, isThenable } from '../../platform/base/index.ts'
 import { UserHook } from '../../platform/telemetry/index.ts'
 import {
   callerCauseOf,
@@ -41,13 +41,24 @@ const DELAY_MS_DEFAULT = 50
 
 export function resolveRetryOptions(path: string, input: RetryOptions): ResolvedRetryOptions {
   const fields = new Fields(path, input, ['retries', 'when', 'delayMs', 'budget'])
-  if (input.when !== undefined && typeof input.when !== 'function') throw fields.invalid('when', 'a function')
+  checkPredicate(fields, 'when')
   return {
     retries: fields.wholeNumber('retries', RETRIES_DEFAULT, 0, RETRIES_MAX),
     when: input.when ?? isNotExecuted,
     delayMs: fields.durationMs('delayMs', DELAY_MS_DEFAULT),
     budget: resolveRetryBudgetOptions(`${path}.budget`, input.budget),
   }
+}
+
+/** Refuses an async function, whose answer would come too late. */
+export function checkPredicate(fields: Fields, name: string): void {
+  if (!fields.has(name)) return
+  const predicate = fields.value(name)
+  if (
+    typeof predicate !== 'function' ||
+    Object.prototype.toString.call(predicate) === '[object AsyncFunction]'
+  )
+    throw fields.invalid(name, 'a function that returns a boolean, and is not async')
 }
 
 /** Decides whether and when a guard retries a call. */
@@ -74,6 +85,7 @@ export class Retrier {
 
   #isRetried(error: unknown): boolean {
     const { when } = this.#options
-    return WHEN.valueOr(false, when, () => when(error))
+    const answer = WHEN.valueOr(false, when, () => when(error))
+    return answer && !isThenable(answer)
   }
 }

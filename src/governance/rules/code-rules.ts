@@ -15,6 +15,8 @@ export function rulesFromCode(document: RuleDocument): CodeRules {
 }
 
 class CodeRuleSource extends RuleHolder implements CodeRules {
+  /** For `checkLocalRules`. */
+  readonly isLocal = true
   #version = 0
 
   set(document: RuleDocument): void {

@@ -28,7 +28,8 @@ const FILE_BYTES_MAX = 4 * RULES_CHARACTERS_MAX
 
 /**
  * Creates a rule source that watches a JSON file, which may have comments. Replace the file by a rename, or a partial write may be read and
- * rejected. If the file is invalid or missing, `problem` is set and the old rules stay in force.
+ * rejected. If the file is invalid or missing, `problem` is set and the old rules stay in force. `connect` and
+ * `createRpcServer` refuse to start with an invalid file.
  */
 export function rulesFromFile(path: string, options: FileRulesOptions = {}): RuleSource {
   stringOption('rulesFromFile', 'path', path ?? null, '')
@@ -38,6 +39,8 @@ export function rulesFromFile(path: string, options: FileRulesOptions = {}): Rul
 }
 
 class FileRuleSource extends RuleHolder {
+  /** For `checkLocalRules`. */
+  readonly isLocal = true
   readonly #path: string
   readonly #task: BackgroundTask
   /** Fingerprint of the file's metadata at the last poll. */

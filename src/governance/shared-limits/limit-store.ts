@@ -6,6 +6,7 @@ import {
   describeProblem,
   invalidOption,
   normalizeUrl,
+  optionError,
   TIMER_MS_MAX,
   wholeNumberOption,
   withoutCredentials,
@@ -13,7 +14,7 @@ import {
 import type { TlsOptions } from '../../platform/engines/index.ts'
 import { nodeTaskWorld } from '../../platform/host/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
-import { type Grant, governanceError } from '../core/index.ts'
+import { type Grant, governanceError, isShared, type ResolvedLimitOptions } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
 
 export interface LimitStoreOptions {
@@ -88,6 +89,20 @@ export function limitStoreOption(where: string, given: unknown): LimitStore | un
   if (given === undefined || typeof (given as PermitSource | null)?.take === 'function')
     return given as LimitStore | undefined
   throw invalidOption(where, 'limitStore', given, 'a store of openLimitStore(url), or app.limitStore')
+}
+
+/** Throws `OPTION_INVALID` if one of the limits is shared, and there is no store. */
+export function checkLimitStore(
+  where: string,
+  limits: readonly ResolvedLimitOptions[] | undefined,
+  store: LimitStore | undefined,
+): void {
+  const limit = limits?.find(isShared)
+  if (limit === undefined || store !== undefined) return
+  throw optionError(
+    'OPTION_INVALID',
+    `${where}: the shared limit ${limit.shared.name} has no store; name Redis or a fenbu server in connect({ limits: URL }), or pass the option limitStore`,
+  )
 }
 
 /** Implements `LimitStore`: sends the requests of all limits, and knows which shards of the store are down. */

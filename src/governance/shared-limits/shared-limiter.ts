@@ -35,7 +35,7 @@ export class SharedLimiter {
   /** Applies while the store is down, if the policy is a rate. */
   readonly #local: KeyedLimiter | undefined
 
-  /** Without a store, the limit follows its `whenStoreDown`. */
+  /** Only a rule that an engine supplies, or that changes after the start, can lack a store. It follows its `whenStoreDown`. */
   constructor(limit: ResolvedSharedTokenBucket, source: LimitStore | undefined) {
     this.#limit = limit
     // `limitStoreOption` admits no other implementation.

@@ -3,6 +3,7 @@ import {
   BALANCER_DEFAULT,
   BALANCER_NAMES,
   CALL_TIMEOUT_MS_DEFAULT,
+  checkLocalRules,
   limitStoreOption,
   RETRIES_DEFAULT,
   RETRIES_MAX,
@@ -178,6 +179,7 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
   if (options.tls !== undefined) checkClientTls(options.tls)
   if (options.rules !== undefined && typeof options.rules?.subscribe !== 'function')
     throw invalidOption(where, 'rules', options.rules, 'a source of rules, such as rulesFromFile(...)')
+  checkLocalRules(options.rules, 'consumer', options.limitStore)
   if (options.credentials !== undefined) checkCredentials(options.credentials, options.tls !== undefined)
   const d = CLIENT_DEFAULTS
   return {

@@ -1,6 +1,7 @@
 import type { LimitStore } from '../../governance/index.ts'
 import type { RuleBook } from '../../governance/internal.ts'
 import {
+  checkLimitStore,
   LatencyHistogram,
   makeBalancer,
   type ResolvedLimitOptions,
@@ -77,6 +78,8 @@ export class Policies {
     book: RuleBook | undefined,
     limitStore: LimitStore | undefined,
   ) {
+    for (const { limits } of [chosen.all, ...chosen.methods.values()])
+      checkLimitStore(`service ${service}`, limits, limitStore)
     this.#limitStore = limitStore
     this.#service = service
     this.#group = group

@@ -50,7 +50,7 @@ const MODE_ALTERNATIVES: ReadonlyMap<unknown, string> = new Map([
 export type FallbackAnswer =
   | { readonly type: 'value'; readonly value: unknown }
   /**
-   * The last successful result for the same arguments, `key` and metadata. Keeps up to `entriesMax` results (default
+   * The last successful result for the same arguments, keys and metadata. Keeps up to `entriesMax` results (default
    * 1,000) for `maxAgeMs` (default 60,000).
    */
   | { readonly type: 'last-good'; readonly entriesMax?: number; readonly maxAgeMs?: number }

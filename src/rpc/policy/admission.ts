@@ -12,6 +12,7 @@ import {
   type ResolvedLimitOptions,
   retryAfterMsOf,
   SharedLimiter,
+  whoseLimit,
 } from '../../governance/internal.ts'
 import type { TimeLimit } from '../../platform/base/index.ts'
 
@@ -86,7 +87,7 @@ export class RateLimits {
     const options = this.#limits[at]!
     const limiter = this.#limiters[at]
     const { type, keysMax } = options
-    const forKey = keysMax === undefined ? '' : ` of ${JSON.stringify(key)}`
+    const forKey = whoseLimit(options, key)
     const limit = `${limiter instanceof SharedLimiter ? limiter.describe(key) : `${type} limit`}${forKey}`
     // `afterMs` is rounded up.
     const lacksTime = 'maxWaitMs' in options && leftMs + afterMs - 1 < options.maxWaitMs
@@ -107,6 +108,10 @@ export interface Permits {
   bulkhead: Bulkhead<Admission>
   /** Permits that calls of this method hold. */
   held: number
+  /** True once a call of the method has opened a stream. */
+  streams: boolean
+  /** Sets `streams`, which gives the method a bulkhead of its own. */
+  separate(): void
 }
 
 /** A call that may have to wait for admission. */
@@ -206,6 +211,11 @@ export class Admission implements LimitedCall {
     this.#slots = undefined
     if (state === 'queued') this.#permits!.bulkhead.giveUp(this)
     else if (state === 'placed') this.#leave(this.#permits!, nowMs, hasTimedOut)
+  }
+
+  /** The call has opened a stream or an upload, and may now hold its permit for a long time. */
+  streamOpened(): void {
+    if (this.#permits?.streams === false) this.#permits.separate()
   }
 
   /** Moves a queued call to the new bulkhead of its method. Its wait ends no later than before. */

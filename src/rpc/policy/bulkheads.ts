@@ -11,6 +11,8 @@ const UNLIMITED: ResolvedBulkheadOptions = {
 /**
  * The bulkheads of a set of methods. Methods with the same options object share one. Permits are counted by method, so
  * that running and queued calls follow their method when rules change, split or merge bulkheads.
+ *
+ * A method that has opened a stream shares none: its streams would use up the permits of the other methods.
  */
 export class Bulkheads<Method> {
   readonly #permits = new Map<Method, Permits>()
@@ -18,30 +20,44 @@ export class Bulkheads<Method> {
 
   /** `options` applies to a new method only; `reconfigure` changes those of a known one. */
   permitsOf(method: Method, options: ResolvedBulkheadOptions): Permits {
-    let permits = this.#permits.get(method)
-    if (permits === undefined) {
-      permits = { options, bulkhead: this.#bulkheadOf(options), held: 0 }
-      this.#permits.set(method, permits)
+    const known = this.#permits.get(method)
+    if (known !== undefined) return known
+
+    const permits: Permits = {
+      options,
+      bulkhead: this.#bulkheadOf(options),
+      held: 0,
+      streams: false,
+      separate: () => {
+        permits.streams = true
+        this.#rebuild()
+      },
     }
+    this.#permits.set(method, permits)
     return permits
   }
 
-  /** Replaces all bulkheads. Running calls count in the new ones, and queued calls keep their order. */
   reconfigure(optionsOf: (method: Method) => ResolvedBulkheadOptions | undefined): void {
-    const waiters = [...this.#bulkheads.values()].flatMap((bulkhead) => bulkhead.takeWaiters())
-    this.#bulkheads.clear()
-    for (const [method, permits] of this.#permits) {
-      permits.options = optionsOf(method) ?? UNLIMITED
-      permits.bulkhead = this.#bulkheadOf(permits.options)
-      permits.bulkhead.adoptRunning(permits.held)
-    }
-    for (const waiter of waiters.sort((one, other) => one.queuedMs - other.queuedMs)) waiter.requeue()
+    for (const [method, permits] of this.#permits) permits.options = optionsOf(method) ?? UNLIMITED
+    this.#rebuild()
   }
 
   /** Forgets the methods that are not in use and have no running calls. */
   prune(isInUse: (method: Method) => boolean): void {
     for (const [method, { held }] of this.#permits)
       if (held === 0 && !isInUse(method)) this.#permits.delete(method)
+  }
+
+  /** Replaces all bulkheads. Running calls count in the new ones, and queued calls keep their order. */
+  #rebuild(): void {
+    const all = [...this.#permits.values()]
+    const waiters = all.flatMap(({ bulkhead }) => bulkhead.takeWaiters())
+    this.#bulkheads.clear()
+    for (const permits of all) {
+      permits.bulkhead = permits.streams ? new Bulkhead(permits.options) : this.#bulkheadOf(permits.options)
+      permits.bulkhead.adoptRunning(permits.held)
+    }
+    for (const waiter of waiters.sort((one, other) => one.queuedMs - other.queuedMs)) waiter.requeue()
   }
 
   #bulkheadOf(options: ResolvedBulkheadOptions): Bulkhead<Admission> {

@@ -10,6 +10,7 @@ import {
 } from '../../governance/index.ts'
 import {
   AdaptiveConcurrency,
+  checkLimitStore,
   LoadShedder,
   LoopDelay,
   limitStoreOption,
@@ -26,7 +27,13 @@ import {
   resolveSheddingOptions,
   SERVER_ADAPTIVE_DEFAULTS,
 } from '../../governance/internal.ts'
-import { type Clock, invalidOption, isFenbuError, oneOfOption } from '../../platform/base/index.ts'
+import {
+  type Clock,
+  invalidOption,
+  isFenbuError,
+  oneOfOption,
+  optionError,
+} from '../../platform/base/index.ts'
 import { LIMIT_KEY, PRIORITY_KEY, type ProvidedMethod, type ProvidedService } from '../core/index.ts'
 import { Admission, type Permits, RateLimits } from '../policy/admission.ts'
 import { Bulkheads } from '../policy/bulkheads.ts'
@@ -185,9 +192,16 @@ export class ProviderGovernance {
   /** Throws `OPTION_INVALID`. */
   provided(service: ProvidedService, { limit, limitBy, bulkhead }: ServiceGovernanceOptions): void {
     const where = `provide(${service.service})`
-    const limits = limit === undefined ? undefined : Array.isArray(limit) ? limit : [limit]
+    const given = limit === undefined ? undefined : Array.isArray(limit) ? limit : [limit]
+    const limits = given?.map((one) => resolveLimitOptions(`${where}: limit`, one))
+    checkLimitStore(where, limits, this.#limitStore)
+    if (limitBy !== undefined && limits?.every(({ keysMax }) => keysMax === undefined))
+      throw optionError(
+        'OPTION_INVALID',
+        `${where}: limitBy has no effect, because all calls share the limit; add keysMax to it`,
+      )
     this.#services.set(service, {
-      limits: limits?.map((one) => resolveLimitOptions(`${where}: limit`, one)),
+      limits,
       limitBy: oneOfOption(where, 'limitBy', limitBy, 'principal', ['principal', 'key'] as const),
       bulkhead: bulkhead === undefined ? undefined : resolveBulkheadOptions(`${where}: bulkhead`, bulkhead),
       overloadWarnings: new OverloadWarnings('provider', service.service),

@@ -1,3 +1,4 @@
+import { awaitLocalRules } from '../../governance/internal.ts'
 import {
   checkKnownOptions,
   checkOptions,
@@ -118,6 +119,7 @@ export interface RpcServer extends LocalServer {
 export async function createRpcServer(options: RpcServerOptions = {}): Promise<RpcServer> {
   const where = 'createRpcServer'
   const provided = resolveProviderOptions(where, options)
+  await awaitLocalRules(options.rules ?? undefined, 'provider', options.limitStore)
   const provider = new Provider(provided)
   const listener = await Listener.open({
     host: stringOption(where, 'host', options.host, '127.0.0.1'),
@@ -161,6 +163,7 @@ export async function createForeignServer(
   options: RpcServerOptions,
 ): Promise<RpcServer> {
   const provided = resolveProviderOptions(where, { ...options, reflection: false })
+  await awaitLocalRules(options.rules ?? undefined, 'provider', options.limitStore)
   const provider = new Provider(provided)
   const endpoint = await foreign.open(provider.backend(), provided.limits)
   return new ListeningServer(provider, endpoint, undefined, options, foreign)

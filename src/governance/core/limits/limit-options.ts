@@ -97,6 +97,12 @@ export type ResolvedSharedTokenBucket = ResolvedLimitOptions & {
   readonly shared: ResolvedSharedLimit
 }
 
+/** Continues the name of a limit in the rejection of a call. It tells a caller whose key the limit does not count by. */
+export function whoseLimit({ keysMax }: ResolvedLimitOptions, key: string): string {
+  if (keysMax !== undefined) return ` of ${JSON.stringify(key)}`
+  return key === '' ? '' : ' that all keys share (it has no keysMax)'
+}
+
 export function isShared(limit: ResolvedLimitOptions): limit is ResolvedSharedTokenBucket {
   return limit.type === 'token-bucket' && limit.shared !== undefined
 }

@@ -1,3 +1,4 @@
+import type { ResolvedLimitOptions } from '../limits/limit-options.ts'
 import type { ResolvedRule } from './resolve-rule.ts'
 import type { EffectiveRules, RuleDocument, RuleTarget } from './rule.ts'
 import { checkRules, parseRules } from './rule-document.ts'
@@ -42,6 +43,11 @@ export class RuleBook {
     const rules: EffectiveRules = Object.assign({}, ...matching)
     this.#found.set(key, rules)
     return rules
+  }
+
+  /** The rate limits of all rules of one side. */
+  limitsOf(side: RuleTarget['side']): readonly ResolvedLimitOptions[] {
+    return this.#rules.flatMap((rule) => (rule.side === side ? (rule.settings.limits ?? []) : []))
   }
 
   /** Describes the rule from which a target gets a setting, such as `calls to stock.*`. */

@@ -1,4 +1,3 @@
-import { invalidOption } from '../../../platform/base/index.ts'
 import {
   type Admission,
   causedByCaller,
@@ -10,6 +9,7 @@ import {
   makeLimiter,
   type ResolvedLimitOptions,
   retryAfterMsOf,
+  whoseLimit,
 } from '../../core/index.ts'
 import type { LimitStore } from '../../shared-limits/limit-store.ts'
 import { SharedLimiter } from '../../shared-limits/shared-limiter.ts'
@@ -50,7 +50,7 @@ export class LimitHook implements Hook {
   #apply(admission: Admission, call: GuardedCall): Promise<void> | undefined {
     if (admission === 0) return undefined
     if (admission > 0) return this.#awaitSlot(admission, call)
-    const whose = this.#options.keysMax === undefined ? '' : ` of ${JSON.stringify(call.key)}`
+    const whose = whoseLimit(this.#options, call.key)
     const limit = this.#shared?.describe(call.key) ?? `${this.#options.type} limit`
     const refusal = new GovernanceRefusal(
       'GOVERNANCE_LIMITED',
@@ -71,8 +71,6 @@ export class LimitHook implements Hook {
 
   #take(nowMs: number, call: GuardedCall): Admission | Promise<Admission> {
     if (this.#limiter) return this.#limiter.take(nowMs, call.permits)
-    if (call.key === '' && this.#options.keysMax !== undefined)
-      throw invalidOption(`${this.#name}.run`, 'key', undefined, 'a text: the limit is one per key')
     return (this.#keyed ?? this.#shared!).take(nowMs, call.key, call.permits)
   }
 }

@@ -71,6 +71,10 @@ export class CallStart implements AdmissionWaiter, ListWaiter {
     if (admission !== undefined && this.#isAdmitted(() => admission.due(nowMs))) this.admitted()
   }
 
+  streamOpened(): void {
+    this.#admission?.streamOpened()
+  }
+
   /** Ends the waits, and returns the call's permit. */
   end(nowMs: number, isExpiring: boolean): void {
     this.#hasEnded = true

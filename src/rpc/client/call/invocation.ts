@@ -443,6 +443,7 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
 
   #openedStreams(): CallStreams {
     this.#result.hasStreamed = true
+    this.#start?.streamOpened()
     this.#streams ??= this.#newStreams()
     return this.#streams
   }

@@ -1,7 +1,7 @@
 import { LAST_GOOD_DEFAULTS, LastGoodAnswers } from '../../../governance/internal.ts'
 import { HOLDERS_KEY } from '../../../platform/async-context/internal.ts'
 import { copyUnlessFrozen } from '../../../platform/base/index.ts'
-import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
+import { PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
 import type { SentMetadata } from '../call/sent-metadata.ts'
 import type { FallbackAnswer } from '../policy-options.ts'
 
@@ -15,6 +15,9 @@ interface FallbackRequest {
   readonly own: SentMetadata
   readonly args: Uint8Array
   readonly originalArgs: readonly unknown[]
+  readonly upload: unknown
+  readonly callbacks: unknown
+  readonly routed: { readonly hashKey?: string | undefined } | undefined
 }
 
 /** Produces the substitute result of a failed call. */
@@ -33,7 +36,7 @@ export class Fallback {
 
   /** Caches a successful result, for the `last-good` fallback. */
   keep(nowMs: number, request: FallbackRequest, answer: unknown): void {
-    if (this.#lastGood !== undefined && request.args.length <= KEY_BYTES_MAX)
+    if (this.#lastGood !== undefined && isCacheable(request))
       this.#lastGood.put(nowMs, keyOf(request), answer)
   }
 
@@ -41,19 +44,24 @@ export class Fallback {
   async answer(nowMs: number, request: FallbackRequest, error: unknown): Promise<unknown> {
     if (this.#answer.type === 'value') return copyUnlessFrozen(this.#answer.value)
     if (this.#answer.type === 'call') return await this.#answer.call(error, request.originalArgs)
-    const found = this.#lastGood?.get(nowMs, keyOf(request))
+    const found = isCacheable(request) ? this.#lastGood?.get(nowMs, keyOf(request)) : undefined
     if (found === undefined) throw error
     return found.answer
   }
 }
 
+/** The encoded arguments do not show what an upload sends or a callback returns, so two such calls are never the same. */
+function isCacheable({ args, upload, callbacks }: FallbackRequest): boolean {
+  return args.length <= KEY_BYTES_MAX && upload === undefined && callbacks === undefined
+}
+
 /** The key includes the metadata, so that a gateway never returns one user's cached result to another. */
-function keyOf({ method, key, own, args }: FallbackRequest): string {
+function keyOf({ method, key, routed, own, args }: FallbackRequest): string {
   const metadata = Object.entries(own.metadata)
     .filter(([name]) => !PER_CALL_KEYS.includes(name))
     .sort(([one], [other]) => (one < other ? -1 : 1))
   const bytes = Buffer.from(args.buffer, args.byteOffset, args.length)
-  return `${JSON.stringify([method, key, metadata])}${bytes.toString('latin1')}`
+  return `${JSON.stringify([method, key, routed?.hashKey, metadata])}${bytes.toString('latin1')}`
 }
 
 /** Metadata that varies between calls or only controls their delivery. It does not affect the result. */
@@ -61,7 +69,6 @@ const PER_CALL_KEYS: readonly string[] = [
   'traceparent',
   'tracestate',
   HOLDERS_KEY,
-  IDEMPOTENCY_KEY,
   PRIORITY_KEY,
   STREAM_TIMEOUT_KEY,
 ]

@@ -269,6 +269,7 @@ export class Invoker {
 
   #answerStream(call: ServerCall, source: AsyncIterable<unknown>): void {
     // A stream's lifetime does not measure the method's latency. It keeps its bulkhead permit.
+    call.admission?.streamOpened()
     const nowMs = this.#clock.monotonicMs()
     this.#governance.end(call, nowMs)
     call.openingMicros = call.elapsedMicros(nowMs)

@@ -193,6 +193,7 @@ export class ServerCall implements AmbientCall, Deadline {
   /** Switches from the call's timeout to the stream's. */
   opened(nowMs: number): void {
     this.deadline = nowMs + streamTimeoutMs(this.metadata)
+    this.admission?.streamOpened()
   }
 
   /** Records an error of the handler or its stream. An aborted call keeps its abort reason. */

@@ -10,7 +10,6 @@ const counting = (options, read) => async () => {
   await guard.run(decline).catch(() => {})
   return read(guard.status())
 }
-/** A promise counts as true. */
 const predicate = (withPromise, gate) => ({ effect: 'any', throwFails: false, withPromise, gate })
 
 export const rows = {
@@ -27,7 +26,7 @@ export const rows = {
     'retry.when',
     () => false,
     (when) => counting({ retry: { delayMs: 1, when } }, ({ retries }) => retries),
-    predicate(2, ['throws', 'returns a promise']),
+    predicate(0, ['throws', 'returns a promise']),
   ),
   isFailure: plain(
     ['governance GuardOptions.isFailure'],
@@ -41,7 +40,6 @@ export const rows = {
     'fallbackWhen',
     () => true,
     (fallbackWhen) => () => govern({ fallbackWhen, fallback }).run(decline),
-    { effect: 'none' },
   ),
   'fallback.call': awaited(
     ['governance FallbackOptions.call'],
