@@ -1,8 +1,8 @@
 // Values keep their members, or are refused.
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { codecNamed } from '../../src/rpc/internal.ts'
 import { decode, encode } from '../../src/workflow/values.ts'
-import { open, runOnce } from './setup.ts'
+import { HOUR_MS, open, runOnce } from './setup.ts'
 
 class Order {
   id = 7
@@ -31,6 +31,22 @@ it('an instance whose getter would be lost is refused as an input or a signal, a
   expect(await runOnce((flow) => flow.step('load', () => value))).toMatchObject({
     state: 'stuck',
     problem: refusal,
+  })
+})
+
+it.each([
+  ['has a getter', new Order()],
+  ['is too large', 'x'.repeat(300_000)],
+])('a job without operations is not repeated because its result %s', async (_, result) => {
+  const workflows = await open()
+  const send = vi.fn(() => result)
+  const mail = workflows.define('mail', send)
+  await mail.start(1)
+  await workflows.advance(HOUR_MS)
+  expect(send).toHaveBeenCalledOnce()
+  expect(await mail.status(1)).toMatchObject({
+    state: 'stuck',
+    problem: { message: expect.stringContaining('is not repeated') },
   })
 })
 

@@ -6,6 +6,9 @@ const LEFT_OUT = '…'
 const CAUSES_MAX = 8
 /** V8 quotes up to 40 characters of the text that `JSON.parse` refuses. */
 const JSON_EXCERPT = /(?:Unexpected token '.{1,2}', )?(?:\.\.\.)?".{0,60}"(?:\.\.\.)? is not valid JSON/gs
+/** MySQL's errors 1062, 1292 and 1366, and PostgreSQL's 22P02, which quote the value that they refuse. */
+const REFUSED_VALUE =
+  /(?:Duplicate entry|[Ii]ncorrect \w+ value:) ('.*?')(?: for (?:key|column)|$)|invalid input (?:syntax for type|value for enum) [^:]{1,100}: (".*")/s
 
 const quotations = new WeakMap<object, readonly string[]>()
 
@@ -36,16 +39,33 @@ export function withoutQuotedValues(text: string, error: unknown): string {
 
 function quotedPartsOf(error: unknown): readonly string[] {
   try {
-    const { code, data, message, query, params } = Object(error)
-
-    // Drizzle prints the statement with its parameters. Its cause has the reason.
-    if (typeof query === 'string' && Array.isArray(params))
-      return [String(message).replace(/^Failed query: /, '')]
+    const { code, data } = Object(error)
 
     // This error is rebuilt in the caller's process.
     if (code === 'RPC_INPUT_INVALID') return data.issues.map((issue: Error) => String(issue.message))
-    return quotations.get(Object(error)) ?? []
+    return quotations.get(Object(error)) ?? partsOfSqlError(Object(error))
   } catch {
     return []
   }
+}
+
+/** The parts in which a database or an ORM repeats the parameters of a statement. */
+function partsOfSqlError(error: Readonly<Record<string, unknown>>): readonly string[] {
+  const { name, code, query, params, sqlMessage } = error
+  const message = String(error['message'])
+
+  // Drizzle prints the statement with its parameters. Its cause has the reason.
+  if (typeof query === 'string' && Array.isArray(params)) return [message.replace(/^Failed query: /, '')]
+
+  // Prisma prints the call with its arguments between its first line and its last one, which has the reason.
+  if (name === 'PrismaClientValidationError') return [message.trim().split('\n').slice(1, -1).join('\n')]
+
+  // Knex puts the statement with its values, and ` - `, before the message of a driver for MySQL or SQLite.
+  const isOfKnexDriver = typeof sqlMessage === 'string' || String(code).startsWith('SQLITE_')
+  const reasonAt = message.lastIndexOf(typeof sqlMessage === 'string' ? ` - ${sqlMessage}` : ' - ')
+  const statement = isOfKnexDriver && reasonAt > 0 ? [message.slice(0, reasonAt)] : []
+  return [
+    ...statement,
+    ...(REFUSED_VALUE.exec(message.slice(statement[0]?.length))?.slice(1).filter(Boolean) ?? []),
+  ]
 }

@@ -113,7 +113,8 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
     outcome: 'not-executed',
     meaning:
       'An input or a signal cannot be stored and is refused, or a result cannot be stored and the run is stuck.',
-    remedy: 'Pass and return plain data. A stuck run continues when the corrected code is deployed.',
+    remedy:
+      'Pass and return plain data. A stuck run continues when the corrected code is deployed. A job without operations has done its work: cancel it, or retry it to repeat that work.',
   },
   WORKFLOW_TOO_LARGE: {
     outcome: 'not-executed',

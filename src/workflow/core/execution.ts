@@ -31,7 +31,7 @@ const PLACE_RENEWALS_MAX = 2 * RENEWALS_PER_LEASE
 export function* execute(run: OwnedRun): Procedure<never> {
   if (run.takeovers >= TAKEOVERS_MAX) {
     const message = `${TAKEOVERS_MAX} workers in a row have lost the run without progress, so it may crash or block its process: remove the cause, and retry the run`
-    yield* run.markStuck({ code: 'WORKFLOW_CRASH_LOOP', message })
+    yield* run.markStuckUntilRetried({ code: 'WORKFLOW_CRASH_LOOP', message })
   }
   if (run.world.isStopping) yield* run.release()
   const hadOutcome = run.record.outcome !== undefined
@@ -68,7 +68,10 @@ function* runFunction(run: OwnedRun): Procedure<readonly Effect[]> {
     if (defect) {
       const { outcome, journal } = run.record
       const hasAllCompensations = outcome !== undefined && !journal.slice(index).some(needsCompensation)
-      return hasAllCompensations ? effects : yield* run.markStuck(defect)
+      if (hasAllCompensations) return effects
+      return yield* defect.code === 'WORKFLOW_VALUE_INVALID'
+        ? refuseResult(run, defect)
+        : run.markStuck(defect)
     }
     if (request.type !== 'operation') {
       yield* storeOutcome(run, request)
@@ -171,7 +174,7 @@ function* storeOutcome(run: OwnedRun, request: Request): Procedure<void> {
   while (request.type === 'returned' && !run.record.outcome) {
     const record: RunRecord = { ...run.record, outcome: { type: 'completed', value: request.value } }
     const excess = excessOf(record, 'the result of the function')
-    yield* excess ? run.markStuck(excess) : run.tryFinish(record)
+    yield* excess ? refuseResult(run, excess) : run.tryFinish(record)
   }
 
   while (request.type === 'threw' && !run.record.outcome) {
@@ -180,4 +183,11 @@ function* storeOutcome(run: OwnedRun, request: Request): Procedure<void> {
     if (record.journal.some(needsCompensation) || owesOnAbort(record)) yield* run.tryStore(record)
     else yield* run.tryFinish(record)
   }
+}
+
+/** A function without operations has done its work itself, and each further execution would repeat it. */
+function refuseResult(run: OwnedRun, defect: Defect): Procedure<never> {
+  if (run.record.journal.length > 0) return run.markStuck(defect)
+  const message = `${defect.message}. The job has done its work, and is not repeated unless you retry the run`
+  return run.markStuckUntilRetried({ ...defect, message })
 }

@@ -189,16 +189,25 @@ export class OwnedRun {
     for (;;) yield* this.#tryWrite({ ...this.#run, owner: undefined, dueMs })
   }
 
-  /** Releases the run as stuck. It is tried again after a backoff, unless it crashes its workers. */
-  *markStuck({ code, message }: Defect, triedBy?: readonly string[]): Procedure<never> {
+  /** Releases the run as stuck. It is tried again after a backoff. */
+  *markStuck(defect: Defect, triedBy?: readonly string[]): Procedure<never> {
+    const delayMs = this.backoffMs(STUCK_BACKOFF_MS, BACKOFF_MS_MAX, this.record.problem?.count ?? 0)
+    return yield* this.#releaseAsStuck(defect, { dueMs: this.world.nowMs() + delayMs, takeovers: 0 }, triedBy)
+  }
+
+  /** Releases the run as stuck until an operator retries it, because another execution would do harm. */
+  *markStuckUntilRetried(defect: Defect): Procedure<never> {
+    return yield* this.#releaseAsStuck(defect, { dueMs: NEVER_MS })
+  }
+
+  *#releaseAsStuck(
+    { code, message }: Defect,
+    retry: Pick<Run, 'dueMs'> & Partial<Pick<Run, 'takeovers'>>,
+    triedBy?: readonly string[],
+  ): Procedure<never> {
     const { outcome, problem: previous } = this.record
     const workers = triedBy ?? previous?.workers
     const problem = { code, message, workers, count: (previous?.count ?? 0) + 1 }
-    const delayMs = this.backoffMs(STUCK_BACKOFF_MS, BACKOFF_MS_MAX, problem.count - 1)
-    const retry =
-      code === 'WORKFLOW_CRASH_LOOP'
-        ? { dueMs: NEVER_MS }
-        : { dueMs: this.world.nowMs() + delayMs, takeovers: 0 }
 
     yield* this.storeDueOutcome()
     while (this.record.outcome?.type === outcome?.type)

@@ -4,6 +4,7 @@ import {
   checkFunction,
   checkKnownOptions,
   invalidOption,
+  optionError,
   shown,
   TIMER_MS_MAX,
   wholeNumberOption,
@@ -75,9 +76,9 @@ export function childrenOf(
   const where = `flow.${kind}(${shown(name)})`
   checkName(where, name)
   if (Object(workflow).version === undefined)
-    throw invalidOption(where, 'workflow', workflow, 'the result of workflows.define or workflows.handle')
+    throw invalidArgument(where, 'workflow', workflow, 'the result of workflows.define or workflows.handle')
   checkName(`${where}: workflow`, workflow.name)
-  if (!Array.isArray(inputs)) throw invalidOption(where, 'inputs', inputs, 'an array')
+  if (!Array.isArray(inputs)) throw invalidArgument(where, 'inputs', inputs, 'an array')
 
   return {
     kind,
@@ -135,5 +136,11 @@ export function waitOf(name: string, options: WaitOptions): WaitOperation {
 /** A duration is often the difference to a deadline, so it may be fractional or negative. */
 function durationOf(where: string, name: string, value: unknown): number {
   if (typeof value === 'number' && value <= DURATION_MS_MAX) return Math.max(0, Math.ceil(value))
-  throw invalidOption(where, name, value, `a number of milliseconds up to ${DURATION_MS_MAX}`)
+  throw invalidArgument(where, name, value, `a number of milliseconds up to ${DURATION_MS_MAX}`)
+}
+
+/** The refusal is logged, and a misplaced text is probably a part of the run's input. */
+function invalidArgument(where: string, name: string, value: unknown, allowed: string): Error {
+  if (typeof value !== 'string') return invalidOption(where, name, value, allowed)
+  return optionError('OPTION_INVALID', `${where}: ${name} is a string; allowed: ${allowed}`)
 }

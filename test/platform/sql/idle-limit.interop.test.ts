@@ -217,7 +217,9 @@ it("Kysely gets a limit with the DAL's dialect, and survives it", async () => {
   }
 
   const { signal } = new AbortController()
-  await expectFailure(database.transaction(untilEnded, { signal, rollbackMs: 50 }), /DAL_CONNECTION_LOST/)
+  // The statement that keeps a transaction alive may meet the closed connection before the commit does.
+  const ended = /DAL_CONNECTION_LOST|DAL_TRANSACTION_ABORTED/
+  await expectFailure(database.transaction(untilEnded, { signal, rollbackMs: 50 }), ended)
   expect((await sql.raw(LIMIT.postgres).execute(db)).rows).toEqual([{ ms: '0' }])
 })
 

@@ -102,6 +102,25 @@ const CASES = {
     return ['is_full', 'does not exist']
   },
 
+  async 'statements that Knex, Prisma and the databases refuse'() {
+    const workflows = await open()
+    const refused = async (name, orm, dialect, work) => {
+      const { client } = await openShop(orm, dialect)
+      await workflows.define(name, (_, { email }) => work(client, email)).start(1, VALUE)
+    }
+    await refused('statement', 'knex', 'mysql', (knex, email) => knex('absent').insert({ email }))
+    await refused('file', 'knex', 'sqlite', (knex, email) => knex('absent').insert({ email }))
+    await refused('duplicate', 'driver', 'mysql', async (pool, email) => {
+      await pool.query('create table users (email varchar(50) primary key)')
+      await pool.query('insert into users values (?), (?)', [email, email])
+    })
+    await refused('syntax', 'driver', 'postgres', (pool, email) => pool.query('select $1::integer', [email]))
+    await refused('arguments', 'prisma', 'postgres', (prisma, email) =>
+      prisma.item.create({ data: { email } }),
+    )
+    return ['Table ', 'no such table', 'Duplicate entry … for key', 'for type integer', 'Argument `']
+  },
+
   async 'a failed saga'() {
     const { client, url } = await openShop('driver', 'postgres')
     const transactions = await closing(connectTransactions({ log: url, databases: { client } }))
@@ -121,6 +140,7 @@ const CASES = {
       },
       failure: fail,
       key: (flow) => flow.step('load', () => new Map([[MARKER, { [MARKER]: () => {} }]])),
+      misplaced: (flow, { email }) => flow.sleep('pause', email),
       parse: (_, { email }) => JSON.parse(email),
       schema: (flow, user) =>
         flow.step('send', () => app.queue('users', { schema: NUMERIC }).send(user), { retry }),
@@ -128,7 +148,14 @@ const CASES = {
     for (const [name, run] of Object.entries(runs)) await workflows.define(name, run).start(1, VALUE)
     await expect.poll(async () => (await workflows.handle('schema').status(1)).state).toBe('stuck')
     await workflows.advance(HOUR_MS / 60)
-    return ['COMPENSATION_FAILED', 'refused', 'VALUE_INVALID', 'not valid JSON', 'RETRIES_EXHAUSTED']
+    return [
+      'is a string',
+      'COMPENSATION_FAILED',
+      'refused',
+      'VALUE_INVALID',
+      'not valid JSON',
+      'RETRIES_EXHAUSTED',
+    ]
   },
 }
 
