@@ -74,6 +74,7 @@ async function runWhatIsDue({ store, worker, scheduler }: Runtime, endMs: number
 
     await request('advance', async (signal) => {
       await scheduler.startDue(signal)
+      await worker.prepare(signal)
       await worker.poll(signal)
     })
     if (worker.executions === executions) await sleep(nodeTimers, 1)

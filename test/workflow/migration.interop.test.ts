@@ -55,6 +55,11 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     for (const shop of [upgraded, scripted]) expect(await layoutOf(shop)).toEqual(await layoutOf(fresh))
   })
 
+  it('the command line names the migration of an earlier table', async () => {
+    const { url } = await earlierShop()
+    expect((await fenbu('workflow', 'list', '--url', url)).stderr).toContain('fenbu schema migrate')
+  })
+
   it('a backlog from before the upgrade keeps its order, ahead of later runs', async () => {
     const { client, query } = await earlierShop()
     const ids = Array.from({ length: 140 }, (_, index) => 900 - index)

@@ -1,6 +1,8 @@
 import { once } from 'node:events'
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { WorkflowOperator } from '../../src/workflow/internal.ts'
+import { keyColumnsOf } from '../../src/workflow/store/table.ts'
+import { KeyCheck } from '../../src/workflow/worker/key-check.ts'
 import {
   codeOf,
   DAY_MS,
@@ -256,6 +258,39 @@ it.each([
   expect(begun).toEqual(ids.slice(2, 2 + count))
   for (const id of ids.slice(0, 4)) await end(id)
   expect(begun.slice(0, 3)).toEqual(ids.slice(2, 5))
+})
+
+it('a run that another key function has parked meanwhile gets no place of that key', async () => {
+  const db = memoryDatabase()
+  const { begun, start, end } = defineSync(await open(db), 1)
+  await start('a1', 'a2')
+  const { run_key: key, key_hash: hash } = keyColumnsOf('sync', 'b')
+  db.exec(`update fenbu_workflow set run_key = '${key}', key_hash = '${hash}' where id = 'a2'`)
+
+  await start('b1')
+  expect(begun).toEqual(['a1', 'b1'])
+  await end('a1')
+  expect(begun).toEqual(['a1', 'b1', 'a2'])
+})
+
+it('a run that has its place from another key function does not begin with it', async () => {
+  const db = memoryDatabase()
+  const before = await open(db)
+  const perKey = { key: (id) => id, limit: 1 }
+  const paced = before.define('sync', () => {}, { perKey, perSecond: 0.01 })
+  await paced.startAll(['a', 'b', 'c'].map((id) => [id, id]))
+  await before.advance(0)
+  await before.close()
+
+  // As if those places were given just after the new worker's periodic check.
+  const check = vi.spyOn(KeyCheck.prototype, 'run').mockResolvedValueOnce('unchanged')
+  onTestFinished(() => check.mockRestore())
+  const after = await open(db)
+  const { begun, end } = defineSync(after, 1, [], () => 'all')
+  await after.advance(MINUTE_MS)
+  expect(begun).toEqual(['b'])
+  await end('b')
+  expect(begun).toEqual(['b', 'c'])
 })
 
 it('a lowered limit counts the places beyond it', async () => {

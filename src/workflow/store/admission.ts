@@ -87,8 +87,8 @@ export class AdmissionTransaction {
   }
 
   /**
-   * Changes only the columns of waiting runs, and not their records. On PostgreSQL it skips the rows that another process has
-   * locked or changed, and returns their ids. MySQL waits for such a change instead, and misses only runs that no longer wait.
+   * Changes only the columns of waiting runs, and not their records. It skips the rows that another process has locked, and returns
+   * their ids. On PostgreSQL, those include the rows that have changed since they were read.
    */
   async move(queues: readonly string[], moves: readonly Move[]): Promise<ReadonlySet<string>> {
     const all = moves.flatMap(([rows, columns]) => rows.map((row) => ({ row, columns })))
@@ -96,7 +96,11 @@ export class AdmissionTransaction {
     const returns = this.#database.dialect === 'postgres'
 
     while (all.length > 0) {
-      const some = all.splice(0, MOVED_MAX)
+      const wanted = all.splice(0, MOVED_MAX)
+      for (const id of await this.#lockOrMiss(wanted.map(({ row }) => row))) missed.add(id)
+      const some = wanted.filter(({ row }) => !missed.has(row.id))
+      if (some.length === 0) continue
+
       const ids = new Map<ColumnValues, string[]>()
       for (const { row, columns } of some) ids.get(columns)?.push(row.id) ?? ids.set(columns, [row.id])
 
@@ -139,6 +143,18 @@ export class AdmissionTransaction {
     const parameters = new Parameters()
     const assignments = `queue = ${parameters.of(queue)}, state = 'live', seq = null, key_hash = null`
     await this.#update(parameters, [row], assignments, '1 = 1')
+  }
+
+  /** An update of MySQL cannot skip a row, which a repeated start locks until its transaction ends. Returns the ids of locked rows. */
+  async #lockOrMiss(keys: readonly RunKey[]): Promise<readonly string[]> {
+    const { table, dialect } = this.#database
+    if (dialect !== 'mysql') return []
+
+    const sql = RUN_SQL[dialect]
+    const parameters = new Parameters()
+    const text = `select id from ${table} ${sql.using('primary')} where ${sql.hasKey(table, parameters, keys)} limit ${keys.length} ${sql.lockOrSkip}`
+    const locked = new Set((await this.query<RunKey>(text, parameters.values)).map(({ id }) => id))
+    return keys.map(({ id }) => id).filter((id) => !locked.has(id))
   }
 
   async #setSeq(queues: readonly string[], rows: readonly RunKey[], seq: string): Promise<void> {

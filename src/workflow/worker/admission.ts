@@ -43,16 +43,14 @@ interface Intake {
   readonly knownSeq: number
   /** The hashes of the keys of which it has missed a run. They get no place either. */
   readonly missedHashes: ReadonlySet<unknown>
-  /** The queues `admitted` to which it has moved runs. */
-  readonly queues: readonly string[]
   /** The hashes of the keys for which it has parked runs. */
   readonly hashes: readonly string[]
 }
 
 /** The result of `Admission.advance`. */
 export interface Advance {
-  /** The queues `admitted` that have got runs. A claim from an empty one would waste a permit of `perSecond`. */
-  readonly queues: readonly string[]
+  /** True if a worker may now find runs to claim. */
+  readonly hasChanged: boolean
   /** The delay after which it has further work. */
   readonly delayMs: number
 }
@@ -98,6 +96,14 @@ export class Admission {
       this.#keyChecks.set(definition, new KeyCheck(this.#database, definition, definition.perKey))
   }
 
+  /** True if this process computes another key than the one that a run has. All waiting runs are then checked. */
+  noteOtherKey(run: Run, key: string): boolean {
+    const definition = this.#definitions.get(run.version)
+    if (!definition?.perKey || keyOfRun(run, definition.perKey) === key) return false
+    this.#keyChecks.get(definition)?.correctAll()
+    return true
+  }
+
   /** Notes that a run has left a place of this key. */
   freed(key: string): void {
     if (this.#keyChecks.size > 0) this.#pending.add(keyHashOf(this.#name, key))
@@ -128,8 +134,12 @@ export class Admission {
     }
 
     let hasNew = false
-    for (const check of this.#dueKeyChecks(filled)) if (await check.run(this.#limit, signal)) hasNew = true
-    if (this.isCorrecting) return { queues: [], delayMs: 0 }
+    for (const check of this.#dueKeyChecks(filled)) {
+      const result = await check.run(this.#limit, signal)
+      if (result === 'blocked') return { hasChanged: false, delayMs: this.#retryDelayMs() }
+      if (result === 'changed') hasNew = true
+    }
+    if (this.isCorrecting) return { hasChanged: hasNew, delayMs: 0 }
     if (this.#isSweepDue(filled)) await this.#sweepPage(signal)
 
     const queues = this.#queues
@@ -140,7 +150,7 @@ export class Admission {
       (mayHaveNew && (await hasUnadmitted(this.#database, queues, signal)))
     )
       return this.admit(signal)
-    return { queues: [], delayMs: waiting.length > 0 ? ATTENDANCE_MS : Number.POSITIVE_INFINITY }
+    return { hasChanged: false, delayMs: Number.POSITIVE_INFINITY }
   }
 
   /** Runs one admission. */
@@ -161,7 +171,7 @@ export class Admission {
         },
         signal,
       )
-      if (result === undefined) return { queues: [], delayMs: this.#retryDelayMs() }
+      if (result === undefined) return { hasChanged: false, delayMs: this.#retryDelayMs() }
 
       const { intake, given, unfilled } = result
       left = unfilled
@@ -171,13 +181,10 @@ export class Admission {
       )
       const hasMore = intake.hasMore || unfilled.length > 0
       const hasChanged = intake.count + given.length > 0
-      if (hasMore && !hasChanged) return { queues: [], delayMs: this.#retryDelayMs() }
+      if (hasMore && !hasChanged) return { hasChanged: false, delayMs: this.#retryDelayMs() }
 
-      // Runs that have begun go to their ordinary queues, which the next poll reads.
       this.#retries = 0
-      const admitted = given.filter(({ waitsFor }) => waitsFor).map((run) => queueOf(run, 'admitted'))
-      const delayMs = hasChanged || this.hasFreedPlaces ? 0 : Number.POSITIVE_INFINITY
-      return { queues: [...new Set([...intake.queues, ...admitted])], delayMs }
+      return { hasChanged, delayMs: hasMore || this.hasFreedPlaces ? 0 : Number.POSITIVE_INFINITY }
     } finally {
       for (const hash of left) this.#pending.add(hash)
     }
@@ -253,7 +260,6 @@ export class Admission {
           hasMore: true,
           knownSeq: 0,
           missedHashes: new Set(),
-          queues: [],
           hashes: [],
         }
       page = await readPage(this.#database, transaction.query, queues, this.#batchSize, { seq: 0 })
@@ -283,7 +289,6 @@ export class Admission {
       hasMore: hasMore || missed.size > 0,
       knownSeq: hasMore ? Number(taken.at(-1)?.seq) : Number.POSITIVE_INFINITY,
       missedHashes: new Set(incomplete.map(([, { key_hash: hash }]) => hash)),
-      queues: [...moves.values()].flatMap(([, { queue, key_hash: hash }]) => (hash ? [] : String(queue))),
       hashes: [...moves.values()].flatMap(([, { key_hash: hash }]) => (typeof hash === 'string' ? hash : [])),
     }
   }
@@ -335,6 +340,9 @@ export class Admission {
       const run = row && readableRunOf(row)
       const index = free.get(hash)?.shift()
       if (run?.key !== undefined && index !== undefined && keyHashOf(run.name, run.key) === hash) {
+        // A process with another key function has parked the run, and may have parked earlier ones of any key.
+        if (this.noteOtherKey(run, run.key)) return { given: [], unfilled: hashes }
+
         const definition = this.#definitions.get(run.version) ?? latest
         runs.push(
           placed(

@@ -10,12 +10,12 @@ import type { Definition } from './running-function.ts'
 
 /** The pause after a page, and after the last one, in ms. */
 const PAGE_MS = 1_000
-const ROUND_MS = 60_000
+const ROUND_MS = 5_000
 
 /**
  * Applies a changed key function or a lowered limit to the waiting runs of a definition. Nothing shows such a change except the
  * keys themselves, so it computes them again: the first page before this worker admits a run, and then one page each second. A
- * run with another key is admitted again. Once it has found one, it reads the remaining pages without a pause.
+ * run with another key is admitted again. Once it has seen one, it reads the remaining pages without a pause.
  */
 export class KeyCheck {
   /** True while runs must not begin, because earlier ones may still get their key. */
@@ -26,6 +26,7 @@ export class KeyCheck {
   /** The queues that have further pages in this round, each with the last run that was read. */
   readonly #cursors = new Map<string, { seq: number; id: string } | undefined>()
   readonly #queues: readonly string[]
+  #isRestarting = false
 
   constructor(database: WorkflowDatabase, definition: Definition, perKey: NonNullable<Definition['perKey']>) {
     this.#database = database
@@ -33,9 +34,17 @@ export class KeyCheck {
     this.#queues = [queueOf(definition, 'admitted'), queueOf(definition, 'keyed')]
   }
 
-  /** Checks the next page of each queue. True if it has changed a run. */
-  async run(limit: number, signal: AbortSignal): Promise<boolean> {
+  /** Checks all waiting runs from the first, because one was found with another key. */
+  correctAll(): void {
+    this.isCorrecting = true
+    this.#isRestarting = true
+  }
+
+  /** Checks the next page of each queue. */
+  async run(limit: number, signal: AbortSignal): Promise<'unchanged' | 'changed' | 'blocked'> {
     const database = this.#database
+    if (this.#isRestarting) this.#cursors.clear()
+    this.#isRestarting = false
     if (this.#cursors.size === 0) for (const queue of this.#queues) this.#cursors.set(queue, undefined)
 
     let hasChanged = false
@@ -54,7 +63,12 @@ export class KeyCheck {
         this.#isMisplaced(run, limit)
           ? readmitted(run, { ...run.record, place: undefined }, nowMs)
           : undefined
-      if ((await changeAll(database, misplaced, change, signal)).length > 0) hasChanged = true
+      if (misplaced.length > 0) this.isCorrecting = true
+      const changed = await changeAll(database, misplaced, change, signal)
+      if (changed.length > 0) hasChanged = true
+
+      // Another worker may be correcting the same page. A later run must not be admitted again before these are.
+      if (changed.length < misplaced.length) return 'blocked'
 
       const last = rows.at(-1)
       if (hasMore && last) this.#cursors.set(queue, { seq: Number(last.seq), id: last.id })
@@ -62,9 +76,9 @@ export class KeyCheck {
     }
 
     const isOver = this.#cursors.size === 0
-    this.isCorrecting = (this.isCorrecting || hasChanged) && !isOver
+    if (isOver) this.isCorrecting = this.#isRestarting
     if (!this.isCorrecting) this.interval.wait(database.clock.nowMs(), isOver ? ROUND_MS : PAGE_MS)
-    return hasChanged
+    return hasChanged ? 'changed' : 'unchanged'
   }
 
   #isMisplaced(run: Run, limit: number): boolean {

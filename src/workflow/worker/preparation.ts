@@ -1,10 +1,13 @@
-import type { Run } from '../core/index.ts'
+import type { BackgroundTask } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
+import { closeTask } from '../../platform/sql/internal.ts'
+import { hasBegun, type Run } from '../core/index.ts'
 import type { WorkflowDatabase } from '../store/database.ts'
 import { expireRuns } from '../store/deadlines.ts'
 import { moveEarlierRuns } from '../store/earlier-queues.ts'
-import { queueOf } from '../store/queues.ts'
 import type { Work } from '../store/run-store.ts'
-import { Admission } from './admission.ts'
+import { workflowTask } from '../tasks.ts'
+import { Admission, type Advance } from './admission.ts'
 import { Interval } from './interval.ts'
 import type { Definition } from './running-function.ts'
 import { needsAdmission } from './share.ts'
@@ -12,30 +15,39 @@ import { needsAdmission } from './share.ts'
 /** The pause after a search in the queues of format 3, which may hold the runs of other services, in ms. */
 const EARLIER_QUEUES_MS = 5_000
 
-/** The result of `Preparation.advance`. */
-export interface Prepared {
-  /** The queues that may have got due runs since the poll. */
-  readonly queues: readonly string[]
-  /** The delay after which it has further work. */
-  readonly delayMs: number
-  /** The first failure. That of one workflow must not hold up the others. */
-  readonly failure?: { readonly error: unknown } | undefined
-}
-
-/** The work of a poll before its claims: it cancels the runs whose deadlines have passed, and admits those with limits. */
+/**
+ * The work that precedes claims: it cancels the runs whose deadlines have passed, and admits those with limits. It has a task of its
+ * own, because an admission takes several times as many round trips as a claim, and no other workflow should wait for it.
+ */
 export class Preparation {
   readonly #database: WorkflowDatabase
+  readonly #onChanged: () => void
   readonly #definitions: Definition[] = []
   /** By workflow. */
   readonly #admissions = new Map<string, Admission>()
   readonly #earlierQueues = new Interval()
+  readonly #task: BackgroundTask
+  /** The answer to the last poll. */
+  #work: Work | undefined
+  /** Number of calls of `advance` in flight. */
+  #advancing = 0
 
-  constructor(database: WorkflowDatabase) {
+  /** `onChanged` is called when a poll may find runs to claim. */
+  constructor(database: WorkflowDatabase, onChanged: () => void) {
     this.#database = database
+    this.#onChanged = onChanged
+    this.#task = workflowTask('workflow admission', {
+      run: async (signal) => this.#work && this.advance(this.#work, signal),
+    })
   }
 
-  get hasFreedPlaces(): boolean {
-    return [...this.#admissions.values()].some((admission) => admission.hasFreedPlaces)
+  get problem(): unknown {
+    return this.#task.problem
+  }
+
+  /** True while it is working, or has places to pass on. */
+  get isBusy(): boolean {
+    return this.#advancing > 0 || [...this.#admissions.values()].some(({ hasFreedPlaces }) => hasFreedPlaces)
   }
 
   define(definition: Definition): void {
@@ -53,7 +65,22 @@ export class Preparation {
 
   /** Notes that a run has left the place that it had. */
   freed({ name, record: { place } }: Run): void {
-    if (place) this.#admissions.get(name)?.freed(place.key)
+    if (!place) return
+    this.#admissions.get(name)?.freed(place.key)
+    this.#task.schedule(0)
+  }
+
+  /** True if a run that has not begun has its place under another key than this process computes. */
+  noteOtherKey(run: Run): boolean {
+    const { place } = run.record
+    if (place === undefined || hasBegun(run.record)) return false
+    return this.#admissions.get(run.name)?.noteOtherKey(run, place.key) ?? false
+  }
+
+  /** Takes the answer to a poll, and does its work in the background. */
+  polled(work: Work): void {
+    this.#work = work
+    if (this.#admissions.size > 0 || this.isDue(work)) this.#task.schedule(0)
   }
 
   /** True if `advance` has work even without a due run. */
@@ -64,43 +91,63 @@ export class Preparation {
     return [...this.#admissions.values()].some((admission) => admission.isDue(filled))
   }
 
-  async advance(work: Work, signal: AbortSignal): Promise<Prepared> {
-    const nowMs = this.#database.clock.nowMs()
-    const queues: string[] = []
-    let delayMs = work.deadlineMs > nowMs ? work.deadlineMs - nowMs : Number.POSITIVE_INFINITY
-    let failure: Prepared['failure']
-    const failed = (error: unknown): undefined => {
-      failure ??= { error }
+  /** Does a bounded part of the work. Resolves with the delay after which it has more. */
+  async advance(work: Work, signal: AbortSignal): Promise<number> {
+    // The failure of one part must not hold up the others.
+    const failures: unknown[] = []
+    let delayMs = Number.POSITIVE_INFINITY
+    this.#advancing++
+    for (const part of this.#partsOf(work)) {
+      const advance = await part(signal).catch((error: unknown) => void failures.push(error))
+      if (advance?.hasChanged) this.#onChanged()
+      delayMs = Math.min(delayMs, advance?.delayMs ?? delayMs)
     }
+    this.#advancing--
 
-    if (work.deadlineMs <= nowMs) {
-      const runs = (await expireRuns(this.#database, signal).catch(failed)) ?? []
-      queues.push(...new Set(runs.map((run) => queueOf(run, 'expired'))))
-      if (runs.length > 0) delayMs = 0
-    }
+    if (failures.length > 0) throw failures[0]
+    return delayMs
+  }
+
+  /** Ends the background work. */
+  stop(): Promise<void> {
+    return closeTask(nodeTimers, this.#task)
+  }
+
+  /** Passes on the places that were freed during a drain, which would otherwise wait for the sweep of another worker. */
+  async passOnPlaces(signal: AbortSignal): Promise<void> {
+    for (const admission of this.#admissions.values())
+      if (admission.hasFreedPlaces && !admission.isCorrecting) await admission.admit(signal)
+  }
+
+  *#partsOf(work: Work): Generator<(signal: AbortSignal) => Promise<Advance>> {
+    const nowMs = this.#database.clock.nowMs()
+    if (work.deadlineMs <= nowMs) yield (signal) => this.#expire(signal)
 
     // The runs in those queues were started first, so no other is admitted until all have been moved.
     if (work.hasEarlierQueues && this.#earlierQueues.isDue(nowMs)) {
-      const names = [...new Set(this.#definitions.map(({ name }) => name))]
-      const hasMore = await moveEarlierRuns(this.#database, names, signal).catch(failed)
-      if (!hasMore) this.#earlierQueues.wait(nowMs, EARLIER_QUEUES_MS)
-      return { queues, delayMs: 0, failure }
+      yield (signal) => this.#moveEarlierRuns(signal)
+      return
     }
 
     const filled = new Set(work.due.map(({ queue }) => queue))
     const due = new Set(work.due.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
-    for (const admission of this.#admissions.values()) {
-      const advance = await admission.advance(filled, due, signal).catch(failed)
-      if (advance === undefined) continue
-      delayMs = Math.min(delayMs, advance.delayMs)
-      queues.push(...advance.queues)
-    }
-    return { queues, delayMs, failure }
+    for (const admission of this.#admissions.values())
+      yield (signal) => admission.advance(filled, due, signal)
   }
 
-  /** Passes on the places that were freed during a drain, which would otherwise wait for the sweep of another worker. */
-  async close(signal: AbortSignal): Promise<void> {
-    for (const admission of this.#admissions.values())
-      if (admission.hasFreedPlaces && !admission.isCorrecting) await admission.admit(signal)
+  async #expire(signal: AbortSignal): Promise<Advance> {
+    const runs = await expireRuns(this.#database, signal)
+    return { hasChanged: runs.length > 0, delayMs: Number.POSITIVE_INFINITY }
+  }
+
+  async #moveEarlierRuns(signal: AbortSignal): Promise<Advance> {
+    const names = [...new Set(this.#definitions.map(({ name }) => name))]
+    let hasMore = false
+    try {
+      hasMore = await moveEarlierRuns(this.#database, names, signal)
+    } finally {
+      if (!hasMore) this.#earlierQueues.wait(this.#database.clock.nowMs(), EARLIER_QUEUES_MS)
+    }
+    return { hasChanged: true, delayMs: Number.POSITIVE_INFINITY }
   }
 }

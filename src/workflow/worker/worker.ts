@@ -84,8 +84,6 @@ export class Worker {
   readonly #idleListeners: (() => void)[] = []
   /** Slots of the claims and inserts in flight. */
   #reserved = 0
-  /** Number of polls that are cancelling or admitting runs. */
-  #preparing = 0
   /** The definitions whose due runs may be waiting for a slot of the process. New runs then queue behind them. */
   #backlog = new Set<Share>()
   #grace: TakeoverGrace | undefined
@@ -116,7 +114,7 @@ export class Worker {
       token: randomUUID,
       jitter: Math.random,
     }
-    this.#preparation = new Preparation(store.database)
+    this.#preparation = new Preparation(store.database, () => this.#pollWithin(0))
     this.#grace = new TakeoverGrace(leaseMs, store.clock.nowMs())
     this.#delay = new PollDelay(options.pollMs)
     this.#writable = new WritableCheck(store.database.local, nodeClock, new TaskLog('workflow worker'))
@@ -128,10 +126,10 @@ export class Worker {
     return [...this.#drivers].map(({ claimed }) => claimed)
   }
 
-  /** A read-only server, the failure of the last poll, or that of a write that is being retried. */
+  /** A read-only server, the failure of the last poll or admission, or that of a write that is being retried. */
   get problem(): unknown {
     const failing = [...this.#drivers].find(({ problem }) => problem !== undefined)
-    return this.#writable.problem ?? this.#poll.problem ?? failing?.problem
+    return this.#writable.problem ?? this.#poll.problem ?? this.#preparation.problem ?? failing?.problem
   }
 
   get isIdle(): boolean {
@@ -228,12 +226,9 @@ export class Worker {
     if (work === undefined) return this.#delay.ms
     this.#grace?.answered(this.#world.nowMs())
 
-    // A test must not skip time while the poll prepares runs.
-    this.#preparing++
-    const prepared = await this.#preparation.advance(work, signal).finally(() => this.#preparing--)
+    this.#preparation.polled(work)
     const nowMs = this.#world.nowMs()
-    const added = prepared.queues.map((queue) => ({ queue, dueMs: nowMs }))
-    const found = this.#claimableOf([...work.due, ...added])
+    const found = this.#claimableOf(work.due)
     for (const share of this.#shares.values()) {
       share.firstDueMs = found.find(({ queue }) => share.sources.has(queue))?.dueMs
       share.waitingSinceMs = work.due.find(
@@ -243,20 +238,25 @@ export class Worker {
     const dueQueues = new Set(found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
 
     // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
-    const hasClaimed = await this.#claimShares([...dueQueues], signal)
-    if (prepared.failure) throw prepared.failure.error
-    if (hasClaimed) return 0
+    if (await this.#claimShares([...dueQueues], signal)) return 0
 
-    const nextMs = Math.min(pollAtMs, found.find(({ dueMs }) => dueMs > nowMs)?.dueMs ?? pollAtMs)
-    return Math.min(this.#delay.ms, prepared.delayMs, Math.max(0, nextMs - this.#world.nowMs()))
+    const times = [pollAtMs, work.deadlineMs, ...found.map(({ dueMs }) => dueMs)]
+    const nextMs = Math.min(...times.filter((timeMs) => timeMs > nowMs || timeMs === pollAtMs))
+    return Math.min(this.#delay.ms, Math.max(0, nextMs - this.#world.nowMs()))
+  }
+
+  /** For `fenbu/testing`: does the work that a poll leaves to the background. */
+  async prepare(signal: AbortSignal): Promise<void> {
+    const work = await this.#findWork(this.#world.nowMs() + this.#options.pollMs, signal)
+    if (work) await this.#preparation.advance(work, signal)
   }
 
   /** For `fenbu/testing`: the time from which a poll has work. It may leave out work after `dueByMs`. */
   async nextWorkMs(dueByMs: number, signal: AbortSignal): Promise<number> {
-    const wasBusy = this.#preparing > 0 || this.#preparation.hasFreedPlaces
+    const wasBusy = this.#preparation.isBusy
     const work = await this.#findWork(dueByMs, signal)
     if (work === undefined) return Number.POSITIVE_INFINITY
-    if (wasBusy || this.#preparing > 0 || this.#preparation.isDue(work)) return this.#world.nowMs()
+    if (wasBusy || this.#preparation.isBusy || this.#preparation.isDue(work)) return this.#world.nowMs()
     return Math.min(work.deadlineMs, this.#claimableOf(work.due)[0]?.dueMs ?? Number.POSITIVE_INFINITY)
   }
 
@@ -270,6 +270,7 @@ export class Worker {
     for (const driver of this.#drivers) driver.requestStop()
     await Promise.all([
       closeTask(nodeTimers, this.#poll),
+      this.#preparation.stop(),
       withTimeout(nodeTimers, drainTimeoutMs, this.idle(), () => {}),
     ])
 
@@ -280,9 +281,11 @@ export class Worker {
     }
 
     // The sweep of another worker passes on any place that this one cannot.
-    const passing = withDeadline('close', (signal) => this.#preparation.close(signal), RELEASE_MS).catch(
-      () => {},
-    )
+    const passing = withDeadline(
+      'close',
+      (signal) => this.#preparation.passOnPlaces(signal),
+      RELEASE_MS,
+    ).catch(() => {})
     await Promise.all([passing, withTimeout(nodeTimers, RELEASE_MS, this.idle(), () => {})])
 
     this.#isClosed = true
@@ -388,7 +391,8 @@ export class Worker {
       const rows = await this.#store.claim(source, claimable, permitted, this.#options.leaseMs, signal)
       const unadmitted: Run[] = []
       for (const run of inOrderOfStart(rows)) {
-        const admission = admissionOf(run, share.definition, isWaiting)
+        const hasOtherKey = isWaiting && this.#preparation.noteOtherKey(run)
+        const admission = hasOtherKey ? 'needed' : admissionOf(run, share.definition, isWaiting)
         if (admission === 'needed') unadmitted.push(run)
         else this.#execute(share, run, admission)
       }
@@ -401,7 +405,7 @@ export class Worker {
   async #readmit(runs: readonly Run[], definition: Definition, signal: AbortSignal): Promise<void> {
     const change = (run: Run, nowMs: number): Run | undefined => {
       if (run.owner !== runs[0]?.owner) return undefined
-      const { record } = run
+      const record = this.#preparation.noteOtherKey(run) ? { ...run.record, place: undefined } : run.record
       const limit = nextLimitOf(record, definition)
       if (limit === undefined) return { ...run, owner: undefined, dueMs: nowMs }
       return readmitted(run, limit === 'perKey' ? { ...record, problem: undefined } : record, nowMs)

@@ -5,6 +5,8 @@ import { openWorkflows } from '../../../src/workflow/index.ts'
 import { workflowsOf } from '../../../src/workflow/open.ts'
 import { Runtime } from '../../../src/workflow/runtime.ts'
 import { RunStore } from '../../../src/workflow/store/run-store.ts'
+import { Admission } from '../../../src/workflow/worker/admission.ts'
+import { KeyCheck } from '../../../src/workflow/worker/key-check.ts'
 import { closing, openShop } from '../../platform/orm/databases.ts'
 import { codeOf, latch, recordLog } from '../setup.ts'
 import { expectConsistent, openChecker } from './checker.ts'
@@ -181,4 +183,73 @@ it('a run that is signalled while it is being parked keeps its position, and its
   await other.query('commit').finally(() => other.release())
   await sync.result('a1')
   expect(begun).toEqual(['b1', 'a2', 'a1'])
+})
+
+it('on MySQL, a start that an open transaction repeats holds up no other key', async () => {
+  const { client, transaction } = await openShop('driver', 'mysql')
+  const workflows = await closing(openWorkflows(client, { pollMs: 20 }))
+  await workflows.handle('sync').startAll(['a2', 'a1', 'b1'].map((id) => [id, id]))
+
+  const repeated = latch()
+  const committed = latch()
+  const open = transaction(async (tx) => {
+    await workflows.handle('sync').start('a2', 'a2', { tx })
+    repeated.resolve()
+    await committed
+  })
+  await repeated
+
+  const begun = []
+  const perKey = { key: (id) => id[0], limit: 1 }
+  const sync = workflows.define('sync', ({ id }) => void begun.push(id), { perKey })
+  await sync.result('b1').finally(committed.resolve)
+  await Promise.all([open, sync.result('a1')])
+  expect(begun).toEqual(['b1', 'a2', 'a1'])
+})
+
+it('a worker claims the runs of other workflows during an admission', async () => {
+  const workflows = await closing(
+    openWorkflows((await openShop('driver', 'postgres')).client, { pollMs: 20 }),
+  )
+  const admitting = latch()
+  const admitted = latch()
+  const admit = vi.spyOn(Admission.prototype, 'admit').mockImplementationOnce(() => {
+    admitting.resolve()
+    return admitted
+  })
+  onTestFinished(() => admit.mockRestore())
+  await workflows.define('sync', () => {}, { perSecond: 1 }).start(1)
+  await admitting
+
+  await workflows.handle('mail').start(1)
+  expect(await workflows.define('mail', () => 'sent').result(1)).toBe('sent')
+  admitted.resolve({ hasChanged: false, delayMs: 0 })
+})
+
+it('a new key function admits no run while another worker is correcting an earlier one', async () => {
+  const database = await openChecker(await postgresUrl())
+  const before = await openWorkflows(database.client, { pollMs: 20 })
+  const held = before.define('sync', (flow) => flow.waitFor('end'), {
+    perKey: { key: () => 'old', limit: 1 },
+  })
+  await held.startAll([0, 1, 2, 3].map((id) => [id, id]))
+  const parked = () => database.query(`select id from fenbu_workflow where queue like 'keyed %' order by id`)
+  await expect.poll(async () => (await held.status(0)).state).toBe('waiting')
+  await before.close()
+
+  const other = await database.client.connect()
+  await other.query(`begin; select from fenbu_workflow where id = '1' for update`)
+  const checks = vi.spyOn(KeyCheck.prototype, 'run')
+  onTestFinished(() => checks.mockRestore())
+  const begun = []
+  const after = await closing(openWorkflows(database.client, { pollMs: 20 }))
+  const sync = after.define('sync', ({ id }) => void begun.push(id), {
+    perKey: { key: () => 'new', limit: 1 },
+  })
+  await expect.poll(() => checks.mock.calls.length).toBeGreaterThan(2)
+  expect([begun, await parked()]).toEqual([[], [{ id: '1' }]])
+
+  await other.query('commit').finally(() => other.release())
+  await sync.result(3)
+  expect(begun).toEqual(['1', '2', '3'])
 })

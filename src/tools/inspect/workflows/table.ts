@@ -8,7 +8,7 @@ import { BUSY_MS, checkFile, type DatabaseTarget, openDatabase } from '../transa
 /** A connection to a database that may have the table `fenbu_workflow`. */
 export interface WorkflowTable {
   exists(): Promise<boolean>
-  /** Rejects with `ENGINE_TABLE_MISSING` if the table does not exist. */
+  /** Rejects with `ENGINE_TABLE_MISSING` if the table does not exist or is outdated. */
   operator(): Promise<WorkflowOperator>
   close(): unknown
 }
@@ -25,19 +25,25 @@ export async function openWorkflowTable(
 
   let local: LocalDatabase | undefined
   let operator: WorkflowOperator | undefined
+
+  async function exists(): Promise<boolean> {
+    local ??= await LocalDatabase.open(name, handle, { createTables: false, sessionSettings: true }).catch(
+      fail,
+    )
+    return TABLE_SQL[dialect].exists(
+      await local.open(),
+      schema ? `"${schema}".${WORKFLOW_TABLE}` : WORKFLOW_TABLE,
+    )
+  }
+
   return {
-    async exists() {
-      local ??= await LocalDatabase.open(name, handle, { createTables: false, sessionSettings: true }).catch(
-        fail,
-      )
-      return TABLE_SQL[dialect].exists(
-        await local.open(),
-        schema ? `"${schema}".${WORKFLOW_TABLE}` : WORKFLOW_TABLE,
-      )
-    },
+    exists,
     async operator() {
-      operator ??= await WorkflowOperator.open(handle, schema).catch((error: unknown) =>
-        fail(isFenbuError(error, 'ENGINE_TABLE_MISSING') ? missingTable(dialect) : error),
+      // For an outdated table, the error names the migration.
+      operator ??= await WorkflowOperator.open(handle, schema).catch(async (error: unknown) =>
+        fail(
+          isFenbuError(error, 'ENGINE_TABLE_MISSING') && !(await exists()) ? missingTable(dialect) : error,
+        ),
       )
       return operator
     },
