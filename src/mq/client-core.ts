@@ -26,6 +26,7 @@ import type { DeadLetterMethods } from './dead-letters.ts'
 import { mqClientError } from './errors.ts'
 import { HandlerTimeout } from './failures/handler-timeout.ts'
 import { IsolationMutex } from './failures/isolation.ts'
+import type { Failure } from './failures/retry-policy.ts'
 import { type KeyAndDelay, resolveKeyAndDelay } from './messages/key-and-delay.ts'
 import { type HandlerLimit, type MessageFormat, NO_OPTIONS, type Stamp } from './messages/message-format.ts'
 import { HEADER, withHeaders } from './messages/message-headers.ts'
@@ -91,7 +92,7 @@ export interface ConsumerSetup {
   /** Calls the application's codec and, unless there is a batcher, its handler through `limit`. */
   readonly handle: (delivery: Delivery, limit: HandlerLimit) => unknown
   /** Called before the application's `onDead` when a message has been dead-lettered. */
-  readonly onDeadLetter?: (delivery: Delivery, error: unknown) => void
+  readonly onDeadLetter?: (delivery: Delivery, failure: Failure) => void
   /** True for the consumer of replies. It closes last, because other handlers may be waiting for a reply. */
   readonly isReplyConsumer?: boolean
   readonly timeoutRemedy?: BaseConsumerSetup['timeoutRemedy']
@@ -351,8 +352,9 @@ export class ClientCore {
     options: Pick<BaseConsumerSetup, 'concurrency' | 'prefetch' | 'retryDelaysMs' | 'isOrdered' | 'handle'>,
     onDead: (error: unknown, message: MessageContext) => void,
   ): BaseConsumer {
-    const onDeadLetter = (delivery: Delivery, error: unknown): void => {
-      setup.onDeadLetter?.(delivery, error)
+    const onDeadLetter = (delivery: Delivery, failure: Failure): void => {
+      const { error } = failure
+      setup.onDeadLetter?.(delivery, failure)
       log('message.dead', {
         queue: setup.queue,
         messageId: delivery.messageId,

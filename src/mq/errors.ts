@@ -103,7 +103,7 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
     meaning:
       'The handler of a request failed on its last attempt, threw `nonRetryable` or exceeded `handlerTimeoutMs`, or its result could not be sent.',
     remedy:
-      'The message quotes the failure, and `cause.code` is its code, if it has one. A request whose handler failed is in `<queue>.dead`.',
+      'The message quotes the failure, or names the message id under which the consumer has logged it. `cause.code` is its code, if it has one. A request whose handler failed is in `<queue>.dead`.',
   },
   MQ_REQUEST_SKIPPED: {
     outcome: 'not-executed',

@@ -229,7 +229,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
             return this.#format.handle(delivery, handler, limit, isBatched)
           return this.#answer(delivery, late, () => this.#format.handle(delivery, handler, limit, isBatched))
         },
-        onDeadLetter: (delivery, error) => replyWithFailure(this.#core, this.#format, delivery, error),
+        onDeadLetter: (delivery, failure) => replyWithFailure(this.#core, this.#format, delivery, failure),
       },
       options,
     )

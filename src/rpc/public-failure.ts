@@ -1,14 +1,18 @@
-import { isFenbuError } from '../platform/base/index.ts'
+import { isFenbuError, propertyOf } from '../platform/base/index.ts'
+import { isPublicError } from '../platform/base/internal.ts'
 import { DefinedError, declaredOutcome, RemoteError, type RemoteFailure } from './core/index.ts'
 import { httpExceptionFailure } from './http-exception.ts'
 
 /**
- * Returns the wire form of a `FenbuError` or an answer of NestJS (see `nestAnswerOf`) that application code has thrown, or
- * undefined for anything else, which must stay hidden. Safe even for values whose getters throw.
+ * Returns the wire form of a public `FenbuError` (see `isPublicError`) or an answer of NestJS (see `nestAnswerOf`) that
+ * application code has thrown. Returns undefined for anything else, whose text must stay in this process. Safe even for
+ * values whose getters throw.
  */
 export function publicFailureOf(error: unknown): RemoteFailure | undefined {
   try {
     if (!isFenbuError(error)) return httpExceptionFailure(error)
+    if (!isPublicError(error)) return undefined
+
     const details =
       error instanceof DefinedError ? error.data : 'details' in error ? error.details : undefined
     const httpStatus = declaredStatusOf(error)
@@ -21,6 +25,21 @@ export function publicFailureOf(error: unknown): RemoteFailure | undefined {
     }
   } catch {
     return undefined
+  }
+}
+
+/**
+ * Returns the wire form of an error that is not public, with `message` in place of its own. A `FenbuError` keeps its code and
+ * its declared outcome, because callers decide by them. Any other error gets `code`. Never throws.
+ */
+export function hiddenFailureOf(error: unknown, message: string, code = 'RPC_INTERNAL'): RemoteFailure {
+  if (!isFenbuError(error)) return { code, outcome: 'unknown', message, details: undefined }
+  const own = propertyOf(error, 'code')
+  return {
+    code: typeof own === 'string' ? own : code,
+    outcome: declaredOutcome(error),
+    message,
+    details: undefined,
   }
 }
 

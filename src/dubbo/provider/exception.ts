@@ -1,4 +1,5 @@
-import { isFenbuError } from '../../platform/base/index.ts'
+import { errorMessage } from '../../platform/base/index.ts'
+import { isPublicError } from '../../platform/base/internal.ts'
 import type { RemoteFailure } from '../../rpc/core/index.ts'
 import { publicFailureOf } from '../../rpc/server/index.ts'
 import { CAUSES_MAX, JavaException, type JavaExceptionDetails } from '../errors.ts'
@@ -76,7 +77,7 @@ function throwableOf({ code, message, details }: RemoteFailure, types: JavaTypes
   try {
     return toJavaException(java.javaClass, { ...java.fields, detailMessage: java.message }, types)
   } catch (error) {
-    const reason = isFenbuError(error) ? error.message : 'a field could not be read'
+    const reason = isPublicError(error) ? errorMessage(error) : 'a field could not be read'
     return runtimeException(`${message} (${reason})`)
   }
 }

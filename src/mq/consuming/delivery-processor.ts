@@ -46,7 +46,7 @@ export interface ProcessorSetup {
   /** The advice for a handler that exceeds the broker's consumer timeout. Default: to split its work. */
   readonly timeoutRemedy?: string | undefined
   /** Called after the message was dead-lettered. */
-  readonly onDeadLetter: (delivery: Delivery, error: unknown) => void
+  readonly onDeadLetter: (delivery: Delivery, failure: Failure) => void
 }
 
 /** The parts of a client that its consumers share. */
@@ -285,7 +285,7 @@ export class DeliveryProcessor {
       void this.#failed.dispose(delivery, failure, onHeld).then((disposition) => {
         if (disposition === 'dead') {
           this.counters.dead++
-          this.#setup.onDeadLetter(delivery, error)
+          this.#setup.onDeadLetter(delivery, failure)
         }
         if (disposition) delivery.ack()
         resolve()
@@ -468,7 +468,7 @@ export class DeliveryProcessor {
         if (disposition === undefined) return resolve(this.#withdraw(run))
         this.counters[disposition]++
         const { messageId, attempt } = delivery
-        if (disposition === 'dead') this.#setup.onDeadLetter(delivery, failure.error)
+        if (disposition === 'dead') this.#setup.onDeadLetter(delivery, failure)
         else log('message.failed', { queue: this.#setup.queue, messageId, attempt, error: failure.error })
         // Not recorded as finished: a dead letter that is put back has the identity of its first attempt, and has to run.
         delivery.settle()

@@ -10,11 +10,13 @@ import {
   type Timer,
   withTimeout,
 } from '../../platform/base/index.ts'
+import { isPublicError } from '../../platform/base/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { FieldTable, FieldValue, MessageProperties } from '../../protocols/amqp/index.ts'
 import type { ClientCore } from '../client-core.ts'
 import type { Delivery } from '../consuming/delivery.ts'
 import { mqClientError } from '../errors.ts'
+import type { Failure } from '../failures/retry-policy.ts'
 import type { MessageFormat } from '../messages/message-format.ts'
 import { HEADER } from '../messages/message-headers.ts'
 import type { SendOptions } from '../messages/message-options.ts'
@@ -196,9 +198,8 @@ export async function replyWithResult(
 
   const sent = reply(core, format, delivery, { value }).catch((cause: unknown) => {
     const what = `the request to ${JSON.stringify(delivery.routingKey)} was handled, but its reply was not sent`
-    warn(`${what}: ${describeError(cause)}`, { type: 'FenbuConsumer' })
-    const error = new Error(`${what}: ${shownError(cause)}`)
-    replyWithFailure(core, format, delivery, Object.assign(error, { code: codeOf(cause) }))
+    warn(`${what} (message ${messageIdOf(delivery)}): ${describeError(cause)}`, { type: 'FenbuConsumer' })
+    sendFailure(core, format, delivery, `${what}; ${whereLogged(delivery)}`, cause)
   })
   await waitForReply(core, delivery.message.properties.replyTo!, sent)
 }
@@ -218,17 +219,42 @@ export async function waitForReply(core: ClientCore, queue: string, sent: Promis
 }
 
 /**
- * Publishes a failure in the background, if the message is a request of a fenbu client. Other clients do not know the error's
- * header, and would take the empty body for a result. Without the reply, the requester times out.
+ * Tells the requester that its request was dead-lettered. It gets the message of a public error (see `isPublicError`), or of
+ * the application's own error in `nonRetryable`. Any other may name an engine or quote a driver, and stays with the consumer.
  */
 export function replyWithFailure(
   core: ClientCore,
   format: MessageFormat,
   delivery: Delivery,
+  { error, decision }: Failure,
+): void {
+  const isNonRetryable = decision !== undefined && decision.delayMs === undefined
+  const isPublic = isFenbuError(error) ? isPublicError(error) : isNonRetryable
+  const hidden = `the request to ${JSON.stringify(delivery.routingKey)} failed; ${whereLogged(delivery)}`
+  sendFailure(core, format, delivery, isPublic ? shownError(error) : hidden, error)
+}
+
+function whereLogged(delivery: Delivery): string {
+  return `the error is in its consumer's log, under the message id ${messageIdOf(delivery)}`
+}
+
+function messageIdOf({ messageId }: Delivery): string {
+  return messageId ?? '(without id)'
+}
+
+/**
+ * Publishes `text` and the code of `error` in the background, if the message is a request of a fenbu client. Other clients
+ * do not know the error's header, and would take the empty body for a result. Without the reply, the requester times out.
+ */
+function sendFailure(
+  core: ClientCore,
+  format: MessageFormat,
+  delivery: Delivery,
+  text: string,
   error: unknown,
 ): void {
   if (!delivery.message.properties.replyTo?.startsWith(REPLIES_PREFIX)) return
-  reply(core, format, delivery, { headers: failureHeaders(error) }).catch(() => undefined)
+  reply(core, format, delivery, { headers: failureHeaders(text, error) }).catch(() => undefined)
 }
 
 /** Tells the requester in the background that its request will not run. Without the reply, it times out. */
@@ -289,9 +315,8 @@ export function publishReply(
   })
 }
 
-/** The requester learns the error, but not its causes. */
-function failureHeaders(error: unknown): FieldTable {
-  const headers = new Map<string, FieldValue>([[HEADER.ERROR, shortened(shownError(error), ERROR_CHARS_MAX)]])
+function failureHeaders(text: string, error: unknown): FieldTable {
+  const headers = new Map<string, FieldValue>([[HEADER.ERROR, shortened(text, ERROR_CHARS_MAX)]])
   const code = codeOf(error)
   return code === undefined ? headers : headers.set(HEADER.ERROR_CODE, code)
 }

@@ -106,7 +106,7 @@ export class FenbuTransport extends Server implements CustomTransportStrategy {
       await this.#queue.consume(
         {
           handle: (delivery, limit) => this.#dispatcher.handle(delivery, limit),
-          onDeadLetter: (delivery, error) => this.#dispatcher.deadLettered(delivery, error),
+          onDeadLetter: (delivery, { error }) => this.#dispatcher.deadLettered(delivery, error),
           onSubscribed: () => this.#status.next('connected'),
           onInterrupted: () => this.#status.next('disconnected'),
           timeoutRemedy: TIMEOUT_REMEDY,

@@ -2,4 +2,5 @@
 export { AttemptTimer } from './admission/attempt-timer.ts'
 export { ConnectionHolder, type Permit } from './admission/holder.ts'
 export { PoolAdmission } from './admission/pool-admission.ts'
+export { isOwnCode, isPublicError } from './disclosure.ts'
 export { type CommandFlags, commandHint, shellCommand } from './shell-command.ts'

@@ -158,7 +158,7 @@ export class Multiplexer {
     if (this.#scratch.length > this.peerMaxMessageBytes)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
-        `a stream message has ${this.#scratch.length} bytes, but ${this.#connection.remoteAddress} accepts at most ${this.peerMaxMessageBytes}`,
+        `a stream message has ${this.#scratch.length} bytes, but its receiver accepts at most ${this.peerMaxMessageBytes}`,
         { outcome: 'executed' },
       )
     return this.#scratch.copyAndReset()

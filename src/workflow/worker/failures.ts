@@ -1,10 +1,8 @@
 import { describeError, isFenbuError } from '../../platform/base/index.ts'
+import { isOwnCode } from '../../platform/base/internal.ts'
 import { nestAnswerOf } from '../../platform/frameworks/index.ts'
 import { dataOf, storedErrorOf } from '../values.ts'
 
-/** The areas of fenbu's own error codes. A remote error of `defineError` differs from those only in its code. */
-const OWN_CODE =
-  /^(?:APP|BYTES|CLI|CLUSTER|COMMIT|CONSENSUS|CONSOLE|COORDINATION|DAL|DUBBO|ENGINE|FILE|GOVERNANCE|HOST|ID|INSPECT|KV|LOCK|MQ|OPTION|REGISTRY|RPC|SERVER|SESSION|STORAGE|TX|WORKFLOW)_/
 /** Request Timeout and Too Many Requests ask for a retry. */
 const RETRIED_STATUSES: readonly unknown[] = [408, 429]
 
@@ -16,7 +14,8 @@ export function isAnswer(error: unknown): boolean {
     const { status } = Object(dataOf(error))
     return !(status >= 500 || RETRIED_STATUSES.includes(status))
   }
-  return isFenbuError(error) && ('definition' in error || !OWN_CODE.test(error.code))
+  // A remote error of `defineError` differs from fenbu's own only in its code.
+  return isFenbuError(error) && ('definition' in error || !isOwnCode(error.code))
 }
 
 /** Returns a thrown value, or an error with its description if one of the getters that the worker reads throws. */

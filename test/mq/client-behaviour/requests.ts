@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
+import { FenbuError, nonRetryable } from '../../../src/mq/index.ts'
 import type { ClientScene } from './scene.ts'
 
 /** The part of the client's contract on requests and replies. */
@@ -32,8 +33,31 @@ export function describeRequests(name: string, scene: ClientScene): void {
       await expect(queue.request(1)).rejects.toMatchObject({
         code: 'MQ_REQUEST_FAILED',
         outcome: 'executed',
-        message: expect.stringContaining('no such order'),
       })
+    })
+
+    const ENGINE_TEXT = 'connect ECONNREFUSED db.internal:5432'
+    const lockError = new FenbuError('LOCK_UNREACHABLE', 'not-executed', ENGINE_TEXT)
+    it.each([
+      ['a driver', Object.assign(new Error(ENGINE_TEXT), { code: 'ECONNREFUSED' }), 'ECONNREFUSED'],
+      ['fenbu', lockError, 'LOCK_UNREACHABLE'],
+      ['fenbu in nonRetryable', nonRetryable(lockError), 'LOCK_UNREACHABLE'],
+    ])('gets only the code and the message id for an error of %s', async (_kind, thrown, code) => {
+      const queue = open().queue(fresh())
+      const onDead = vi.fn()
+      await queue.consume(() => Promise.reject(thrown), { retryDelaysMs: [], onDead })
+      const error = await queue.request(1).catch((error) => error)
+      const [logged, { messageId }] = onDead.mock.calls[0]
+      expect(logged.message).toBe(ENGINE_TEXT)
+      expect(error).toMatchObject({ message: expect.stringContaining(messageId), cause: { code } })
+      expect(error.message + error.cause.message).not.toContain('db.internal')
+    })
+
+    it("gets the message of an error with the application's own code", async () => {
+      const queue = open().queue(fresh())
+      const soldOut = new FenbuError('SHOP_SOLD_OUT', 'not-executed', 'none left')
+      await queue.consume(() => Promise.reject(soldOut), { retryDelaysMs: [], onDead() {} })
+      await expect(queue.request(1)).rejects.toMatchObject({ message: 'SHOP_SOLD_OUT: none left' })
     })
   })
 }

@@ -19,7 +19,7 @@ import {
   rpcError,
   wireArguments,
 } from '../../core/index.ts'
-import { publicFailureOf } from '../../public-failure.ts'
+import { hiddenFailureOf, publicFailureOf } from '../../public-failure.ts'
 
 type AnyFunction = (...args: unknown[]) => unknown
 
@@ -196,7 +196,7 @@ class Unencodable extends Error {
 }
 
 /**
- * Converts a callback's error for the handler. Errors other than `FenbuError` are logged here and sent as an id only.
+ * Converts a callback's error for the handler. An error that is not public is logged here, and an id replaces its message.
  */
 function failureOf(error: unknown, name: string): RemoteFailure {
   if (error instanceof Unencodable) return error.failure
@@ -208,7 +208,7 @@ function failureOf(error: unknown, name: string): RemoteFailure {
     detail: describedWithStack(error),
   })
   const message = `a function that was passed to ${name} failed in the caller's process (id ${id})`
-  return { code: 'RPC_CALLBACK_FAILED', outcome: 'unknown', message, details: undefined }
+  return hiddenFailureOf(error, message, 'RPC_CALLBACK_FAILED')
 }
 
 function isFunction(argument: unknown): boolean {

@@ -144,7 +144,7 @@ export class ClientConnection implements ChannelConnection, ConnectionHandler, H
     if (bytes > bytesMax)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
-        `the request has ${bytes} bytes, but ${this.#connection.remoteAddress} accepts at most ${bytesMax} (maxFrameBytes)`,
+        `the request has ${bytes} bytes, but its provider accepts at most ${bytesMax} (maxFrameBytes)`,
       )
 
     // The first call of a method on this connection defines a number for it, which replaces its names in every CALL frame.

@@ -214,7 +214,7 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
     outcome: 'unknown',
     meaning: 'The handler threw an error other than a FenbuError, which is hidden from callers.',
     remedy:
-      "Search the provider's log for the id in the message. Throw a FenbuError to send callers a code and message.",
+      "Search the provider's log for the id in the message. Throw an error of defineError to send callers a code and message.",
   },
   RPC_HTTP_EXCEPTION: {
     outcome: 'unknown',
@@ -274,7 +274,7 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
     outcome: 'unknown',
     meaning: 'A callback threw an error other than a FenbuError, which is hidden from the handler.',
     remedy:
-      "Search the caller's log for the id in the message. Throw a FenbuError to send a code and message.",
+      "Search the caller's log for the id in the message. Throw an error of defineError to send a code and message.",
   },
   RPC_NOT_REMOTE: {
     outcome: 'not-executed',

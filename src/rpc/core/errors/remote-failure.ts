@@ -1,9 +1,10 @@
 import {
+  errorMessage,
   FenbuError,
-  isFenbuError,
   type Outcome,
   recogniseAcrossCopies,
 } from '../../../platform/base/index.ts'
+import { isPublicError } from '../../../platform/base/internal.ts'
 import type { ByteWriter } from '../../../platform/bytes/index.ts'
 import type { Codec } from '../codec/codec.ts'
 import { beginFrame, endFrame } from '../wire/frame-codec.ts'
@@ -98,7 +99,7 @@ export function decodeError(fields: FrameFields<'ERROR'>, codec: Codec): RemoteE
 /** The failure to send when encoding its details threw `error`: without them, and with the reason in its message. */
 export function withoutDetails(failure: RemoteFailure, error: unknown): RemoteFailure {
   // Any other error comes from a getter or `toJSON` of the application, and its text stays in this process.
-  const reason = isFenbuError(error) ? `: ${error.message}` : ''
+  const reason = isPublicError(error) ? `: ${errorMessage(error)}` : ''
   return {
     ...failure,
     message: `${failure.message} (the error's data was not sent${reason})`,

@@ -1,4 +1,5 @@
-import { type FenbuError, isFenbuError } from '../../../platform/base/index.ts'
+import { errorMessage, type FenbuError } from '../../../platform/base/index.ts'
+import { isPublicError } from '../../../platform/base/internal.ts'
 import { UserHook } from '../../../platform/telemetry/index.ts'
 import { type Metadata, rpcError } from '../../core/index.ts'
 
@@ -19,7 +20,7 @@ export interface CallHead {
 
 /**
  * Decides whether a call is allowed. It must be synchronous, and runs for every call before the arguments are decoded.
- * Any result other than true rejects the call. The message of a thrown `FenbuError` is sent to the caller.
+ * Any result other than true rejects the call. If it throws a `FenbuError` with a code of your own, the caller gets its message.
  */
 export type Authorize = (call: CallHead) => boolean
 
@@ -43,7 +44,7 @@ function unauthorized(call: CallHead, reason: string, cause: unknown): FenbuErro
 }
 
 function reasonOf(error: unknown): string {
-  if (isFenbuError(error)) return `: ${error.message}`
+  if (isPublicError(error)) return `: ${errorMessage(error)}`
   AUTHORIZE.report(error)
   return ''
 }

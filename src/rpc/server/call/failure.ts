@@ -4,12 +4,12 @@ import { describedWithStack, isLogging, log, UserHook } from '../../../platform/
 import { ERROR_CODE, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { withCallerCause } from '../../policy/caller-cause.ts'
 import { pushBackDetails } from '../../policy/push-back.ts'
-import { publicFailureOf } from '../../public-failure.ts'
+import { hiddenFailureOf, publicFailureOf } from '../../public-failure.ts'
 import { isInvalidAnswer } from '../schema/invalid-answer.ts'
 
 const ON_HANDLER_FAILURE = new UserHook('onHandlerFailure', 'FenbuHandlerFailure')
 
-/** An error of a handler that is hidden from the caller. Passed to `onHandlerFailure`. */
+/** An error of a handler whose text is hidden from the caller. Passed to `onHandlerFailure`. */
 export interface HandlerFailure {
   /** Correlation id, which also appears in the caller's error message. */
   readonly id: string
@@ -19,8 +19,8 @@ export interface HandlerFailure {
 }
 
 /**
- * Converts a handler's error to its wire form. A `FenbuError` keeps its code, message and details, and has the outcome
- * that the handler declared. Any other error is reported locally, and the caller receives only its id.
+ * Converts a handler's error to its wire form. A public error keeps its code, message and details, and has the outcome
+ * that the handler declared. Any other error is reported locally, and the caller receives an id in place of its message.
  */
 export function failureForCaller(
   error: unknown,
@@ -45,20 +45,15 @@ export function failureForCaller(
         message: `${name} ran, but its result does not match its schema; the issues are in its provider's log, under id ${id}`,
         details: undefined,
       }
-    : {
-        code: 'RPC_INTERNAL',
-        outcome: 'unknown',
-        message: `${name} failed; the error is in its provider's log, under id ${id}`,
-        details: undefined,
-      }
+    : hiddenFailureOf(error, `${name} failed; the error is in its provider's log, under id ${id}`)
   return withCallerCause(hidden, error)
 }
 
 /** Returns the code for the metrics of a handler's error, which is the code that the caller receives. */
 export function codeOf(error: unknown): string {
-  const visible = publicFailureOf(error)?.code
-  if (visible !== undefined && ERROR_CODE.test(visible)) return visible
-  return isInvalidAnswer(error) ? 'RPC_OUTPUT_INVALID' : 'RPC_INTERNAL'
+  if (isInvalidAnswer(error)) return 'RPC_OUTPUT_INVALID'
+  const { code } = publicFailureOf(error) ?? hiddenFailureOf(error, '')
+  return ERROR_CODE.test(code) ? code : 'RPC_INTERNAL'
 }
 
 /** The error for a caller that does not support streams. The stream is not iterated, so a generator never starts. */

@@ -1,8 +1,15 @@
 import { AsyncContext } from '../../../platform/async-context/index.ts'
-import { checkKnownOptions, invalidOption, isFenbuError, isThenable } from '../../../platform/base/index.ts'
+import {
+  checkKnownOptions,
+  errorMessage,
+  FenbuError,
+  invalidOption,
+  isFenbuError,
+  isThenable,
+} from '../../../platform/base/index.ts'
 import { backInCall, type CurrentCall } from '../../call-context.ts'
 import type { OutcomeRules } from '../../chain-outcome.ts'
-import { declarationOf, RemoteError } from '../../core/index.ts'
+import { declarationOf, declaredOutcome, RemoteError } from '../../core/index.ts'
 import {
   type CallResult,
   type ChainStep,
@@ -42,9 +49,14 @@ export type AroundHandler = (args: readonly unknown[], run: () => Promise<CallRe
 
 /** On a provider, an error has the outcome that was declared for it, and not that of the operation that it came from. */
 const OUTCOME_RULES: OutcomeRules = {
-  isNotExecuted: (error) => publicFailureOf(error)?.outcome === 'not-executed',
-  withUnknownOutcome: (error) =>
-    new RemoteError({ ...publicFailureOf(error)!, outcome: 'unknown' }, { cause: error }),
+  isNotExecuted: (error) => isFenbuError(error) && declaredOutcome(error) === 'not-executed',
+  withUnknownOutcome(cause) {
+    const failure = publicFailureOf(cause)
+    if (failure !== undefined) return new RemoteError({ ...failure, outcome: 'unknown' }, { cause })
+
+    // A `RemoteError` would make the message public.
+    return new FenbuError((cause as FenbuError).code, 'unknown', errorMessage(cause), { cause })
+  },
   declarationOf,
 }
 

@@ -1,8 +1,8 @@
-import { errorMessage, FenbuError, isFenbuError } from '../../../platform/base/index.ts'
+import { FenbuError, isFenbuError } from '../../../platform/base/index.ts'
 import { runInCall } from '../../call-context.ts'
 import { declareOutcome, type KeyEntry, type RemoteFailure, rpcError } from '../../core/index.ts'
 import type { CallResult } from '../../interceptor-chain.ts'
-import { publicFailureOf } from '../../public-failure.ts'
+import { hiddenFailureOf, publicFailureOf } from '../../public-failure.ts'
 import { OwnedStream } from '../../transport/owned-stream.ts'
 import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
 import { isAsyncIterable } from '../call/async-iterable.ts'
@@ -126,7 +126,8 @@ export class KeyedCall {
       this.#handlerAnswer = result.type === 'value' ? encodeAnswer(result) : undefined
       return result
     } catch (error) {
-      const failure = publicFailureOf(error) ?? this.#hiddenFailure()
+      // An interceptor may handle a hidden error, so it is not reported here, and has no id.
+      const failure = publicFailureOf(error) ?? hiddenFailureOf(error, `${this.#name} failed`)
       this.#handlerAnswer = encodeAnswer({ type: 'failure', failure })
       throw error
     }
@@ -240,7 +241,7 @@ export class KeyedCall {
     try {
       await store.answer(lock.key, answer)
     } catch (cause) {
-      const why = errorMessage(cause)
+      const why = this.#failureForCaller(cause).message
       const message = `${this.#name} ran, but its result could not be stored: ${why}`
       throw declareOutcome(new FenbuError('RPC_KEY_UNANSWERED', 'executed', message, { cause }), 'executed')
     }
@@ -251,11 +252,6 @@ export class KeyedCall {
   #failureForCaller(error: unknown): RemoteFailure {
     const { service, method } = this.#call
     return runInCall(this.#call, () => failureForCaller(error, service, method, this.#service.report))
-  }
-
-  /** Stands in for a hidden error that an interceptor has handled. */
-  #hiddenFailure(): RemoteFailure {
-    return { code: 'RPC_INTERNAL', outcome: 'unknown', message: `${this.#name} failed`, details: undefined }
   }
 
   get #name(): string {
