@@ -32,6 +32,7 @@ export {
   type OutgoingCall,
   type OutgoingCallChanges,
   type PolicyChoices,
+  type Received,
   type RpcClient,
   type RpcClientOptions,
   type ServiceMode,

@@ -1,5 +1,5 @@
 import { isFenbuError, propertyOf } from '../platform/base/index.ts'
-import { isPublicError } from '../platform/base/internal.ts'
+import { isOwnCode, isPublicError } from '../platform/base/internal.ts'
 import { DefinedError, declaredOutcome, RemoteError, type RemoteFailure } from './core/index.ts'
 import { httpExceptionFailure } from './http-exception.ts'
 
@@ -29,18 +29,14 @@ export function publicFailureOf(error: unknown): RemoteFailure | undefined {
 }
 
 /**
- * Returns the wire form of an error that is not public, with `message` in place of its own. A `FenbuError` keeps its code and
+ * Returns the wire form of an error that is not public, with `message` in place of its own. One of fenbu's keeps its code and
  * its declared outcome, because callers decide by them. Any other error gets `code`. Never throws.
  */
 export function hiddenFailureOf(error: unknown, message: string, code = 'RPC_INTERNAL'): RemoteFailure {
-  if (!isFenbuError(error)) return { code, outcome: 'unknown', message, details: undefined }
   const own = propertyOf(error, 'code')
-  return {
-    code: typeof own === 'string' ? own : code,
-    outcome: declaredOutcome(error),
-    message,
-    details: undefined,
-  }
+  if (isFenbuError(error) && typeof own === 'string' && isOwnCode(own))
+    return { code: own, outcome: declaredOutcome(error), message, details: undefined }
+  return { code, outcome: 'unknown', message, details: undefined }
 }
 
 function declaredStatusOf(error: Error): number | undefined {

@@ -85,6 +85,52 @@ it('an interface serves as well as a class, and generic results stay what they a
   expectTypeOf<Client<Generic>['optional']>().parameters.toEqualTypeOf<[x: number]>()
 })
 
+it('a result has no methods, at any depth', () => {
+  interface Line {
+    readonly sku: string
+    note?: string
+    total(): number
+  }
+  type PlainLine = { readonly sku: string; note?: string }
+  interface Invoice {
+    at: Date
+    pdf: Buffer
+    link: URL
+    lines: Line[]
+    bySku: Map<string, Line>
+    pair: readonly [Line, number] | null
+    parent?: Invoice
+    pay(): void
+  }
+  type Invoices = Client<{ get(): Promise<Invoice>; first(): Line; all(): AsyncIterable<Line> }>
+  type Result = Awaited<ReturnType<Invoices['get']>>
+
+  expectTypeOf<Result>().not.toHaveProperty('pay')
+  expectTypeOf<NonNullable<Result['parent']>>().not.toHaveProperty('pay')
+  expectTypeOf<[Result['at'], Result['pdf'], Result['link']]>().toEqualTypeOf<[Date, Buffer, string]>()
+  expectTypeOf<Result['lines']>().toEqualTypeOf<PlainLine[]>()
+  expectTypeOf<Result['bySku']>().toEqualTypeOf<Map<string, PlainLine>>()
+  expectTypeOf<Result['pair']>().toEqualTypeOf<readonly [PlainLine, number] | null>()
+  expectTypeOf<Invoices['first']>().returns.resolves.toEqualTypeOf<PlainLine>()
+  expectTypeOf<Invoices['all']>().returns.toEqualTypeOf<AsyncIterable<PlainLine>>()
+})
+
+it('a method with a plain result keeps its overloads and type parameters', () => {
+  type Json = string | number | null | Json[] | { [key: string]: Json }
+  interface Plain {
+    get(id: string): Promise<Order>
+    get(ids: string[]): Promise<Order[]>
+    echo<Value>(value: Value): Promise<Value>
+    json(): Promise<Json>
+    // biome-ignore lint/suspicious/noExplicitAny: `any` is assignable to a function, but is not a method
+    loose(): Promise<{ any: any; unknown: unknown; id: string & { brand: 'id' }; tags: ReadonlySet<string> }>
+  }
+  expectTypeOf<Client<Plain>['get']>().toEqualTypeOf<Plain['get']>()
+  expectTypeOf<Client<Plain>['echo']>().toEqualTypeOf<Plain['echo']>()
+  expectTypeOf<Client<Plain>['json']>().toEqualTypeOf<Plain['json']>()
+  expectTypeOf<Client<Plain>['loose']>().toEqualTypeOf<Plain['loose']>()
+})
+
 it('a generic invocation is a promise of unknown', () => {
   expectTypeOf<RpcClient['invoke']>().returns.toEqualTypeOf<Call<unknown>>()
   expectTypeOf<RpcClient['invoke']>().returns.resolves.toEqualTypeOf<unknown>()

@@ -186,7 +186,8 @@ describe('results in memory', () => {
     const { pay, handle } = await providing(() => ++runs, { maxEntries: 2 })
     for (const key of ['a', 'b', 'c']) await pay(key)
     expect(handle.deduplication).toMatchObject({ keys: 2, evicted: 1 })
-    expect([await pay('c'), await pay('b'), await pay('a')]).toEqual([3, 2, 4])
+    expect([await pay('c'), await pay('b')]).toEqual([3, 2])
+    await expect(pay('a')).rejects.toMatchObject({ code: 'RPC_KEY_UNANSWERED' })
   })
 
   it('are evicted above maxBytes', async () => {
@@ -206,18 +207,21 @@ describe('results in memory', () => {
   it('never make room by forgetting a call that runs', async () => {
     const started = gate()
     const go = gate()
+    let runs = 0
     const { pay } = await providing(
       async () => {
+        if (++runs > 1) return 'other'
         started.open()
         await go.opened
+        return 'first'
       },
       { maxEntries: 1 },
     )
     const first = pay('a')
     await started.opened
-    await expect(pay('b')).rejects.toMatchObject({ code: 'RPC_KEYS_FULL', outcome: 'not-executed' })
+    expect(await pay('b')).toBe('other')
     go.open()
-    await first
+    expect([await first, await pay('a')]).toEqual(['first', 'first'])
   })
 })
 

@@ -49,7 +49,7 @@ describe('a call that may have run', () => {
     const registry = new MemoryRegistry()
     const [broken, older, other] = [await breaking(), await answering(), await answering()]
     registry.list('s', broken.address, { ...IDEMPOTENT, ...FIRST })
-    registry.list('s', older.address, { version: '0.9.0' })
+    registry.list('s', older.address, { version: '1.0.0-rc.1' })
     registry.list('s', other.address, IDEMPOTENT)
     const client = callFrom(registry)
     expect(await client.invoke('s', 'a', [], BY_WEIGHT)).toBe('ok')
@@ -60,7 +60,7 @@ describe('a call that may have run', () => {
     const registry = new MemoryRegistry()
     const [broken, older] = [await breaking(), await answering()]
     registry.list('s', broken.address, { ...IDEMPOTENT, ...FIRST })
-    registry.list('s', older.address, { version: '0.9.0' })
+    registry.list('s', older.address, { version: '1.0.0-rc.1' })
     const service = callFrom(registry).service<{ a(): string }>('s', {
       idempotent: ['a'],
       ...BY_WEIGHT,

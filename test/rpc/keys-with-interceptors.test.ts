@@ -127,7 +127,7 @@ describe('a replay', () => {
     ['before', onlyAnn],
     ['after', (call, next) => next().then((result) => onlyAnn(call, () => result))],
   ])('can be refused %s next(), which leaves the stored result', async (_when, authorizing) => {
-    const { buy } = await providing([wrapping, authorizing], (run) => run)
+    const { buy } = await providing([wrapping, authorizing], (run) => run, { scope: () => 'all' })
     expect(await buy()).toEqual({ data: 1 })
     await expect(buy('bob')).rejects.toMatchObject({ code: 'SHOP_DENIED' })
     expect(await buy()).toEqual({ data: 1 })

@@ -1,5 +1,5 @@
-import { Readable } from 'node:stream'
-import { describe, expect, it } from 'vitest'
+import { PassThrough, Readable } from 'node:stream'
+import { describe, expect, it, vi } from 'vitest'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
 
 const ALREADY_READ = { code: 'RPC_CANCELLED', message: expect.stringContaining('already been read') }
@@ -68,6 +68,44 @@ describe("a provider's upload", () => {
     await expect(twice.client.invoke('s', 'put', [rows()])).rejects.toMatchObject(ALREADY_READ)
     const header = await providing(async (upload) => [(await upload.next()).value, await read(upload)])
     expect(await header.client.invoke('s', 'put', [rows()])).toEqual([1, [2, 3]])
+  })
+})
+
+describe("a client's upload that the application has read", () => {
+  const KINDS = [
+    ['a Node stream', () => Readable.from(rows())],
+    ['a web stream', () => ReadableStream.from(rows())],
+  ]
+  const REFUSED = { ...ALREADY_READ, outcome: 'not-executed' }
+
+  it.each(KINDS)('fails before the handler runs if it is %s', async (_kind, make) => {
+    const put = vi.fn(read)
+    const { registry, client } = await providing(put)
+    for (const caller of [client, callFrom(registry, { interceptors: [(_call, next) => next()] })]) {
+      const upload = make()
+      await read(upload)
+      await expect(caller.invoke('s', 'put', [upload])).rejects.toMatchObject(REFUSED)
+    }
+    expect(put).not.toHaveBeenCalled()
+    expect(await client.invoke('s', 'put', [make()])).toEqual([1, 2, 3])
+  })
+
+  it('fails if it is the stream of another call', async () => {
+    const { client } = await providing((upload) => (upload ? read(upload) : rows()))
+    const download = client.invoke('s', 'put')
+    await read(download)
+    await expect(client.invoke('s', 'put', [download])).rejects.toMatchObject(REFUSED)
+    expect(await client.invoke('s', 'put', [client.invoke('s', 'put')])).toEqual([1, 2, 3])
+  })
+
+  it('fails if a part is read after the call has started', async () => {
+    const { client } = await providing(read)
+    const upload = new PassThrough({ objectMode: true })
+    upload.write(1)
+    upload.end(2)
+    const call = client.invoke('s', 'put', [upload])
+    expect(upload.read()).toBe(1)
+    await expect(call).rejects.toMatchObject(ALREADY_READ)
   })
 })
 

@@ -205,7 +205,9 @@ describe('an upload that was never sent', () => {
       await expect(client.invoke('nobody', 'put', [stream])).rejects.toMatchObject({
         outcome: 'not-executed',
       })
-      await expect(client.invoke('files', 'put', [stream])).rejects.toThrow(/closed|locked|Premature/)
+      await expect(client.invoke('files', 'put', [stream])).rejects.toThrow(
+        /closed|already been read|Premature/,
+      )
     },
   )
 

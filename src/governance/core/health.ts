@@ -13,6 +13,7 @@ export class Health {
   #failures = 0
   #avoidUntilMs = 0
   #inFlight = 0
+  #hasConnectFailed = false
 
   get suspected(): boolean {
     return this.#failures > 0
@@ -21,6 +22,11 @@ export class Health {
   /** True if the instance may be picked while there are alternatives. */
   eligible(nowMs: number): boolean {
     return this.#failures === 0 || (nowMs >= this.#avoidUntilMs && this.#inFlight === 0)
+  }
+
+  /** True if the instance is avoided, and has not responded since an attempt to connect failed. */
+  isDown(nowMs: number): boolean {
+    return this.#hasConnectFailed && !this.eligible(nowMs)
   }
 
   onStart(): void {
@@ -38,9 +44,15 @@ export class Health {
     this.#failures++
   }
 
+  /** Records that an attempt to connect has failed, in addition to `failed`. */
+  connectFailed(): void {
+    this.#hasConnectFailed = true
+  }
+
   /** Records any response, which resets the failure count. */
   alive(): void {
     this.#failures = 0
     this.#avoidUntilMs = 0
+    this.#hasConnectFailed = false
   }
 }

@@ -16,6 +16,8 @@ export interface Member {
   /** Availability zone; empty if unknown. */
   readonly zone: string
   readonly version: string
+  /** True if it is known to keep no idempotency keys. */
+  readonly ignoresKeys?: boolean
   /** Labels that routing rules can match. `tag` names its lane. */
   readonly tags: Readonly<Record<string, string>>
 }

@@ -3,6 +3,7 @@ import type { Balancer, PickContext } from './balancers/balancer.ts'
 import { PowerOfTwoBalancer } from './balancers/power-of-two.ts'
 import type { Member } from './member.ts'
 import { OutlierEjection } from './outlier-ejection.ts'
+import { ownerOfKey } from './routing/key-owner.ts'
 import { Router } from './routing/router.ts'
 import type { RoutedCall, RoutingRule } from './routing/routing-rule.ts'
 import type { Subset } from './routing/subset.ts'
@@ -22,6 +23,8 @@ export interface GovernanceOptions<Choice extends Member> {
    * none.
    */
   readonly prefers?: (member: Choice) => boolean
+  /** Restricts each lane to its lowest major version, unless a rule names another one. Default false. */
+  readonly isLowestMajor?: boolean
 }
 
 /** The reason why an instance is avoided: connection failures (`suspected`), outlier ejection, or an open breaker. */
@@ -30,7 +33,7 @@ export type UnhealthyReason = 'suspected' | 'ejected' | 'breaker-open'
 /**
  * Picks the instance for each attempt of the calls to one service. It applies lanes and routing rules, skips unhealthy
  * and already tried instances, prefers the caller's zone, and then asks the balancer. If all candidates are unhealthy,
- * it still picks one.
+ * it still picks one. A call with an idempotency key goes to the candidate that owns the key instead.
  */
 export class ServiceGovernance<Choice extends Member> {
   readonly #balancer: Balancer<Choice>
@@ -38,28 +41,32 @@ export class ServiceGovernance<Choice extends Member> {
   readonly #retryBalancer: Balancer<Choice> = new PowerOfTwoBalancer<Choice>()
   readonly #outliers = new OutlierEjection<Choice>()
   readonly #zone: string
+  readonly #isLowestMajor: boolean
   readonly #permits: ((member: Choice, nowMs: number) => boolean) | undefined
   readonly #prefers: ((member: Choice) => boolean) | undefined
   /** Reused for every pick, to avoid allocation. */
   readonly #context: { -readonly [Key in keyof PickContext]: PickContext[Key] }
   #rules: readonly RoutingRule[]
-  #members: readonly Choice[] = []
+  /** The members with a weight, in all versions. */
+  #listed: readonly Choice[] = []
   #preferred: Choice | undefined
   #router: Router<Choice>
 
   constructor(balancer: Balancer<Choice>, options: GovernanceOptions<Choice> = {}) {
     this.#balancer = balancer
     this.#zone = options.zone ?? ''
+    this.#isLowestMajor = options.isLowestMajor ?? false
     this.#permits = options.permits
     this.#prefers = options.prefers
     this.#rules = options.rules ?? []
-    this.#router = new Router<Choice>([], this.#rules, this.#zone)
+    this.#router = new Router<Choice>([], this.#rules, this.#zone, this.#isLowestMajor)
     const warmUpMs = options.warmUpMs ?? INSTANCE_WARM_UP_MS
     this.#context = { nowMs: 0, random: () => 0, warmUpMs, weightMax: 0, hashKey: undefined }
   }
 
+  /** The members that calls can reach. */
   get members(): readonly Choice[] {
-    return this.#members
+    return this.#router.members
   }
 
   /** Number of instances that are ejected now. */
@@ -74,17 +81,22 @@ export class ServiceGovernance<Choice extends Member> {
 
   /** Replaces the list of instances. Those with a weight of 0 are left out. */
   update(members: readonly Choice[]): void {
-    this.#members = members.filter((member) => member.weight > 0)
-    this.#preferred = this.#prefers && this.#members.find(this.#prefers)
-    this.#outliers.update(this.#members)
-    this.#balancer.update?.(this.#members)
-    this.#router = new Router(this.#members, this.#rules, this.#zone)
+    this.#listed = members.filter((member) => member.weight > 0)
+    this.#rebuild()
   }
 
   /** Replaces the routing rules. They must have passed `checkRoutingRules`. */
   setRules(rules: readonly RoutingRule[]): void {
     this.#rules = rules
-    this.#router = new Router(this.#members, rules, this.#zone)
+    this.#rebuild()
+  }
+
+  #rebuild(): void {
+    this.#router = new Router(this.#listed, this.#rules, this.#zone, this.#isLowestMajor)
+    const { members } = this.#router
+    this.#preferred = this.#prefers && members.find(this.#prefers)
+    this.#outliers.update(members)
+    this.#balancer.update?.(members)
   }
 
   /**
@@ -102,7 +114,10 @@ export class ServiceGovernance<Choice extends Member> {
     if (subset.members.length === 0) return undefined
 
     this.#prepare(subset, nowMs, random, call)
-    if (tried.length > 0 || fits !== undefined) return this.#pickAgain(subset, nowMs, tried, fits)
+    const key = subset.ignoresKeys ? undefined : call?.idempotencyKey
+    if (tried.length > 0) return this.#pickAgain(subset, nowMs, tried, fits, key)
+    if (key !== undefined) return this.#pickForKey(subset, nowMs, fits, key)
+    if (fits !== undefined) return this.#pickAgain(subset, nowMs, tried, fits, undefined)
 
     const preferred = this.#preferred
     if (preferred !== undefined && subset.members.includes(preferred) && this.#admits(preferred, nowMs))
@@ -145,12 +160,34 @@ export class ServiceGovernance<Choice extends Member> {
     context.weightMax = subset.weightMax * warmUpShare(subset.oldestMs, nowMs, context.warmUpMs)
   }
 
-  /** Picks for a retry, from all zones. */
+  /**
+   * Picks for the first attempt of a call with an idempotency key. A repeat usually follows a timeout or a lost connection, which
+   * is when the owner of the key looks unhealthy. So it is skipped only while connecting fails, when an attempt would not run either.
+   */
+  #pickForKey(
+    { members }: Subset<Choice>,
+    nowMs: number,
+    fits: ((member: Choice) => boolean) | undefined,
+    key: string,
+  ): Choice | undefined {
+    const fitting = fits === undefined ? members : members.filter(fits)
+    if (fitting.length === 0) return undefined
+
+    const reachable = fitting.filter((member) => !member.health.isDown(nowMs))
+    return this.#ownerOf(key, reachable.length > 0 ? reachable : fitting)
+  }
+
+  #ownerOf(key: string, choices: readonly Choice[]): Choice {
+    return this.#balancer.ownerOf?.(choices, this.#context) ?? ownerOfKey(key, choices)
+  }
+
+  /** Picks for a retry, from all zones. The repeats of an idempotency key fail over to the same instance. */
   #pickAgain(
     { members }: Subset<Choice>,
     nowMs: number,
     tried: readonly Choice[],
     fits: ((member: Choice) => boolean) | undefined,
+    key: string | undefined,
   ): Choice | undefined {
     const fitting = fits === undefined ? members : members.filter(fits)
     const untried = fitting.filter((member) => !tried.includes(member))
@@ -166,7 +203,8 @@ export class ServiceGovernance<Choice extends Member> {
     if (choices.length === 0) choices = untried
     if (choices.length === 0) choices = fitting
 
-    return choices.length === 0 ? undefined : this.#retryBalancer.pick(choices, this.#context)
+    if (choices.length === 0) return undefined
+    return key === undefined ? this.#retryBalancer.pick(choices, this.#context) : this.#ownerOf(key, choices)
   }
 
   /** Returns the reason why the member is avoided now; undefined if it is healthy. */

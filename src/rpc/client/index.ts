@@ -32,6 +32,7 @@ export {
 } from './options.ts'
 export type { FallbackAnswer, PolicyChoices, ServiceMode } from './policy-options.ts'
 export type { Client } from './proxy.ts'
+export type { Received } from './received.ts'
 export type { InstanceAnswer } from './retry/broadcast.ts'
 export {
   type CloseOptions,

@@ -247,7 +247,7 @@ export interface ServiceOptions<Name extends string = string> extends PolicyChoi
   readonly timeoutMs?: number
   /** Maximum lifetime of an open stream, in ms. Defaults to the client's; 1 to 86,400,000. */
   readonly streamTimeoutMs?: number
-  /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default all. */
+  /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default: the lowest major version that accepts calls. */
   readonly version?: string
   /** The group of instances to call. Default `default`. */
   readonly group?: string
@@ -275,6 +275,8 @@ export interface ResolvedServiceOptions {
   readonly timeoutSource: string
   readonly streamTimeoutMs: number
   readonly range: VersionRange
+  /** True if no version was given. The range is then `*`, of which only the lowest major version is called. */
+  readonly isLowestMajor: boolean
   readonly group: string
   readonly choices: ServiceChoices
   readonly metadata: Metadata
@@ -315,6 +317,7 @@ export function resolveServiceOptions(
         : 'timeoutMs of service()',
     streamTimeoutMs: streamTimeoutOption(where, options.streamTimeoutMs, client.streamTimeoutMs),
     range: VersionRange.parse(where, options.version),
+    isLowestMajor: options.version === undefined,
     group: stringOption(where, 'group', options.group, 'default'),
     choices: serviceChoices(where, options),
     metadata,
@@ -349,8 +352,8 @@ export interface CallOptions {
   /** Aborting rejects the call, or ends its stream, with the signal's reason and cancels the handler. */
   readonly signal?: AbortSignal
   /**
-   * Identifies one logical request across attempts. The provider runs the method once per key and replays the result
-   * while it keeps the key. If the provider stores keys durably, a call that may have run is retried as if the method
+   * Identifies one logical request across attempts. Its hash picks the instance, which runs the method once per key and
+   * replays the result while it keeps the key. If the provider stores keys durably, a call that may have run is retried as if the method
    * were idempotent. The handler reads it as `currentCall().idempotencyKey`.
    */
   readonly idempotencyKey?: string
@@ -401,7 +404,7 @@ export type ClientInterceptor = Interceptor<OutgoingCall, OutgoingCallChanges>
 
 /** Options of `invoke` and `broadcast`: call options, and the service options that apply to one call. */
 export interface InvokeOptions extends CallOptions {
-  /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default all. */
+  /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default: the lowest major version that accepts calls. */
   readonly version?: string
   /** The group of instances to call. Default `default`. */
   readonly group?: string

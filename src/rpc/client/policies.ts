@@ -56,6 +56,7 @@ export class Policies {
   readonly #group: string
   readonly #chosen: ServiceChoices
   readonly #limitStore: LimitStore | undefined
+  readonly #isLowestMajor: boolean
   #book: RuleBook | undefined
   #methods = new Map<string, MethodPolicy>()
   #members: readonly Instance[] = []
@@ -77,9 +78,11 @@ export class Policies {
     chosen: ServiceChoices,
     book: RuleBook | undefined,
     limitStore: LimitStore | undefined,
+    isLowestMajor: boolean,
   ) {
     for (const { limits } of [chosen.all, ...chosen.methods.values()])
       checkLimitStore(`service ${service}`, limits, limitStore)
+    this.#isLowestMajor = isLowestMajor
     this.#limitStore = limitStore
     this.#service = service
     this.#group = group
@@ -180,6 +183,7 @@ export class Policies {
     if (governance === undefined) {
       governance = new ServiceGovernance<Instance>(makeBalancer<Instance>(choices.balancer), {
         rules: choices.routing,
+        isLowestMajor: this.#isLowestMajor,
         permits: (instance, nowMs) => instance.permits(this.#choosingFor, nowMs),
         ...(prefersLocal(choices) && { prefers: (instance) => instance.channel.inProcess }),
       })

@@ -2,18 +2,26 @@ import { shown } from '../../platform/base/index.ts'
 import { isLocalName, type LocalName, rpcError } from '../core/index.ts'
 import type { Call } from './call/call.ts'
 import type { CallOptions } from './options.ts'
+import type { Received } from './received.ts'
 
 /**
- * The remote form of a method. One that returns a promise is left as it is, which preserves its overloads and type
- * parameters and keeps compilation fast.
+ * The remote form of a method. One that returns a promise of plain data is left as it is, which preserves its overloads and
+ * type parameters.
  */
-type RemoteMethod<Method> = Method extends (...args: never) => Promise<unknown>
-  ? Method
-  : Method extends (...args: infer Args) => infer Returned
-    ? Returned extends AsyncIterable<infer Item>
-      ? (...args: Args) => AsyncIterable<Item>
-      : (...args: Args) => Promise<Awaited<Returned>>
-    : never
+type RemoteMethod<Method> = Method extends (...args: never) => Promise<infer Result>
+  ? [Received<Result>] extends [Result]
+    ? Method
+    : ConvertedMethod<Method>
+  : ConvertedMethod<Method>
+
+type ConvertedMethod<Method> = Method extends (...args: infer Args) => infer Returned
+  ? Returned extends AsyncIterable<infer Item>
+    ? (...args: Args) => AsyncIterable<Arrived<Item>>
+    : (...args: Args) => Promise<Arrived<Awaited<Returned>>>
+  : never
+
+/** Plain data keeps the name of its type. */
+type Arrived<Value> = [Received<Value>] extends [Value] ? Value : Received<Value>
 
 type RemoteName<Name, Method> = Name extends LocalName | ProbedName | keyof object
   ? never
@@ -56,7 +64,7 @@ const PROBED_PREFIX = /^(?:\$\$|@@|__v_)/
 /** Node's and Chai's printers. Without one, Chai calls a method named `inspect`. */
 const PRINTERS: readonly symbol[] = [Symbol.for('nodejs.util.inspect.custom'), Symbol.for('chai/inspect')]
 
-/** A typed proxy with the methods of `T`. Other properties, private members and symbols are omitted. */
+/** A typed proxy with the methods of `T`. Other properties, private members and symbols are omitted. Results have no methods. */
 export type Client<T> = {
   readonly [Name in keyof T & string as RemoteName<Name, NonNullable<T[Name]>>]: RemoteMethod<
     NonNullable<T[Name]>

@@ -53,7 +53,7 @@ import { ClientInterceptors } from './call/interceptors.ts'
 import { Invocation, type InvocationWorld } from './call/invocation.ts'
 import { type CalledMethod, type Request, timeoutMsOf } from './call/request.ts'
 import { callMetadata, encodeSent } from './call/sent-metadata.ts'
-import { releaseArguments, uploadOf } from './call/upload.ts'
+import { checkUnread, releaseArguments, uploadOf } from './call/upload.ts'
 import type { ChannelWorld } from './connection/channel-world.ts'
 import { type ChannelStatus, Channels } from './connection/channels.ts'
 import type { ForeignProtocol } from './connection/foreign-protocol.ts'
@@ -332,6 +332,7 @@ class CallingClient implements RpcClient {
 
     // An upload and function arguments are not encoded with the other arguments. They use frames of their own.
     const upload = uploadOf(args)
+    if (upload !== undefined) checkUnread(upload)
     const values = upload === undefined ? args : args.slice(0, -1)
     const callbacks = CallerCallbacks.from(target.service, method, values)
 
@@ -388,6 +389,9 @@ class CallingClient implements RpcClient {
       : reject
     const fail = errors === undefined ? rejectCall : deserializing(errors, context, rejectCall)
 
+    // Providers cannot deduplicate a call with an upload or a callback.
+    const key =
+      upload === undefined && callbacks === undefined ? options.metadata[IDEMPOTENCY_KEY] : undefined
     const request: Request = {
       target,
       policy,
@@ -397,8 +401,7 @@ class CallingClient implements RpcClient {
       own,
       metadata: metadataBytes,
       idempotent: called.idempotent,
-      keyed:
-        upload === undefined && callbacks === undefined && options.metadata[IDEMPOTENCY_KEY] !== undefined,
+      keyed: key !== undefined,
       timeoutMs,
       timeoutSource: (!options.timeoutGiven && choices.timeoutRule) || options.timeoutSource,
       deadlineMs,
@@ -411,7 +414,14 @@ class CallingClient implements RpcClient {
       parent,
       context,
       key: options.key,
-      routed: routedCall(method, options, inherited[TAG_KEY], lane?.tagRequired, choices.routing.length > 0),
+      routed: routedCall(
+        method,
+        options,
+        key,
+        inherited[TAG_KEY],
+        lane?.tagRequired,
+        choices.routing.length > 0,
+      ),
       sticky: options.sticky,
       mayFallBack: options.mayFallBack && called.only === undefined,
       only: called.only,
@@ -557,12 +567,13 @@ function deserializing(
 function routedCall(
   method: string,
   { metadata, hashKey, tag: own }: ResolvedCallOptions,
+  idempotencyKey: string | undefined,
   inheritedTag: string | undefined,
   tagRequired: boolean | undefined,
   rules: boolean,
 ): RoutedCall | undefined {
   const tag = typeof own === 'string' ? own : inheritedTag
-  return rules || hashKey !== undefined || tag !== undefined
-    ? { method, metadata, hashKey, tag, tagRequired }
+  return rules || hashKey !== undefined || idempotencyKey !== undefined || tag !== undefined
+    ? { method, metadata, hashKey, idempotencyKey, tag, tagRequired }
     : undefined
 }

@@ -113,6 +113,7 @@ export {
   LOCAL_NAMES,
   type LocalName,
   type MethodName,
+  NOT_DEDUPLICATED,
 } from './services/remote-names.ts'
 export {
   BUILT_IN_PREFIX,

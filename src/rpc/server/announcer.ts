@@ -1,7 +1,12 @@
 import { withoutUndefined } from '../../platform/base/index.ts'
 import type { Address } from '../../platform/host/index.ts'
 import type { InstanceDescription, Registration, Registry, WaitOptions } from '../../registry/index.ts'
-import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA, type ProvidedService } from '../core/index.ts'
+import {
+  DEDUPLICATED_METADATA,
+  IDEMPOTENT_METADATA,
+  NOT_DEDUPLICATED,
+  type ProvidedService,
+} from '../core/index.ts'
 import type { ProvideOptions } from './schema/provided-service.ts'
 
 /** The `provide` options that go into the registration. */
@@ -78,8 +83,8 @@ function idempotentMetadata({ methods }: ProvidedService): Readonly<Record<strin
   return names.length === 0 ? {} : { [IDEMPOTENT_METADATA]: names.join(',') }
 }
 
-/** Announces a durable key store, so that consumers may retry calls with an idempotency key. */
+/** Announces a durable key store, so that consumers may retry calls with an idempotency key, or that there is no store. */
 function deduplicatedMetadata({ deduplication }: ProvidedService): Readonly<Record<string, string>> {
-  const announced = deduplication?.announced
+  const announced = deduplication === undefined ? NOT_DEDUPLICATED : deduplication.announced
   return announced === undefined ? {} : { [DEDUPLICATED_METADATA]: announced }
 }

@@ -5,6 +5,7 @@ import {
   alreadyRead,
   destroyNodeStream,
   ignore,
+  isDisturbed,
   isReadOnce,
   iteratorOf,
   watchFailure,
@@ -59,11 +60,16 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
     }
   }
 
-  /** Owns the upload of a call in the caller's async context. Reading fails if another upload has read the source. */
+  /** Owns the upload of a call in the caller's async context. Reading fails if the source has had another reader. */
   static ofUpload(source: AsyncIterable<unknown>): OwnedStream {
     const stream = new OwnedStream(source, currentScope())
     stream.#isUpload = true
     return stream
+  }
+
+  /** The source, until this stream has begun to read it. */
+  get unreadSource(): AsyncIterable<unknown> | undefined {
+    return this.#iterator === undefined ? this.#source : undefined
   }
 
   /** Claims the stream for one reader. A second one would silently miss messages, so it is refused. */
@@ -146,7 +152,7 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
 
   #open(): AsyncIterator<unknown> {
     if (this.#isUpload && isReadOnce(this.#source)) {
-      if (uploaded.has(this.#source)) throw alreadyRead()
+      if (wasRead(this.#source)) throw alreadyRead()
       uploaded.add(this.#source)
     }
     return iteratorOf(this.#source)
@@ -171,6 +177,11 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
       return iterator.return()
     })
   }
+}
+
+/** True for a source that can be read only once, and of which an upload or the application is known to have taken a part. */
+export function wasRead(source: object): boolean {
+  return uploaded.has(source) || isDisturbed(source)
 }
 
 function isReusable(source: object): boolean {

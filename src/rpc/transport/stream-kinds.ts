@@ -1,7 +1,8 @@
 // What differs between the kinds of stream that application code hands to a call: how each reports an error, and how it
 // is stopped while a read is pending. Kinds are recognised by their members, because libraries bring their own classes.
 
-import type { FenbuError } from '../../platform/base/index.ts'
+import { Readable } from 'node:stream'
+import type { FenbuError, Outcome } from '../../platform/base/index.ts'
 import { rpcError } from '../core/shared.ts'
 
 interface NodeStream {
@@ -48,9 +49,16 @@ export function isReadOnce(source: object): boolean {
   return hasMethod(source, 'next') || isNodeStream(source) || isWebStream(source) || source instanceof Promise
 }
 
+/** True for a Node or web stream that has given data to a reader. A generator does not reveal whether it has started. */
+export function isDisturbed(source: object): boolean {
+  if (isNodeStream(source)) return Reflect.get(source, 'readableDidRead') === true
+  return isWebStream(source) && Readable.isDisturbed(source as never)
+}
+
 /** The error for a second reader, which would otherwise miss messages without noticing. */
-export function alreadyRead(): FenbuError {
-  return rpcError('RPC_CANCELLED', 'this stream has already been read; it can be read or sent only once')
+export function alreadyRead(outcome: Outcome = 'unknown'): FenbuError {
+  const message = 'this stream has already been read; it can be read or sent only once'
+  return rpcError('RPC_CANCELLED', message, { outcome })
 }
 
 /** Destroys the Node and web streams within arguments or a result that will not be sent. Never throws. */

@@ -264,7 +264,7 @@ export interface CallRequest {
   readonly method: string
   /** The text of a JSON array, so that large integers stay exact. */
   readonly args: string
-  /** A version range. Default: any version. */
+  /** A version range. Default: the lowest major version. */
   readonly version?: string
   readonly group?: string
 }

@@ -6,6 +6,11 @@ export interface Balancer<Choice extends Member> {
   update?(members: readonly Choice[]): void
   /** Picks one of `choices`, which is not empty and has only positive weights. Must not retain its arguments. */
   pick(choices: readonly Choice[], context: PickContext): Choice
+  /**
+   * Returns the member to which the balancer ties this call, whatever the load, or undefined if there is none. It takes the place
+   * of the owner of an idempotency key, so all consumers must get the same one.
+   */
+  ownerOf?(choices: readonly Choice[], context: PickContext): Choice | undefined
 }
 
 /** Inputs of a pick besides the members. */

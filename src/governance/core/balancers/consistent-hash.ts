@@ -27,6 +27,10 @@ export class ConsistentHashBalancer<Choice extends Member> implements Balancer<C
     const accepts = all ? hasCapacity : (member: Choice) => choices.includes(member) && hasCapacity(member)
     return this.#ring.walk(context.hashKey, accepts) ?? this.#keyless.pick(choices, context)
   }
+
+  ownerOf(choices: readonly Choice[], { hashKey }: PickContext): Choice | undefined {
+    return hashKey === undefined ? undefined : this.#ring.walk(hashKey, (member) => choices.includes(member))
+  }
 }
 
 /** Returns a test for spare capacity. Some member always passes, because the bound is above the fair share. */

@@ -1,4 +1,5 @@
 import type { Member } from '../member.ts'
+import { targetTicketOf } from './key-owner.ts'
 import {
   fitsTarget,
   matchesCall,
@@ -17,16 +18,26 @@ interface Lane<Choice extends Member> {
 
 /**
  * Selects the candidate instances of a call: first by lane (tag routing), then by the first matching rule. All subsets
- * are precomputed when the instances or the rules change.
+ * are precomputed when the instances or the rules change. With `isLowestMajor`, a lane consists of its lowest major version,
+ * and only a target that names a version reaches another one.
  */
 export class Router<Choice extends Member> {
+  /** The members that any call can reach. */
+  readonly members: readonly Choice[]
+  readonly #isLowestMajor: boolean
   readonly #rules: readonly RoutingRule[]
   readonly #zone: string
   readonly #main: Lane<Choice>
   readonly #lanes = new Map<string, Lane<Choice>>()
   readonly #empty: Subset<Choice>
 
-  constructor(members: readonly Choice[], rules: readonly RoutingRule[], zone: string) {
+  constructor(
+    members: readonly Choice[],
+    rules: readonly RoutingRule[],
+    zone: string,
+    isLowestMajor: boolean,
+  ) {
+    this.#isLowestMajor = isLowestMajor
     this.#rules = rules
     this.#zone = zone
     this.#empty = new Subset<Choice>([], zone)
@@ -36,6 +47,13 @@ export class Router<Choice extends Member> {
       if (tag !== undefined) this.#lanes.set(tag, this.#lane(lane))
     }
     this.#main = this.#lane(members.filter((member) => member.tags['tag'] === undefined))
+
+    const subsets = [this.#main, ...this.#lanes.values()].flatMap(({ all, targets }) => [
+      all,
+      ...targets.flat(),
+    ])
+    const reachable = new Set(subsets.flatMap((subset) => subset.members))
+    this.members = members.filter((member) => reachable.has(member))
   }
 
   /** Returns the candidates; empty if no instance fits a required tag, or a rule with `ifNone: 'refuse'`. */
@@ -46,32 +64,45 @@ export class Router<Choice extends Member> {
     if (call === undefined) return lane.all
     for (let i = 0; i < this.#rules.length; i++) {
       const rule = this.#rules[i]!
-      if (rule.when === undefined || matchesCall(rule.when, call)) return this.#target(lane, i, rule, random)
+      if (rule.when === undefined || matchesCall(rule.when, call))
+        return this.#target(lane, i, rule, sampleTarget(rule.to, call, random))
     }
     return lane.all
   }
 
-  #target(lane: Lane<Choice>, at: number, rule: RoutingRule, random: () => number): Subset<Choice> {
-    const subset = lane.targets[at]![sampleTarget(rule.to, random)]!
+  #target(lane: Lane<Choice>, at: number, rule: RoutingRule, target: number): Subset<Choice> {
+    const subset = lane.targets[at]![target]!
     if (subset.members.length > 0) return subset
     return rule.ifNone === 'refuse' ? this.#empty : lane.all
   }
 
   #lane(members: readonly Choice[]): Lane<Choice> {
+    const usual = this.#isLowestMajor ? ofLowestMajor(members) : members
     const subset = (target: RouteTarget): Subset<Choice> =>
       new Subset(
-        members.filter((member) => fitsTarget(target, member)),
+        (target.version === undefined ? usual : members).filter((member) => fitsTarget(target, member)),
         this.#zone,
       )
-    return { all: new Subset(members, this.#zone), targets: this.#rules.map(({ to }) => to.map(subset)) }
+    return { all: new Subset(usual, this.#zone), targets: this.#rules.map(({ to }) => to.map(subset)) }
   }
 }
 
-function sampleTarget(targets: readonly RouteTarget[], random: () => number): number {
+function ofLowestMajor<Choice extends Member>(members: readonly Choice[]): readonly Choice[] {
+  const majorOf = ({ version }: Member): number => Number.parseInt(version, 10) || 0
+  const lowest = members.reduce((least, member) => Math.min(least, majorOf(member)), Number.POSITIVE_INFINITY)
+  return members.filter((member) => majorOf(member) === lowest)
+}
+
+function sampleTarget(
+  targets: readonly RouteTarget[],
+  { idempotencyKey }: RoutedCall,
+  random: () => number,
+): number {
   if (targets.length === 1) return 0
   let total = 0
   for (const { weight = TARGET_WEIGHT_DEFAULT } of targets) total += weight
-  let ticket = (random() / 0x1_0000_0000) * total
+  const drawn = idempotencyKey === undefined ? random() : targetTicketOf(idempotencyKey)
+  let ticket = (drawn / 0x1_0000_0000) * total
   for (let i = 0; i < targets.length; i++) {
     ticket -= targets[i]!.weight ?? TARGET_WEIGHT_DEFAULT
     if (ticket < 0) return i

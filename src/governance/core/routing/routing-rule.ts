@@ -10,6 +10,8 @@ export interface RoutedCall {
   readonly tagRequired?: boolean | undefined
   /** For consistent hashing. */
   readonly hashKey?: string | undefined
+  /** If present, it determines the rule's target and the instance. */
+  readonly idempotencyKey?: string | undefined
   readonly metadata?: Readonly<Record<string, string>> | undefined
 }
 

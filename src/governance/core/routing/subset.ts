@@ -15,6 +15,8 @@ export class Subset<Choice extends Member> {
   readonly weightMax: number
   /** Start time of the oldest member. */
   readonly oldestMs: number
+  /** True if no member keeps idempotency keys, so that a repeat need not reach the same one. */
+  readonly ignoresKeys: boolean
   readonly #zone: string
   readonly #nearWeight: number
   /** Members that were healthy at the last refresh; all members if none was. */
@@ -34,6 +36,7 @@ export class Subset<Choice extends Member> {
       (least, { startedMs }) => Math.min(least, startedMs),
       Number.POSITIVE_INFINITY,
     )
+    this.ignoresKeys = members.every(({ ignoresKeys }) => ignoresKeys)
     this.#zone = zone
     this.#healthy = members
     this.#near = this.#nearestOf(members)

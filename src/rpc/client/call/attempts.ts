@@ -230,14 +230,15 @@ export class Attempts {
     fits: ((member: Instance) => boolean) | undefined,
     parallel: boolean,
   ): Attempt | undefined {
-    const { target, method, policy, routed, only } = this.#call.request
+    const { target, method, policy, routed, only, keyed } = this.#call.request
     const { breaker } = policy.choices
     let instance = only ?? target.choose(policy, method, nowMs, random, tried, fits, routed)
     let instanceMethod = instance?.methodNamed(method, breaker)
 
     // Governance may pick an instance that does not accept calls of this method now, for example because the method's breaker
-    // is open. Then it picks again, among the instances that do.
-    const leftMs = shortenedToMs(this.#call.request, nowMs)
+    // is open. Then it picks again, among the instances that do. A short timeout does not move an idempotency key, because
+    // the call that has just timed out there may be the one that this call repeats.
+    const leftMs = keyed && !instance?.ignoresKeys ? undefined : shortenedToMs(this.#call.request, nowMs)
     if (
       only === undefined &&
       instanceMethod !== undefined &&

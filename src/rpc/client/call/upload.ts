@@ -1,7 +1,9 @@
 import type { Multiplexer } from '../../transport/multiplexer.ts'
-import { OwnedStream } from '../../transport/owned-stream.ts'
-import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
+import { OwnedStream, wasRead } from '../../transport/owned-stream.ts'
+import { alreadyRead, destroyStreamsIn } from '../../transport/stream-kinds.ts'
+import { StreamReader } from '../../transport/stream-reader.ts'
 import { StreamWriter, type WriterOwner } from '../../transport/stream-writer.ts'
+import { type Call, sourceOf } from './call.ts'
 import type { Request } from './request.ts'
 
 /** The events that an upload reports to its call. */
@@ -75,6 +77,16 @@ export function uploadOf(args: readonly unknown[]): AsyncIterable<unknown> | und
   return typeof last === 'object' && last !== null && Symbol.asyncIterator in last
     ? (last as AsyncIterable<unknown>)
     : undefined
+}
+
+/** Throws for an upload that has had a reader, because the handler would take the rest for the whole stream. */
+export function checkUnread(upload: AsyncIterable<unknown>): void {
+  const source = upload instanceof OwnedStream ? upload.unreadSource : upload
+  if (source === undefined) return
+
+  const messages = sourceOf(source as Call<unknown>)?.messages
+  const isReadResult = messages instanceof StreamReader && messages.wasRead
+  if (isReadResult || wasRead(source)) throw alreadyRead('not-executed')
 }
 
 /** Returns the request for a fallback, after its upload was read. Reading it again fails instead of missing messages. */

@@ -201,6 +201,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
 
   onUnreachable(error: FenbuError): void {
     this.#failed()
+    this.health.connectFailed()
     for (const call of this.#takeWaiting()) call.unsent(error, true)
   }
 

@@ -9,7 +9,7 @@ import {
 } from '../../../governance/internal.ts'
 import type { Clock } from '../../../platform/base/index.ts'
 import type { Instance as ListedInstance } from '../../../registry/index.ts'
-import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA } from '../../core/index.ts'
+import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA, NOT_DEDUPLICATED } from '../../core/index.ts'
 import type { Channel } from '../connection/channel.ts'
 import type { DefinedMethod } from '../connection/channel-call.ts'
 import { announcedRecords, type KeyRecords } from '../retry/retry-safety.ts'
@@ -43,7 +43,7 @@ export class InstanceMethod implements DefinedMethod {
     return this.#breaker
   }
 
-  /** Returns the names with which the provider picks its highest version within `range`. */
+  /** Returns the names with which the provider picks a version within `range`. */
   inRange(range: string): DefinedMethod {
     if (this.#inRange?.version !== range)
       this.#inRange = new InstanceMethod(this.service, this.group, range, this.method)
@@ -74,6 +74,7 @@ export class Instance implements Member {
   readonly tags: Readonly<Record<string, string>>
   readonly startedMs: number
   readonly load: Load
+  readonly ignoresKeys: boolean
   readonly channel: Channel
   /** True for an address of a `dns:` name. */
   readonly isFromDns: boolean
@@ -109,6 +110,7 @@ export class Instance implements Member {
     this.#service = listed.service
     this.#group = listed.group
     this.#idempotent = new Set(listed.metadata[IDEMPOTENT_METADATA]?.split(',') ?? [])
+    this.ignoresKeys = listed.metadata[DEDUPLICATED_METADATA] === NOT_DEDUPLICATED
     this.#keyRecords = announcedRecords(listed.metadata[DEDUPLICATED_METADATA])
     this.#methods = known?.version === listed.version ? known.#methods : new Map()
   }

@@ -30,6 +30,7 @@ export interface TargetOptions {
   readonly service: string
   readonly group: string
   readonly range: VersionRange
+  readonly isLowestMajor: boolean
   readonly choices: ServiceChoices
   /** Maximum number of calls that wait for the first instance list. */
   readonly maxQueued: number
@@ -74,7 +75,14 @@ export class ServiceTarget {
     this.service = options.service
     this.group = options.group
     this.range = options.range
-    this.policies = new Policies(options.service, options.group, options.choices, book, options.limitStore)
+    this.policies = new Policies(
+      options.service,
+      options.group,
+      options.choices,
+      book,
+      options.limitStore,
+      options.isLowestMajor,
+    )
     this.#maxQueued = options.maxQueued
     this.#channels = channels
     this.#registry = registry

@@ -84,12 +84,13 @@ export class Targets {
   }
 
   #make(service: string, options: ResolvedServiceOptions): ServiceTarget {
-    const { group, range, choices } = options
+    const { group, range, isLowestMajor, choices } = options
     // The registry may open connections for the watch. They must not inherit the current call.
     const settings = {
       service,
       group,
       range,
+      isLowestMajor,
       choices,
       maxQueued: this.#maxQueued,
       limitStore: this.#limitStore,
@@ -124,8 +125,11 @@ function warnOfProxies(service: string): void {
   )
 }
 
-function keyOf(service: string, { group, range, choices }: ResolvedServiceOptions): string {
-  return JSON.stringify([service, group, range.text, choices.all, ...choices.methods], nameFunctions)
+function keyOf(service: string, { group, range, isLowestMajor, choices }: ResolvedServiceOptions): string {
+  return JSON.stringify(
+    [service, group, range.text, isLowestMajor, choices.all, ...choices.methods],
+    nameFunctions,
+  )
 }
 
 /** Replaces a fallback function by a stable number, so that it can be part of the key. */

@@ -2,7 +2,7 @@
 export interface KeyEntry {
   /** Digest of the arguments, which detects a key reused for another request. */
   readonly digest: string
-  /** The encoded result. Undefined while the call is running, or if its process died before storing the result. */
+  /** The encoded result. Undefined while the call is running, if its process died before storing the result, or after an eviction. */
   readonly answer: Uint8Array | undefined
 }
 
@@ -89,14 +89,14 @@ export class KeyTable {
     }
   }
 
-  /** Evicts the oldest entry that has a result. Returns false if there is none. */
-  evict(): boolean {
-    for (const [key, { answer }] of this.#entries) {
+  /** Evicts the oldest entry that has a result. Returns undefined if there is none. */
+  evict(): { readonly key: string; readonly expiresMs: number } | undefined {
+    for (const [key, { answer, expiresMs }] of this.#entries) {
       if (answer === undefined) continue
       this.delete(key)
-      return true
+      return { key, expiresMs }
     }
-    return false
+    return undefined
   }
 
   /** Returns the oldest key. */

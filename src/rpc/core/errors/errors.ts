@@ -298,18 +298,20 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   },
   RPC_KEY_REUSED: {
     outcome: 'not-executed',
-    meaning: 'An idempotency key was reused with different arguments.',
-    remedy: 'Use a new key for each logical request, and retry with exactly the same arguments.',
+    meaning:
+      'An idempotency key was reused with different arguments or, where it has no scope, with different metadata.',
+    remedy:
+      'Use a new key for each logical request, and retry with exactly the same arguments. If metadata differs between retries, set deduplicate.scope on the provider.',
   },
   RPC_KEY_UNANSWERED: {
     outcome: 'unknown',
     meaning:
-      'A call with this idempotency key was started earlier, but its result is unknown or was not stored.',
+      'A call with this idempotency key was started earlier, but its result is unknown, was not stored or was evicted.',
     remedy: "Check the method's effects to see whether it ran. A new key runs it again.",
   },
   RPC_KEYS_FULL: {
     outcome: 'not-executed',
-    meaning: "The provider's store of idempotency keys is full.",
+    meaning: "The provider's durable store of idempotency keys is full.",
     remedy: 'Raise maxEntries or maxBytes, lower ttlMs, or give keys only to calls that need them.',
   },
   RPC_CLOSED: {

@@ -13,7 +13,7 @@ export interface MethodNames {
   readonly method: string
 }
 
-/** Finds the method in the highest matching version. Returns undefined if there is none. */
+/** Finds the method in the version that `ServiceTable.find` selects. Returns undefined if there is none. */
 export function findMethod(table: ServiceTable, names: MethodNames): ProvidedMethod | undefined {
   const range = VersionRange.tryParse(names.version)
   return range && table.find(names.service, names.group, range)?.methods.get(names.method)

@@ -18,6 +18,9 @@ export const IDEMPOTENT_METADATA = 'idempotent'
  */
 export const DEDUPLICATED_METADATA = 'deduplicated'
 
+/** The value of `DEDUPLICATED_METADATA` for a provider that keeps no keys, to which keyed calls are balanced like any other. */
+export const NOT_DEDUPLICATED = 'none'
+
 export function isLocalName(name: string): name is LocalName {
   return (LOCAL_NAMES as readonly string[]).includes(name)
 }

@@ -80,12 +80,15 @@ export class ServiceTable {
     return versions.some((one) => one.group === group && one.version === version)
   }
 
-  /** The highest version within the range; undefined if there is none. */
+  /**
+   * The highest version within the range; undefined if there is none. `*` takes it from the lowest major version, because a
+   * caller that names no version must not be moved to an incompatible one.
+   */
   find(service: string, group: string, range: VersionRange): ProvidedService | undefined {
     let best: ProvidedService | undefined
     for (const candidate of this.#services.get(service) ?? [])
       if (candidate.group === group && range.includes(candidate.version))
-        if (best === undefined || compareVersions(candidate.version, best.version) > 0) best = candidate
+        if (best === undefined || isPreferred(candidate.version, best.version)) best = candidate
     return best
   }
 
@@ -110,4 +113,9 @@ export class ServiceTable {
       ? 'nothing of that name'
       : versions.map(({ version, group }) => `${version} in group ${group}`).join(', ')
   }
+}
+
+function isPreferred(version: string, other: string): boolean {
+  const majorsBelow = Number.parseInt(other, 10) - Number.parseInt(version, 10)
+  return (majorsBelow || compareVersions(version, other)) > 0
 }

@@ -9,6 +9,7 @@ import {
   type ProvidedService,
 } from '../../core/index.ts'
 import { DeadlineTimer } from '../../deadline-timer.ts'
+import { traceKeys } from '../../telemetry/index.ts'
 import type { RpcWorld } from '../../world.ts'
 import { isAsyncIterable } from '../call/async-iterable.ts'
 import type { HandlerFailure } from '../call/failure.ts'
@@ -16,6 +17,7 @@ import { describeCall, type ProviderInterceptor } from '../call/interceptors.ts'
 import type { ServerCall } from '../call/server-call.ts'
 import { KeyLock, type KeyLocks } from './key-lock.ts'
 import { KeyedCall, type KeyedService } from './keyed-call.ts'
+import { metadataDigestOf } from './metadata-digest.ts'
 import type { ResolvedDeduplicateOptions } from './options.ts'
 import { digestOf } from './stored-answer.ts'
 
@@ -28,6 +30,7 @@ export class Deduplicator implements Deduplication {
   readonly #scope: ResolvedDeduplicateOptions['scope']
   readonly #locks: KeyLocks
   readonly #service: KeyedService
+  readonly #traceKeys = traceKeys()
 
   constructor(
     world: RpcWorld,
@@ -52,8 +55,11 @@ export class Deduplicator implements Deduplication {
 
   /** Runs a call that has a key, with its interceptors. */
   async run(call: ServerCall, interceptors: readonly ProviderInterceptor[]): Promise<unknown> {
-    const key = keyOf(call, this.#scope && (await this.#scope(describeCall(call, call.args))))
+    const scope = this.#scope && (await this.#scope(describeCall(call, call.args)))
+    const key = keyOf(call, scope)
     const digest = digestOf(call.args)
+    // Only the metadata can tell users apart without a scope. In the key, it would let a retry with a new request id run again.
+    const metadataDigest = scope ? undefined : metadataDigestOf(call.metadata, this.#traceKeys)
 
     // A duplicate waits outside the interceptors. Inside, it could hold a connection or a lock that the first call needs.
     let known: KeyEntry | undefined
@@ -65,7 +71,7 @@ export class Deduplicator implements Deduplication {
     if (call.aborted) call.signal.throwIfAborted()
 
     const start = known ?? new KeyLock(this.#locks, key, call, digest)
-    return await new KeyedCall(this.#service, call, interceptors, digest, start).run()
+    return await new KeyedCall(this.#service, call, interceptors, digest, metadataDigest, start).run()
   }
 }
 
@@ -91,7 +97,7 @@ export function deduplicated(
 /** Returns the key in the store. A scope is hashed, because it has no size limit and may be a credential. */
 function keyOf({ service, group, method, principal, idempotencyKey }: ServerCall, scope: unknown): string {
   const parts = [service, group, method, principal ?? null, idempotencyKey]
-  if (scope === undefined) return JSON.stringify(parts)
+  if (scope === undefined || scope === null) return JSON.stringify(parts)
 
   if (typeof scope !== 'string') {
     const where = `${service}.${method}`

@@ -58,6 +58,8 @@ export class KeyedCall {
   readonly #interceptors: readonly ProviderInterceptor[]
   /** The digest of the arguments as the caller sent them. */
   readonly #sentDigest: string
+  /** The digest of the metadata. Undefined if the key has a scope. */
+  readonly #metadataDigest: string | undefined
   /** The lock of the key, or the entry for which this call has waited. */
   readonly #start: KeyLock | KeyEntry
   #claim: Promise<Claim> | undefined
@@ -70,12 +72,14 @@ export class KeyedCall {
     call: ServerCall,
     interceptors: readonly ProviderInterceptor[],
     sentDigest: string,
+    metadataDigest: string | undefined,
     start: KeyLock | KeyEntry,
   ) {
     this.#service = service
     this.#call = call
     this.#interceptors = interceptors
     this.#sentDigest = sentDigest
+    this.#metadataDigest = metadataDigest
     this.#start = start
   }
 
@@ -123,12 +127,12 @@ export class KeyedCall {
 
     try {
       const result = await run()
-      this.#handlerAnswer = result.type === 'value' ? encodeAnswer(result) : undefined
+      this.#handlerAnswer = result.type === 'value' ? encodeAnswer(result, this.#metadataDigest) : undefined
       return result
     } catch (error) {
       // An interceptor may handle a hidden error, so it is not reported here, and has no id.
       const failure = publicFailureOf(error) ?? hiddenFailureOf(error, `${this.#name} failed`)
-      this.#handlerAnswer = encodeAnswer({ type: 'failure', failure })
+      this.#handlerAnswer = encodeAnswer({ type: 'failure', failure }, this.#metadataDigest)
       throw error
     }
   }
@@ -184,8 +188,14 @@ export class KeyedCall {
     if (known.answer === undefined)
       throw rpcError(
         'RPC_KEY_UNANSWERED',
-        `${this.#name}: the call with the idempotency key ${key} was interrupted, or is running in another process`,
+        `${this.#name}: the call with the idempotency key ${key} was interrupted, is running in another process, or its result was evicted`,
       )
+
+    const { metadataDigest } = decodeStored(known.answer)
+    if (metadataDigest !== undefined && metadataDigest !== this.#metadataDigest) {
+      const message = `${this.#name} was called with other metadata under the idempotency key ${key}; if metadata may differ between repeats, set deduplicate.scope in provide()`
+      throw declareOutcome(rpcError('RPC_KEY_REUSED', message), 'not-executed')
+    }
     return { type: 'replay', stored: known.answer }
   }
 
@@ -206,7 +216,7 @@ export class KeyedCall {
       throw failureError(answer.failure)
     }
 
-    const final = encodeAnswer(answer)
+    const final = encodeAnswer(answer, this.#metadataDigest)
     if (final === undefined) destroyStreamsIn(answer)
     // An interceptor may have failed after the handler had succeeded, and must not see that success again.
     const handler = answer.type === 'value' ? this.#handlerAnswer : undefined

@@ -1,14 +1,19 @@
 import type { Clock } from '../../../platform/base/index.ts'
-import { type DedupeStatus, type KeyEntry, KeyTable, rpcError } from '../../core/index.ts'
+import { type DedupeStatus, type KeyEntry, KeyTable } from '../../core/index.ts'
 import type { DedupeStore } from './dedupe-store.ts'
+import { EvictedKeys } from './evicted-keys.ts'
 
-/** An in-memory store of idempotency keys. At its limits it evicts the oldest results and counts the evictions. */
+/**
+ * An in-memory store of idempotency keys. At its limits it evicts the oldest results, and keeps only a hash of their keys. It
+ * never refuses a new key: running calls may exceed `maxEntries`, because the server limits their number.
+ */
 export class MemoryDedupeStore implements DedupeStore {
   readonly id = undefined
   readonly ttlMs: number
   readonly maxAnswerBytes: number
   readonly #clock: Clock
   readonly #table: KeyTable
+  readonly #evictedKeys = new EvictedKeys()
   readonly #maxEntries: number
   readonly #maxBytes: number
   #evicted = 0
@@ -34,26 +39,29 @@ export class MemoryDedupeStore implements DedupeStore {
     this.#table.expire(nowMs)
     const known = this.#table.get(key)
     if (known !== undefined) return known
-    while (this.#table.size >= this.#maxEntries) this.#makeRoom()
+    // The digest was evicted with the result, so every repeat counts as unanswered.
+    if (this.#evictedKeys.has(key, nowMs)) return { digest, answer: undefined }
+
     this.#table.begin(key, digest, nowMs)
+    this.#evictToLimits()
     return undefined
   }
 
   async answer(key: string, answer: Uint8Array): Promise<void> {
     this.#table.answer(key, answer)
-    while (this.#table.bytes > this.#maxBytes && this.#table.evict()) this.#evicted++
+    this.#evictToLimits()
   }
 
   async forget(key: string): Promise<void> {
     this.#table.delete(key)
   }
 
-  #makeRoom(): void {
-    if (!this.#table.evict())
-      throw rpcError(
-        'RPC_KEYS_FULL',
-        `${this.#table.size} calls with idempotency keys are running; maxEntries allows no more`,
-      )
-    this.#evicted++
+  #evictToLimits(): void {
+    while (this.#table.size > this.#maxEntries || this.#table.bytes > this.#maxBytes) {
+      const evicted = this.#table.evict()
+      if (evicted === undefined) return
+      this.#evictedKeys.add(evicted.key, evicted.expiresMs)
+      this.#evicted++
+    }
   }
 }

@@ -13,7 +13,10 @@ import { MemoryDedupeStore } from './memory-store.ts'
 export interface DeduplicateOptions {
   /** Time for which keys are kept, in ms. Default 600,000; 1,000 to 86,400,000. A later duplicate runs again. */
   readonly ttlMs?: number
-  /** Maximum number of keys; above it the oldest result is evicted. Default 10,000. */
+  /**
+   * Maximum number of results; above it the oldest is evicted. Default 10,000. A repeat of one of the last million evicted keys
+   * fails with `RPC_KEY_UNANSWERED`.
+   */
   readonly maxEntries?: number
   /** Maximum size of keys and results, in bytes; above it the oldest are evicted. Default 16 MiB. */
   readonly maxBytes?: number
@@ -23,10 +26,10 @@ export interface DeduplicateOptions {
   readonly store?: DedupeStore
   /**
    * Returns the user or tenant to whom the call's key belongs, such as `(call) => call.metadata.user`. Equal keys of different
-   * scopes are different keys. It runs before the interceptors. By default, and for `undefined`, all callers of one principal
-   * share their keys.
+   * scopes are different keys. It runs before the interceptors. By default, and if it returns nothing, all callers of one
+   * principal share their keys, and a repeat with other metadata fails with `RPC_KEY_REUSED`.
    */
-  readonly scope?: (call: IncomingCall) => string | undefined | PromiseLike<string | undefined>
+  readonly scope?: (call: IncomingCall) => string | null | undefined | PromiseLike<string | null | undefined>
 }
 
 export const DEDUPLICATE_DEFAULTS: Required<Omit<DeduplicateOptions, 'store' | 'scope'>> = {

@@ -7,9 +7,12 @@
 //   2     [code, outcome, message, details, final]   an error with interceptors, or one that they changed to a value
 //   2     [RPC_KEY_UNANSWERED, …, final]             a final value, where the handler's answer cannot be stored
 //   3     [code, outcome, message, details, status]  an error that declares an HTTP status, wherever form 1 has an error
+//   4     { length: 1, 0: value, metadata }          the caller's value, for a key without a scope
+//   4     [code, …, details, status, metadata]       the caller's error, for a key without a scope; the status may be undefined
 //
 // Form 1 is the handler's answer, and `final` holds the caller's as the bytes of form 1. Form 2 has the `length` and the first four
-// indexes of form 1, so both are read alike. The fifth element is bytes in form 2, and a number in form 3.
+// indexes of form 1, so both are read alike. The fifth element is bytes in form 2, and a number in form 3. Form 4 takes
+// the place of the caller's answer, and adds the digest of the call's metadata. An answer without one matches any metadata.
 
 import { createHash } from 'node:crypto'
 import { ByteWriter } from '../../../platform/bytes/index.ts'
@@ -27,16 +30,23 @@ export interface StoredAnswers {
   readonly handler: Answer
   /** The answer to the caller. Undefined if that is the handler's. */
   readonly final: Answer | undefined
+  /** The digest of the first call's metadata. Undefined if a repeat may have any. */
+  readonly metadataDigest: string | undefined
 }
 
-type Fields = ArrayLike<unknown> & { readonly final?: unknown }
+type Fields = ArrayLike<unknown> & { readonly final?: unknown; readonly metadata?: unknown }
 
 const codec: Codec = codecNamed('messagepack')
 const scratch = new ByteWriter(1024)
 
-/** Encodes an answer in form 1 or 3. Returns undefined if it cannot be serialized. */
-export function encodeAnswer(answer: Answer): Uint8Array | undefined {
-  return encode(answer.type === 'value' ? [answer.value] : fieldsOf(answer.failure))
+/** Encodes an answer in form 1 or 3, or with `metadataDigest` in form 4. Returns undefined if it cannot be serialized. */
+export function encodeAnswer(answer: Answer, metadataDigest: string | undefined): Uint8Array | undefined {
+  if (metadataDigest === undefined)
+    return encode(answer.type === 'value' ? [answer.value] : fieldsOf(answer.failure))
+  if (answer.type === 'value') return encode({ length: 1, 0: answer.value, metadata: metadataDigest })
+
+  const { code, outcome, message, details, httpStatus } = answer.failure
+  return encode([code, outcome, message, details, httpStatus, metadataDigest])
 }
 
 /**
@@ -69,11 +79,13 @@ export function encodeStored(
 export function decodeStored(bytes: Uint8Array): StoredAnswers {
   const fields = decode(bytes)
   const finalBytes = fields.length === 1 ? fields.final : fields[4]
-  if (!(finalBytes instanceof Uint8Array)) return { handler: answerOf(fields), final: undefined }
+  if (!(finalBytes instanceof Uint8Array))
+    return { handler: answerOf(fields), final: undefined, metadataDigest: metadataDigestIn(fields) }
 
-  const final = answerOf(decode(finalBytes))
+  const finalFields = decode(finalBytes)
+  const final = answerOf(finalFields)
   const isAlone = fields.length > 1 && fields[0] === 'RPC_KEY_UNANSWERED'
-  return { handler: isAlone ? final : answerOf(fields), final }
+  return { handler: isAlone ? final : answerOf(fields), final, metadataDigest: metadataDigestIn(finalFields) }
 }
 
 /** Returns the value of an answer, or throws its error. */
@@ -114,6 +126,11 @@ function answerOf(fields: Fields): Answer {
   const [code, outcome, message, details] = fields as [string, RemoteFailure['outcome'], string, unknown]
   const status = typeof fields[4] === 'number' && { httpStatus: fields[4] }
   return { type: 'failure', failure: { code, outcome, message, details, ...status } }
+}
+
+function metadataDigestIn(fields: Fields): string | undefined {
+  const digest = fields.length === 1 ? fields.metadata : fields[5]
+  return typeof digest === 'string' ? digest : undefined
 }
 
 function encode(fields: Fields): Uint8Array | undefined {

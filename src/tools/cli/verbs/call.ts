@@ -49,7 +49,7 @@ export function callCommand(): Command {
     .argument('<method>', 'method name')
     .argument('[args...]', 'arguments, each a JSON value')
     .option('--group <group>', 'service group (default: default)')
-    .option('--range <range>', 'version range, such as ^1.2 (default: any version)')
+    .option('--range <range>', 'version range, such as ^1.2 (default: the lowest major version)')
     .option('--timeout-ms <ms>', 'deadline of the call, including retries', wholeNumber(1, 86_400_000), 5_000)
     .option('--input', 'send standard input, one JSON value per line, as a stream after the arguments')
     .option('--idempotent', 'treat the method as idempotent, so that the call may be retried')
@@ -93,7 +93,7 @@ async function call(
         signal: interrupt.signal,
         ...(group !== undefined && { group }),
         ...(idempotencyKey !== undefined && { idempotencyKey }),
-        version: range ?? '*',
+        ...(range !== undefined && { version: range }),
       })
       process.once('SIGINT', stop)
       await print(answer, () => process.off('SIGINT', stop))

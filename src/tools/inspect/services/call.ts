@@ -36,8 +36,8 @@ export async function createCaller(
     ...dubbo,
   })
   return {
-    // Lists show the version 2.0 as 0.0.0-2.0, and an operator may give either.
-    invoke: (service, method, args, { version = '', ...options } = {}) =>
+    // Lists show the version 2.0 as 0.0.0-2.0, and an operator may give either. Without a version, any provider will do.
+    invoke: (service, method, args, { version = '*', ...options } = {}) =>
       client.invoke(service, method, args, { ...options, version: toDubboVersion(version) ?? '' }),
     close: (...given) => client.close(...given),
   }
@@ -46,7 +46,7 @@ export async function createCaller(
 /** Calls a method once. A stream is cancelled after `STREAM_MESSAGES_MAX` messages, or after `timeoutMs`. */
 export async function callMethod(
   caller: Caller,
-  { service, method, args, version = '*', group }: CallRequest,
+  { service, method, args, version, group }: CallRequest,
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<CallResult> {
@@ -58,7 +58,7 @@ export async function callMethod(
   const answer = caller.invoke(service, method, parseArguments(args), {
     idempotent: false,
     signal,
-    version,
+    ...(version !== undefined && { version }),
     ...(group !== undefined && { group }),
   })
   try {

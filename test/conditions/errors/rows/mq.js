@@ -45,6 +45,7 @@ export const rows = {
   },
   requester: {
     isPrivate: true,
+    says: /under the message id/,
     gate: ['a cause'],
     async read(fail) {
       const { mq, name } = await openConsumer(fail)

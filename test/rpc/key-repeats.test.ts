@@ -1,0 +1,132 @@
+import { describe, expect, it } from 'vitest'
+import { currentCall, defineError } from '../../src/rpc/index.ts'
+import { EvictedKeys } from '../../src/rpc/server/deduplication/evicted-keys.ts'
+import { metadataDigestOf } from '../../src/rpc/server/deduplication/metadata-digest.ts'
+import { digestOf, encodeAnswer } from '../../src/rpc/server/deduplication/stored-answer.ts'
+import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
+
+const userOf = () => currentCall().metadata.user
+
+async function providing(run, deduplicate = {}, interceptors = []) {
+  const registry = new MemoryRegistry()
+  const server = await serve(registry, { interceptors })
+  const runs = []
+  const counted = () => run(runs.push(currentCall().idempotencyKey))
+  await server.provide('s', { run: counted }, { deduplicate })
+  const client = callFrom(registry)
+  const call = (idempotencyKey, metadata = {}) => client.invoke('s', 'run', [], { idempotencyKey, metadata })
+  return { call, runs }
+}
+
+async function expectReused(call) {
+  await expect(call).rejects.toMatchObject({
+    code: 'RPC_KEY_REUSED',
+    outcome: 'not-executed',
+    message: expect.stringContaining('other metadata'),
+  })
+}
+
+describe('a repeat with other metadata', () => {
+  const wrapping = async (_call, next) => ({ type: 'value', value: (await next()).value.toUpperCase() })
+
+  it.each([
+    ['without a scope', {}, []],
+    ['if the scope is undefined', { scope: () => undefined }, []],
+    ['if the scope is null', { scope: async () => null }, []],
+    ['if the scope is empty', { scope: () => '' }, []],
+    ['if an interceptor has changed the result', {}, [wrapping]],
+  ])('is refused %s', async (_when, deduplicate, interceptors) => {
+    const { call, runs } = await providing(userOf, deduplicate, interceptors)
+    expect(await call('k', { user: 'ANN', tenant: 't' })).toBe('ANN')
+    for (const metadata of [{ user: 'bob', tenant: 't' }, { user: 'ANN' }, {}])
+      await expectReused(call('k', metadata))
+    expect(await call('k', { tenant: 't', user: 'ANN' })).toBe('ANN')
+    expect(runs).toEqual(['k'])
+  })
+
+  it('is refused if the first call had no metadata, or has failed', async () => {
+    const Declined = defineError('CARD_DECLINED', { httpStatus: 402 })
+    const { call } = await providing(() => Promise.reject(Declined('card 4711')))
+    for (const _call of [1, 2]) await expect(call('k')).rejects.toMatchObject({ message: 'card 4711' })
+    await expectReused(call('k', { user: 'bob' }))
+  })
+
+  it('is refused if it has waited for the first call', async () => {
+    const [started, finish] = [gate(), gate()]
+    const { call } = await providing((count) => {
+      if (count > 1) return 'other'
+      started.open()
+      return finish.opened
+    })
+    const first = call('k', { user: 'ann' })
+    await started.opened
+    const refused = expectReused(call('k', { user: 'bob' }))
+    // The connection keeps the order of calls, so the repeat is waiting after this one.
+    await call('other')
+    finish.open('ann')
+    expect(await first).toBe('ann')
+    await refused
+  })
+
+  it('gets the result within its scope', async () => {
+    const { call } = await providing((count) => count, { scope: ({ metadata }) => metadata.user })
+    for (const id of ['1', '2']) expect(await call('k', { user: 'ann', 'request-id': id })).toBe(1)
+  })
+
+  it('gets the result if only its trace or its delivery differs', async () => {
+    const { call } = await providing((count) => count)
+    const other = { traceparent: 'x', tracestate: 'y', priority: 'high', 'fenbu-fence': '7' }
+    expect([await call('k'), await call('k', other)]).toEqual([1, 1])
+    expect(metadataDigestOf({ b3: '1' }, ['b3', 'baggage'])).toBe('')
+    expect(metadataDigestOf({ baggage: 'user=ann' }, ['b3', 'baggage'])).not.toBe('')
+  })
+
+  it('gets a result that was stored without a digest of the metadata', async () => {
+    const entry = { digest: digestOf([]), answer: encodeAnswer({ type: 'value', value: 'old' }, undefined) }
+    const store = { ttlMs: 1_000, maxAnswerBytes: 1_000, begin: async () => entry, async answer() {} }
+    const { call } = await providing(userOf, { store })
+    expect(await call('k', { user: 'ann' })).toBe('old')
+  })
+})
+
+describe('the memory store at its limits', () => {
+  it.each([{ maxEntries: 2 }, { maxBytes: 1_024 }])(
+    'does not run an evicted key again: %o',
+    async (limits) => {
+      const { call, runs } = await providing((count) => count, limits)
+      const keys = ['a', 'b', 'c', 'd', 'e', 'f']
+      for (const key of keys) await call(key)
+      await expect(call('a')).rejects.toMatchObject({ code: 'RPC_KEY_UNANSWERED', outcome: 'unknown' })
+      expect(await call('f')).toBe(6)
+      expect(runs).toEqual(keys)
+    },
+  )
+
+  it('accepts more running calls than maxEntries', async () => {
+    const all = gate()
+    const run = (count) => (count === 3 ? all.open() : all.opened)
+    const { call, runs } = await providing(run, { maxEntries: 1 })
+    await Promise.all(['a', 'b', 'c'].map((key) => call(key)))
+    expect(runs).toEqual(['a', 'b', 'c'])
+  })
+})
+
+describe('the hashes of evicted keys', () => {
+  it('expire one by one, and a key can be evicted again', () => {
+    const keys = new EvictedKeys()
+    keys.add('a', 1_000)
+    keys.add('b', 2_000)
+    expect([keys.has('a', 999), keys.has('a', 1_000), keys.has('b', 1_000)]).toEqual([true, false, true])
+    keys.add('a', 3_000)
+    expect([keys.has('a', 2_999), keys.has('b', 2_999), keys.has('a', 3_000)]).toEqual([true, false, false])
+  })
+
+  it('cover the last million, and no new key', () => {
+    const keys = new EvictedKeys()
+    const count = 1_050_001
+    for (let at = 0; at < count; at++) keys.add(`key-${at}`, 1)
+    const known = (from, step) =>
+      Array.from({ length: 1_000 }, (_, at) => keys.has(`key-${from + at * step}`, 0)).filter(Boolean).length
+    expect([known(count - 1_000_000, 1_000), known(count, 1), known(0, 1)]).toEqual([1_000, 0, 0])
+  })
+})
