@@ -123,13 +123,14 @@ and the highest window of ${seconds(1)}.
 All rows run at once in separate processes, and the processors were ${Math.round(100 * idleShare)} % idle. Waits set each capacity, so the benchmark says nothing about a service
 whose processor is the bottleneck.
 
-No timeout is scaled: RPC, queue requests and transactions have their default, and the bulkhead is in a guard with the timeout of RPC. NestJS
+No timeout is scaled: RPC, queue requests, workflows and transactions have their default, and the bulkhead is in a guard with the timeout of RPC. NestJS
 and the plain pool have no timeout. They keep working at their capacity, but a late result does not count. Where a row names a setting, that
 setting limits the wait to half of the timeout, as [the guide](../guide/governance.md#surviving-overload) recommends.
 
 - The RPC handlers hold a connection of a \`pg.Pool\`, and ignore the caller's deadline. The provider's bulkhead queues up to ${CASES.rpc.options.bulkhead.maxQueued} calls, and the
   other bulkheads up to ${CASES.bulkhead.options.maxQueued}.
 - Queue requests go through a fenbu broker to one consumer.
+- A workflow call does not sleep. It uses a pool of ${SLOTS} connections, to which a proxy adds ${CASES.start.options.roundTripMs} ms for each round trip, and no worker runs.
 - A transaction inserts a row into each of its databases, on one PostgreSQL with fsync on. fenbu keeps part of each pool in reserve, so its
   capacity is below that of the plain pool, a \`pg.Pool\` that runs the transaction on one database.
 - The saga sleeps in a guarded step, and then inserts a row into a second database. A short saga does not sleep: a proxy adds ${CASES['short-saga'].options.roundTripMs} ms to each

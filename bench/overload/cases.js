@@ -3,7 +3,7 @@
 import { CONNECTIONS, SLOTS } from './work.js'
 
 /** The default timeouts of fenbu. The peers and the guard have none, and get the same. */
-export const TIMEOUT_MS = { rpc: 1_000, request: 30_000, transaction: 30_000 }
+export const TIMEOUT_MS = { rpc: 1_000, request: 30_000, transaction: 30_000, workflow: 30_000 }
 
 const QUEUED = { maxConcurrent: SLOTS, maxQueued: 50 }
 const SHORT_WAIT = { ...QUEUED, maxWaitMs: TIMEOUT_MS.rpc / 2 }
@@ -22,9 +22,16 @@ const transaction = {
   slots: CONNECTIONS,
   timeoutMs: TIMEOUT_MS.transaction,
 }
+const workflow = {
+  stack: 'workflow',
+  slots: SLOTS,
+  timeoutMs: TIMEOUT_MS.workflow,
+  group: 'workflows',
+  hasTarget: true,
+}
 const plainPool = { ...transaction, stack: 'plain-pool' }
 
-/** `hasTarget` marks the settings that the manual recommends, and the defaults of RPC, requests and transactions. */
+/** `hasTarget` marks the settings that the manual recommends, and the defaults of RPC, requests, workflows and transactions. */
 export const CASES = {
   rpc: {
     ...rpc,
@@ -43,6 +50,12 @@ export const CASES = {
     hasTarget: true,
   },
   'request-defaults': { ...request, settings: 'fenbu, defaults', hasTarget: true },
+  start: { ...workflow, settings: 'fenbu, `start`, defaults', options: { kind: 'start', roundTripMs: 100 } },
+  signal: {
+    ...workflow,
+    settings: 'fenbu, `signal`, defaults',
+    options: { kind: 'signal', roundTripMs: 100 },
+  },
   local: {
     ...transaction,
     settings: 'fenbu, one database, defaults',

@@ -13,7 +13,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'cached result shared between users',
     file: 'src/rpc/client/retry/fallback.ts',
-    find: '[method, key, metadata]',
+    find: '[method, key, routed?.hashKey, metadata]',
     replace: '[method]',
     why: 'A gateway would show one user the result of another whenever a provider fails.',
     tests: ['test/rpc/governance.long.test.ts'],

@@ -22,6 +22,7 @@ import {
   isConflict,
   LocalDatabase,
   type LocalOptions,
+  poolSettingsOf,
   queryByIndex,
   RUN_TIMEOUT_MS,
   reaching,
@@ -30,12 +31,16 @@ import {
 } from '../../platform/sql/internal.ts'
 import { workflowError } from '../core/index.ts'
 import { DatabaseClock } from './clock.ts'
+import { type Request, RequestAdmission } from './request-admission.ts'
 import { TABLE, WORKFLOW_TABLES } from './table.ts'
 
 export type Query = <Row>(text: string, values?: readonly string[]) => Promise<readonly Row[]>
 
 const CONFLICT_BACKOFF_MS = 4
 const CONFLICT_BACKOFF_MS_MAX = 500
+
+/** The requests of the application, by the signal that all their statements get. */
+const requests = new WeakMap<AbortSignal, Request>()
 
 /** Runs fenbu's own statements through the application's client. Each takes one connection, and returns it at once. */
 export class WorkflowDatabase {
@@ -48,6 +53,7 @@ export class WorkflowDatabase {
   readonly #writer: Semaphore | undefined
   /** See `through`. */
   readonly #turnMs: number | undefined
+  readonly #admission: RequestAdmission
 
   private constructor(local: LocalDatabase, table: string, clock: DatabaseClock, turnMs?: number) {
     this.local = local
@@ -55,6 +61,7 @@ export class WorkflowDatabase {
     this.dialect = local.orm.dialect
     this.table = table
     this.#turnMs = turnMs
+    this.#admission = new RequestAdmission({ clock: nodeClock, timers: nodeTimers }, poolSettingsOf(local))
     this.#writer = this.dialect === 'sqlite' || turnMs ? new Semaphore(nodeTimers, 1) : undefined
   }
 
@@ -135,8 +142,10 @@ export class WorkflowDatabase {
 
   /** Runs work that takes a connection, and repeats it after a conflict, which has rolled it back. */
   retrying<Result>(work: (signal: AbortSignal) => Promise<Result>, signal: AbortSignal): Promise<Result> {
+    const request = requests.get(signal)
+    const attempt = (): Promise<Result> => this.inTurn(work, signal)
     return retryConflicts(
-      () => abortable(this.inTurn(work, signal), signal),
+      () => (request ? this.#admission.run(request, attempt) : abortable(attempt(), signal)),
       (error, retries) => (this.isConflict(error) ? backOff(retries, signal) : undefined),
     )
   }
@@ -175,7 +184,11 @@ export async function request<Result>(
   work: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
   try {
-    return await withDeadline(where, work)
+    return await withDeadline(where, (signal) => {
+      const startMs = nodeClock.monotonicMs()
+      requests.set(signal, { where, signal, startMs, timeoutMs: RUN_TIMEOUT_MS, hasBegun: false })
+      return work(signal)
+    })
   } catch (cause) {
     if (isFenbuError(cause)) throw cause
     const text = `${where}: the database has failed (${shownError(driverErrorOf(cause))}); the call is safe to repeat`

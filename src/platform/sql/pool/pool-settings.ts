@@ -46,9 +46,15 @@ function positive(value: unknown): number | undefined {
 
 /** True if two clients are known to take their connections from one pool. */
 export function sharesPool(first: LocalClient, second: LocalClient): boolean {
-  const poolOf = ({ client, orm }: LocalClient): object =>
-    identityOf(orm.checkout ? driverPoolOf(orm.checkout[0]) : Object(client))
-  return poolOf(first) === poolOf(second)
+  return identityOf(poolOf(first)) === identityOf(poolOf(second))
+}
+
+export function poolSettingsOf(client: LocalClient): PoolSettings {
+  return settingsOf(poolOf(client))
+}
+
+function poolOf({ client, orm }: LocalClient): object {
+  return orm.checkout ? driverPoolOf(orm.checkout[0]) : Object(client)
 }
 
 interface LocalClient {
