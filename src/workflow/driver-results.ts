@@ -66,7 +66,9 @@ export function restoredOf(decoded: unknown): unknown {
 /** The other members of a result of `pg` hold functions. */
 function withoutParsers(result: Members): object | undefined {
   const { command, rowCount, oid, rows, fields } = result
-  const isOfDriver = '_parsers' in result || Object.getPrototypeOf(result) !== Object.prototype
+
+  // A `postProcessResponse` of Knex may have copied it, with its names in camel case.
+  const isOfDriver = 'rowAsArray' in result || Object.getPrototypeOf(result) !== Object.prototype
   const isOfPg =
     isOfDriver && Array.isArray(rows) && Array.isArray(fields) && command !== undefined && oid !== undefined
   return isOfPg ? { command, rowCount, oid, rows, fields } : undefined

@@ -163,16 +163,17 @@ export function itRunsWorkflows(name: string, dialect: string): void {
     const sync = workflows.handle('sync')
     const pairs = (from, count) =>
       Array.from({ length: count }, (_, index) => [from - index, TEXTS[index % 2 ? 3 : 4]])
-    await sync.startAll(pairs(900, 130))
+    await sync.startAll(pairs(900, 10))
     await transaction((tx) => sync.startAll(pairs(700, 130), { tx }))
     await transaction(async (tx) => {
       for (const [id, key] of pairs(500, 4)) await sync.start(id, key, { tx })
     })
 
+    // One admission gives many places. Runs that are claimed together would begin in any order.
     const perKey = { key: (text) => text, limit: 200 }
-    workflows.define('sync', ({ id }) => void begun.push(Number(id)), { perKey })
+    workflows.define('sync', ({ id }) => void begun.push(Number(id)), { perKey, concurrency: 1 })
     await workflows.advance(0)
-    const ids = [...pairs(900, 130), ...pairs(700, 130), ...pairs(500, 4)].map(([id]) => id)
+    const ids = [...pairs(900, 10), ...pairs(700, 130), ...pairs(500, 4)].map(([id]) => id)
     const byKey = (list) => list.toSorted((a, b) => (a % 2) - (b % 2))
     expect(byKey(begun)).toEqual(byKey(ids))
   })

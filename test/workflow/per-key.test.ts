@@ -1,6 +1,8 @@
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WorkflowOperator } from '../../src/workflow/internal.ts'
+import { RunStore } from '../../src/workflow/store/run-store.ts'
 import { keyColumnsOf } from '../../src/workflow/store/table.ts'
 import { KeyCheck } from '../../src/workflow/worker/key-check.ts'
 import {
@@ -283,7 +285,10 @@ it('a run that has its place from another key function does not begin with it', 
   await before.close()
 
   // As if those places were given just after the new worker's periodic check.
-  const check = vi.spyOn(KeyCheck.prototype, 'run').mockResolvedValueOnce('unchanged')
+  const check = vi.spyOn(KeyCheck.prototype, 'run').mockImplementationOnce(async function () {
+    this.interval.wait(Date.now(), 5_000)
+    return 'unchanged'
+  })
   onTestFinished(() => check.mockRestore())
   const after = await open(db)
   const { begun, end } = defineSync(after, 1, [], () => 'all')
@@ -291,6 +296,39 @@ it('a run that has its place from another key function does not begin with it', 
   expect(begun).toEqual(['b'])
   await end('b')
   expect(begun).toEqual(['b', 'c'])
+})
+
+it('a new worker checks the waiting runs before it claims one that has a place', async () => {
+  const db = memoryDatabase()
+  const before = await open(db)
+  const perKey = { key: (id) => id, limit: 1 }
+  const paced = before.define('sync', () => {}, { perKey, perSecond: 0.01 })
+  await paced.startAll(['x', 'a1', 'a'].map((id) => [id, id]))
+  await before.advance(0)
+  await before.close()
+
+  const after = await open(db, { concurrency: 1 })
+  const claim = vi.spyOn(RunStore.prototype, 'claim')
+  const check = vi.spyOn(KeyCheck.prototype, 'run')
+  onTestFinished(() => vi.restoreAllMocks())
+  let claimsAtFirstCheck = -1
+  check.mockImplementationOnce(async function (...args) {
+    await new Promise(setImmediate)
+    claimsAtFirstCheck = claim.mock.calls.length
+    return this.run(...args)
+  })
+  const { begun } = defineSync(after, 1)
+  await expect.poll(() => begun.length).toBe(1)
+  expect(claimsAtFirstCheck).toBe(0)
+})
+
+it('a run whose key differs at each call keeps its first one', async () => {
+  const workflows = await open()
+  const key = vi.fn(() => randomUUID())
+  const { begun, start } = defineSync(workflows, 1, [], key)
+  await start('a1', 'a2')
+  expect(begun).toEqual(['a1', 'a2'])
+  expect(key.mock.calls.length).toBeLessThan(20)
 })
 
 it('a lowered limit counts the places beyond it', async () => {

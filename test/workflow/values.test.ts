@@ -73,6 +73,11 @@ it('plain data that looks like the result of a driver keeps all its members', ()
   expect(decode(encode('it', { value }))).toEqual({ value })
 })
 
+it('a result of pg whose names Knex has put into camel case is stored without its parsers', () => {
+  const data = { command: 'INSERT', rowCount: 1, oid: 0, rows: [], fields: [] }
+  expect(decode(encode('it', { ...data, Types: { getTypeParser() {} }, rowAsArray: false }))).toEqual(data)
+})
+
 it('results of postgres-js keep their count wherever they are', () => {
   const value = {
     lists: [[], resultOf([{ tags: [] }], 1)],

@@ -67,6 +67,8 @@ export class Admission {
   /** By version, the latest first. */
   #definitions: ReadonlyMap<number, Definition> = new Map()
   readonly #keyChecks = new Map<Definition, KeyCheck>()
+  /** The checks that have read their first page. */
+  readonly #checked = new Set<KeyCheck>()
   /** The hashes of the keys that may have a free place and a waiting run. The sweep finds those that a crash has lost. */
   readonly #pending = new Set<string>()
   readonly #sweep = new Interval()
@@ -80,7 +82,7 @@ export class Admission {
     this.#name = name
   }
 
-  /** True while no waiting run may be claimed, because its key may have changed. */
+  /** True while the keys of waiting runs are being corrected. */
   get isCorrecting(): boolean {
     return [...this.#keyChecks.values()].some((check) => check.isCorrecting)
   }
@@ -96,11 +98,17 @@ export class Admission {
       this.#keyChecks.set(definition, new KeyCheck(this.#database, definition, definition.perKey))
   }
 
-  /** True if this process computes another key than the one that a run has. All waiting runs are then checked. */
-  noteOtherKey(run: Run, key: string): boolean {
-    const definition = this.#definitions.get(run.version)
-    if (!definition?.perKey || keyOfRun(run, definition.perKey) === key) return false
-    this.#keyChecks.get(definition)?.correctAll()
+  /** True if the waiting runs of a version may be claimed. A deploy may have changed their keys or their limit. */
+  mayClaim(version: number): boolean {
+    const check = this.#keyCheckOf(version)
+    return !this.isCorrecting && (check === undefined || this.#checked.has(check))
+  }
+
+  /** True if a run has its key or its place from another definition. All waiting runs are then checked. */
+  noteMisplaced(run: Run): boolean {
+    const check = this.#keyCheckOf(run.version)
+    if (!check?.isMisplaced(run, this.#limit)) return false
+    check.correctAll()
     return true
   }
 
@@ -133,24 +141,25 @@ export class Admission {
       this.#attendance.wait(this.#database.clock.nowMs(), ATTENDANCE_MS)
     }
 
-    let hasNew = false
+    // The end of a first check or of a correction lets the worker claim.
+    let hasChanged = false
     for (const check of this.#dueKeyChecks(filled)) {
+      const wasInTheWay = check.isCorrecting || !this.#checked.has(check)
       const result = await check.run(this.#limit, signal)
-      if (result === 'blocked') return { hasChanged: false, delayMs: this.#retryDelayMs() }
-      if (result === 'changed') hasNew = true
+      if (result === 'blocked') return { hasChanged, delayMs: this.#retryDelayMs() }
+      this.#checked.add(check)
+      hasChanged ||= wasInTheWay || result === 'changed'
     }
-    if (this.isCorrecting) return { hasChanged: hasNew, delayMs: 0 }
+    if (this.isCorrecting) return { hasChanged, delayMs: 0 }
     if (this.#isSweepDue(filled)) await this.#sweepPage(signal)
 
     const queues = this.#queues
-    const mayHaveNew = queues.some((queue) => due.has(queue))
-    if (
-      hasNew ||
-      this.hasFreedPlaces ||
-      (mayHaveNew && (await hasUnadmitted(this.#database, queues, signal)))
-    )
-      return this.admit(signal)
-    return { hasChanged: false, delayMs: Number.POSITIVE_INFINITY }
+    const mayHaveNew = hasChanged || queues.some((queue) => due.has(queue))
+    if (!this.hasFreedPlaces && !(mayHaveNew && (await hasUnadmitted(this.#database, queues, signal))))
+      return { hasChanged, delayMs: Number.POSITIVE_INFINITY }
+
+    const admitted = await this.admit(signal)
+    return { ...admitted, hasChanged: hasChanged || admitted.hasChanged }
   }
 
   /** Runs one admission. */
@@ -201,6 +210,11 @@ export class Admission {
 
   get #limit(): number {
     return this.#latestKeyed?.perKey?.limit ?? 0
+  }
+
+  #keyCheckOf(version: number): KeyCheck | undefined {
+    const definition = this.#definitions.get(version)
+    return definition && this.#keyChecks.get(definition)
   }
 
   #waitingIn(filled: ReadonlySet<string>): readonly Definition[] {
@@ -341,7 +355,7 @@ export class Admission {
       const index = free.get(hash)?.shift()
       if (run?.key !== undefined && index !== undefined && keyHashOf(run.name, run.key) === hash) {
         // A process with another key function has parked the run, and may have parked earlier ones of any key.
-        if (this.noteOtherKey(run, run.key)) return { given: [], unfilled: hashes }
+        if (this.noteMisplaced(run)) return { given: [], unfilled: hashes }
 
         const definition = this.#definitions.get(run.version) ?? latest
         runs.push(

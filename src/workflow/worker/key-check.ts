@@ -14,7 +14,7 @@ const ROUND_MS = 5_000
 
 /**
  * Applies a changed key function or a lowered limit to the waiting runs of a definition. Nothing shows such a change except the
- * keys themselves, so it computes them again: the first page before this worker admits a run, and then one page each second. A
+ * keys themselves, so it computes them again: the first page before this worker admits or claims a run, and then one page each second. A
  * run with another key is admitted again. Once it has seen one, it reads the remaining pages without a pause.
  */
 export class KeyCheck {
@@ -34,7 +34,7 @@ export class KeyCheck {
     this.#queues = [queueOf(definition, 'admitted'), queueOf(definition, 'keyed')]
   }
 
-  /** Checks all waiting runs from the first, because one was found with another key. */
+  /** Checks all waiting runs from the first, because one was found misplaced. */
   correctAll(): void {
     this.isCorrecting = true
     this.#isRestarting = true
@@ -47,6 +47,7 @@ export class KeyCheck {
     this.#isRestarting = false
     if (this.#cursors.size === 0) for (const queue of this.#queues) this.#cursors.set(queue, undefined)
 
+    const isWrong = (run: Run): boolean => run.waitsFor !== undefined && this.isMisplaced(run, limit)
     let hasChanged = false
     for (const [queue, after] of this.#cursors) {
       const { rows, hasMore } = await readPage(
@@ -56,13 +57,9 @@ export class KeyCheck {
         ROWS_MAX,
         after,
       )
-      const misplaced = rows
-        .flatMap((row) => readableRunOf(row) ?? [])
-        .filter((run) => this.#isMisplaced(run, limit))
+      const misplaced = rows.flatMap((row) => readableRunOf(row) ?? []).filter(isWrong)
       const change = (run: Run, nowMs: number): Run | undefined =>
-        this.#isMisplaced(run, limit)
-          ? readmitted(run, { ...run.record, place: undefined }, nowMs)
-          : undefined
+        isWrong(run) ? readmitted(run, { ...run.record, place: undefined }, nowMs) : undefined
       if (misplaced.length > 0) this.isCorrecting = true
       const changed = await changeAll(database, misplaced, change, signal)
       if (changed.length > 0) hasChanged = true
@@ -81,9 +78,19 @@ export class KeyCheck {
     return hasChanged ? 'changed' : 'unchanged'
   }
 
-  #isMisplaced(run: Run, limit: number): boolean {
-    if (run.waitsFor === undefined || (run.record.place && hasBegun(run.record))) return false
+  /** True if a run that has not begun waits under another key than this process computes, or has a place beyond the limit. */
+  isMisplaced(run: Run, limit: number): boolean {
+    const { place } = run.record
+    if (place && hasBegun(run.record)) return false
+
+    // A function such as `account ?? randomUUID()` never repeats its key, so the stored one stands.
+    const stored = run.key ?? place?.key
+    const key = this.#keyOf(run)
+    return isMisplaced(run, key === stored || key === this.#keyOf(run) ? key : stored, limit)
+  }
+
+  #keyOf(run: Run): string | undefined {
     const key = keyOfRun(run, this.#perKey)
-    return isMisplaced(run, typeof key === 'string' ? key : undefined, limit)
+    return typeof key === 'string' ? key : undefined
   }
 }

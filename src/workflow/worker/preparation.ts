@@ -1,10 +1,11 @@
 import type { BackgroundTask } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/engines/index.ts'
 import { closeTask } from '../../platform/sql/internal.ts'
-import { hasBegun, type Run } from '../core/index.ts'
+import type { Run } from '../core/index.ts'
 import type { WorkflowDatabase } from '../store/database.ts'
 import { expireRuns } from '../store/deadlines.ts'
 import { moveEarlierRuns } from '../store/earlier-queues.ts'
+import type { Version } from '../store/queues.ts'
 import type { Work } from '../store/run-store.ts'
 import { workflowTask } from '../tasks.ts'
 import { Admission, type Advance } from './admission.ts'
@@ -59,8 +60,8 @@ export class Preparation {
   }
 
   /** True if the runs that wait in the queues of a workflow's limits may be claimed. */
-  mayClaimWaiting(name: string): boolean {
-    return !this.#admissions.get(name)?.isCorrecting
+  mayClaimWaiting({ name, version }: Version): boolean {
+    return this.#admissions.get(name)?.mayClaim(version) ?? true
   }
 
   /** Notes that a run has left the place that it had. */
@@ -70,11 +71,9 @@ export class Preparation {
     this.#task.schedule(0)
   }
 
-  /** True if a run that has not begun has its place under another key than this process computes. */
-  noteOtherKey(run: Run): boolean {
-    const { place } = run.record
-    if (place === undefined || hasBegun(run.record)) return false
-    return this.#admissions.get(run.name)?.noteOtherKey(run, place.key) ?? false
+  /** True if a claimed run that has not begun has its place from a definition with another key or a higher limit. */
+  noteMisplaced(run: Run): boolean {
+    return run.record.place !== undefined && (this.#admissions.get(run.name)?.noteMisplaced(run) ?? false)
   }
 
   /** Takes the answer to a poll, and does its work in the background. */

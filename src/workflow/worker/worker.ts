@@ -381,7 +381,7 @@ export class Worker {
     if (limit === 0 || !this.#canClaim || this.#writable.problem) return 0
 
     const isWaiting = source.takes === 'waiting'
-    if (isWaiting && !this.#preparation.mayClaimWaiting(source.name)) return 0
+    if (isWaiting && !this.#preparation.mayClaimWaiting(source)) return 0
 
     return this.#withSlots(share, limit, async () => {
       const permitted = isWaiting ? await this.#takePermits(share, limit, signal) : limit
@@ -391,8 +391,8 @@ export class Worker {
       const rows = await this.#store.claim(source, claimable, permitted, this.#options.leaseMs, signal)
       const unadmitted: Run[] = []
       for (const run of inOrderOfStart(rows)) {
-        const hasOtherKey = isWaiting && this.#preparation.noteOtherKey(run)
-        const admission = hasOtherKey ? 'needed' : admissionOf(run, share.definition, isWaiting)
+        const isMisplaced = isWaiting && this.#preparation.noteMisplaced(run)
+        const admission = isMisplaced ? 'needed' : admissionOf(run, share.definition, isWaiting)
         if (admission === 'needed') unadmitted.push(run)
         else this.#execute(share, run, admission)
       }
@@ -405,7 +405,7 @@ export class Worker {
   async #readmit(runs: readonly Run[], definition: Definition, signal: AbortSignal): Promise<void> {
     const change = (run: Run, nowMs: number): Run | undefined => {
       if (run.owner !== runs[0]?.owner) return undefined
-      const record = this.#preparation.noteOtherKey(run) ? { ...run.record, place: undefined } : run.record
+      const record = this.#preparation.noteMisplaced(run) ? { ...run.record, place: undefined } : run.record
       const limit = nextLimitOf(record, definition)
       if (limit === undefined) return { ...run, owner: undefined, dueMs: nowMs }
       return readmitted(run, limit === 'perKey' ? { ...record, problem: undefined } : record, nowMs)
