@@ -84,7 +84,7 @@ describe('a remote branch in the SQLite file of another service', () => {
     const { part, hooks, right, books } = await open({ timeoutMs })
     const caller = new AbortController()
     hooks.within = () => new Promise(() => timeoutMs > 100 && caller.abort(REGRET))
-    await expect(part.with({ signal: caller.signal }).take(10)).rejects.toThrow(/my mind|more than 100 ms/)
+    await expect(part.with({ signal: caller.signal }).take(10)).rejects.toThrow(/my mind|stock.take failed/)
     await right.query('update account set balance = balance + 1')
     expect(await books()).toEqual([100, 101, 0])
   })
@@ -120,12 +120,11 @@ describe('a remote branch in the SQLite file of another service', () => {
     const [{ buyer, registry, seller, right, books }, other] = await Promise.all([open(), open()])
     const own = seller.participant(right, { spend: (tx) => add(tx, right, -1) })
     const both = { ...own, ...other.provided }
-    await (await serve(registry, { onHandlerFailure() {} })).provide('both', both)
+    const onHandlerFailure = vi.fn()
+    await (await serve(registry, { onHandlerFailure })).provide('both', both)
     const service = buyer.service('both', callFrom(registry).service<typeof both>('both'))
-    await expect(buyer.run((tx) => service.in(tx).spend())).rejects.toMatchObject({
-      code: 'TX_NESTED',
-      message: expect.stringContaining('a service of its own'),
-    })
+    await expect(buyer.run((tx) => service.in(tx).spend())).rejects.toMatchObject({ code: 'TX_NESTED' })
+    expect(onHandlerFailure.mock.calls[0][0].error.message).toContain('a service of its own')
     expect([await books(), await other.books()]).toEqual([UNTOUCHED, UNTOUCHED])
   })
 
