@@ -176,7 +176,7 @@ it.each([
     admission.define({ name, version: 1, perKey: { key: () => 'acme', limit: 1 } })
     const found = new Set([queueOf({ name, version: 1 }, kind)])
     expect(await within(1_500, () => admission.advance(found, found, signal))).toMatchObject({
-      queues: [`admitted 1 ${name}`],
+      hasChanged: true,
     })
   }
   expect(await query(`select id from fenbu_workflow where mutex like 'place %'`)).toHaveLength(2)

@@ -1,5 +1,5 @@
 import { type Observable, onAbort } from '../../../platform/base/index.ts'
-import { rpcError } from '../../core/index.ts'
+import { rpcError } from '../../core/shared.ts'
 
 /** Number of values of a streamed Observable that may wait for the caller. An Observable cannot be paused. */
 const WAITING_VALUES_MAX = 10_000
