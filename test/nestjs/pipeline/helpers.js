@@ -8,8 +8,8 @@ export function pipelineHelpers({ common, core, fenbuNest, serverUrl }) {
   const { Consume } = fenbuNest
   const { withNest } = applications({ common, core, fenbuNest, serverUrl })
 
-  const withPipeline = (providers, use, controllers = []) =>
-    withNest({ providers, controllers, options: { pipeline: true } }, use)
+  const withPipeline = (providers, use, controllers = [], options = {}) =>
+    withNest({ providers, controllers, options: { pipeline: true, ...options } }, use)
   const decorate = (type, name, ...decorators) =>
     Reflect.decorate(decorators, type.prototype, name, Object.getOwnPropertyDescriptor(type.prototype, name))
   const any = { '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }) } }

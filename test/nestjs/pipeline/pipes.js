@@ -22,12 +22,16 @@ export function pipes({ common, core, fenbuNest }, helpers) {
         },
       }
 
-      await withPipeline([Files, global(APP_PIPE, pipe)], async ({ app }) => {
+      const reported = []
+      const provide = { onHandlerFailure: ({ error }) => reported.push(error.message) }
+      const use = async ({ app }) => {
         const file = { bytes: new Uint8Array(2) }
         assert.equal(await app.service('files').save({ file, keeps: true }), 2)
         await assert.rejects(app.service('files').save({ file, spreads: true }), { code: 'OPTION_INVALID' })
-        await assert.rejects(app.service('files').save({ file }), { message: /argument 1\.file\.bytes/ })
-      })
+        await assert.rejects(app.service('files').save({ file }), { code: 'OPTION_INVALID' })
+        assert.match(reported[1], /argument 1\.file\.bytes/)
+      }
+      await withPipeline([Files, global(APP_PIPE, pipe)], use, [], { provide })
     },
 
     async 'does not offer a built-in class to pipes as a DTO, and runs filters in the async context of the guards'() {
