@@ -100,6 +100,7 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
     why: 'A job that fills the pool would lose its lease.',
     tests: ['test/workflow/leases.interop.test.ts'],
     title: 'renews and finishes a run while the application holds',
+    hangs: true,
   },
   {
     id: 'workflow lets work run beyond an unconfirmed lease',
