@@ -38,10 +38,16 @@ function boundTo(served: readonly Served[], kind: EnhancerKind): string[] {
 function globalFor(served: readonly Served[], kind: EnhancerKind, config: ApplicationConfig): string[] {
   const [instances, scoped] = globalEnhancers(config, kind)
   const classes = new Set(served.map(({ owner }) => nameOf(owner.instance)))
-  return described(
-    [...instances, ...scoped.map(({ metatype }) => metatype)],
-    `the whole application, including ${[...classes].join(', ')}`,
-  )
+
+  // A library such as nestjs-cls registers plain objects, which the user has never seen.
+  const names = [...instances, ...scoped.map(({ metatype }) => metatype)]
+    .map(nameOf)
+    .map((name) =>
+      name === 'Object' ? `one of the ${kind} that an imported module or a factory provides` : name,
+    )
+  return names.length === 0
+    ? []
+    : [`${names.join(', ')} on the whole application, including ${[...classes].join(', ')}`]
 }
 
 function parameterDecoratorsOf({ owner: { instance }, declaration }: Served): string[] {

@@ -69,6 +69,14 @@ export function refusals(given) {
         await withNest({ providers, options }, ({ entries }) => assert.deepEqual(entries, []))
     },
 
+    async 'names the kind of a global enhancer that has no class'() {
+      const providers = [
+        decorated(fenbuNest.Consume('bills')),
+        global(core.APP_GUARD, { canActivate: () => true }),
+      ]
+      await refuses({ providers }, /skip: one of the guards that an imported module/)
+    },
+
     async 'starts with a global filter, and with guards on methods that it does not serve'() {
       class Users {
         find() {}
