@@ -22,7 +22,7 @@ async function expectReused(call) {
   await expect(call).rejects.toMatchObject({
     code: 'RPC_KEY_REUSED',
     outcome: 'not-executed',
-    message: expect.stringContaining('other metadata'),
+    message: expect.stringMatching(/other metadata.*may have run.*deduplicate\.scope/),
   })
 }
 

@@ -1,10 +1,12 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
 import { readFileSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
+import { currentCall } from '../../src/rpc/index.ts'
 import { openInbox } from '../../src/transaction/index.ts'
 import { openClient } from '../platform/orm/clients.mjs'
 import { closing, openShop, restrictedUrl } from '../platform/orm/databases.ts'
 import { itRunsKeyedRequests } from '../platform/orm/keyed-contract.ts'
+import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
 
 const BUY = { scope: 'ada', key: 'k', request: ['buy', 1] }
 
@@ -111,4 +113,28 @@ it('takes a retry whose fields have another order for a repeat, and refuses a cy
   const cycle = { lines: [] }
   cycle.lines.push(cycle)
   await expect(buy(cycle, 3)).rejects.toMatchObject({ code: 'OPTION_INVALID' })
+})
+
+it('answers the repeats of a remote call in place of the memory of its provider', async () => {
+  const { client, transaction } = await openShop('driver', 'sqlite')
+  const inbox = await closing(openInbox(client))
+  let orders = 0
+  const order = (key) => {
+    const request = { scope: currentCall().metadata.user, key, request: 'buy' }
+    return transaction((tx) => inbox.keyed(tx, request, async () => ++orders))
+  }
+  const registry = new MemoryRegistry()
+  const server = await serve(registry)
+  const methods = { buy: () => order(currentCall().idempotencyKey), other: () => order(`own-${orders}`) }
+  const provided = await server.provide('cart', methods)
+  const consumer = callFrom(registry)
+  const call = (method, metadata) => consumer.invoke('cart', method, [], { idempotencyKey: 'k', metadata })
+
+  const clicks = ['1', '2'].map((id) => call('buy', { user: 'ada', 'request-id': id }))
+  expect(await Promise.all(clicks)).toEqual([1, 1])
+  expect([await call('buy', { user: 'bob' }), await call('buy', { user: 'ada' })]).toEqual([2, 1])
+  expect(provided.deduplication.keys).toBe(0)
+
+  // The inbox has another key, so the provider keeps that of the call.
+  expect([await call('other', { user: 'ada' }), await call('other', { user: 'ada' })]).toEqual([3, 3])
 })

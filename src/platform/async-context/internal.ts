@@ -16,12 +16,21 @@ interface IncomingCall {
   readonly metadata: Readonly<Record<string, string>>
   /** True once the handler has returned. */
   readonly ended?: boolean
+  readonly idempotencyKey?: string | undefined
+  /** True once the handler has passed that key to an inbox. */
+  isKeyInInbox?: boolean
 }
 
 /** The call whose handler has started the running code. Only `fenbu/rpc` writes it. */
 export const incomingCalls: ContextStore<IncomingCall | undefined> = new AsyncLocalStorage<
   IncomingCall | undefined
 >()
+
+/** Notes that an inbox answers the repeats of `key`. If it is the key of the running call, the provider keeps no result for it. */
+export function noteKeyInInbox(key: string): void {
+  const call = incomingCalls.getStore()
+  if (call?.idempotencyKey === key) call.isKeyInInbox = true
+}
 
 /** Metadata key for the ids of those transactions, outermost first, with spaces between them. */
 export const HOLDERS_KEY = 'fenbu-holders'

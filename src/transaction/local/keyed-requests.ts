@@ -1,3 +1,4 @@
+import { noteKeyInInbox } from '../../platform/async-context/internal.ts'
 import {
   checkKnownOptions,
   invalidOption,
@@ -77,6 +78,7 @@ export class KeyedRequests {
       throw invalidOption(WHERE, 'request', request, 'the operation and its input, as plain data')
     const digest = digestOfRequest(WHERE, withSortedFields(request, []))
 
+    noteKeyInInbox(key)
     const isNew = await this.#insert(session, [scope, key], digest)
     this.table.startSweep()
     if (!isNew) return decodeResult(await this.#storedResult(session, [scope, key], digest))

@@ -94,6 +94,8 @@ export class ServerCall implements AmbientCall, Deadline {
   /** True once the handler has been called. The handler then ends the call. */
   running = false
   isBeforeMethod: boolean | undefined
+  /** True once the handler has passed the call's idempotency key to `inbox.keyed`. */
+  isKeyInInbox = false
   readonly #clock: Clock
   #abortReason: FenbuError | undefined
   #aborted = false

@@ -41,8 +41,8 @@ export class KeyLock implements Deadline {
 
   /** Resolves with the entry that a duplicate replays, or with undefined if the duplicate must look the key up itself. */
   async join(duplicate: ServerCall, sentDigest: string): Promise<KeyEntry | undefined> {
-    // Other arguments are refused without waiting.
-    if (this.#areArgumentsFinal && sentDigest !== this.#sentDigest)
+    // Other arguments are refused without waiting, unless an inbox decides that.
+    if (this.#areArgumentsFinal && sentDigest !== this.#sentDigest && !this.#call.isKeyInInbox)
       return { digest: this.#sentDigest, answer: undefined }
 
     if (duplicate.deadline > this.#deadlineMs) {

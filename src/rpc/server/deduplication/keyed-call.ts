@@ -193,7 +193,7 @@ export class KeyedCall {
 
     const { metadataDigest } = decodeStored(known.answer)
     if (metadataDigest !== undefined && metadataDigest !== this.#metadataDigest) {
-      const message = `${this.#name} was called with other metadata under the idempotency key ${key}; if metadata may differ between repeats, set deduplicate.scope in provide()`
+      const message = `${this.#name} was called with other metadata under the idempotency key ${key}, and that earlier call may have run; if metadata may differ between repeats, set deduplicate.scope in provide()`
       throw declareOutcome(rpcError('RPC_KEY_REUSED', message), 'not-executed')
     }
     return { type: 'replay', stored: known.answer }
@@ -203,6 +203,12 @@ export class KeyedCall {
   async #finish(claim: FirstClaim, end: ChainEnd): Promise<unknown> {
     if (end.status === 'fulfilled' && isAsyncIterable(end.value))
       return await this.#finishStream(claim, end.value)
+
+    // The inbox knows the user and the commit, so repeats must reach it. A durable store has promised consumers a single run.
+    if (this.#call.isKeyInInbox && this.#service.store.id === undefined) {
+      await this.#service.store.forget(claim.lock.key)
+      return resultOf(end)
+    }
 
     const answer: Answer =
       end.status === 'fulfilled'
