@@ -89,6 +89,61 @@ describe('a repeat with other metadata', () => {
   })
 })
 
+describe.each([
+  ['without a scope', {}],
+  ['with a scope', { scope: async () => 'ann' }],
+])('a provider that has no room for a call, %s', (_with, deduplicate) => {
+  async function limited(options, instances) {
+    const registry = new MemoryRegistry()
+    const finish = gate()
+    const runs = []
+    const run = () => {
+      const count = runs.push(currentCall().idempotencyKey)
+      return finish.opened.then(() => count)
+    }
+    for (let count = 0; count < instances; count++)
+      await (await serve(registry)).provide('s', { run }, { ...options, deduplicate })
+    const proxy = callFrom(registry).service('s', instances === 1 ? { mode: 'failfast' } : {})
+    return { call: (idempotencyKey) => proxy.with({ idempotencyKey }).run(), runs, finish }
+  }
+
+  it.each([
+    { bulkhead: { maxConcurrent: 1 } },
+    { limit: { type: 'token-bucket', perSecond: 0.01, burst: 1 } },
+  ])('answers a repeat, and lets a new key fail over: %o', async (options) => {
+    const { call, runs, finish } = await limited(options, 2)
+    const calls = [call('k'), call('k')]
+    await expect.poll(() => runs).toContain('k')
+    calls.push(call('new'))
+    await expect.poll(() => runs).toContain('new')
+    finish.open()
+    expect([...(await Promise.all(calls)), await call('k')]).toEqual([1, 1, 2, 1])
+  })
+
+  it('answers the repeat of a call that is still queued', async () => {
+    const { call, finish } = await limited(
+      { bulkhead: { maxConcurrent: 1, maxQueued: 1, maxWaitMs: 5_000 } },
+      1,
+    )
+    const calls = [call('first'), call('k'), call('k')]
+    await expect(call('new')).rejects.toMatchObject({
+      code: 'GOVERNANCE_BULKHEAD_FULL',
+      outcome: 'not-executed',
+    })
+    finish.open()
+    expect(await Promise.all(calls)).toEqual([1, 2, 2])
+  })
+
+  it('answers a repeat whose wait for a permit has ended', async () => {
+    const { call, finish } = await limited({ bulkhead: { maxConcurrent: 1, maxQueued: 9, maxWaitMs: 10 } }, 1)
+    const calls = [call('k'), call('k')]
+    for (const refused of await Promise.allSettled([call('new'), call('new')]))
+      expect(refused.reason).toMatchObject({ code: 'GOVERNANCE_BULKHEAD_FULL' })
+    finish.open()
+    expect(await Promise.all(calls)).toEqual([1, 1])
+  })
+})
+
 describe('the memory store at its limits', () => {
   it.each([{ maxEntries: 2 }, { maxBytes: 1_024 }])(
     'does not run an evicted key again: %o',

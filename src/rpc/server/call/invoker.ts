@@ -1,4 +1,4 @@
-import { type Clock, isFenbuError, isThenable } from '../../../platform/base/index.ts'
+import { type Clock, type FenbuError, isFenbuError, isThenable } from '../../../platform/base/index.ts'
 import { runInCall } from '../../call-context.ts'
 import { OK_CODE, type RecentCalls, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { DeadlineTimer } from '../../deadline-timer.ts'
@@ -7,6 +7,7 @@ import { OwnedStream } from '../../transport/owned-stream.ts'
 import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
 import type { RpcWorld } from '../../world.ts'
 import { type Authorize, checkAuthorized } from '../auth/authorization.ts'
+import { deduplicatorOf } from '../deduplication/deduplicator.ts'
 import type { ResolvedServerLimits } from '../limits.ts'
 import type { ProviderGovernance } from '../provider-governance.ts'
 import { isAsyncIterable } from './async-iterable.ts'
@@ -110,7 +111,12 @@ export class Invoker {
   begin(call: ServerCall, active: boolean = false): void {
     const authorize = this.#authorize
     if (authorize !== undefined) call.context.resume(() => checkAuthorized(authorize, call.view))
-    this.#governance.start(call, this.#waiter)
+    try {
+      this.#governance.start(call, this.#waiter)
+      deduplicatorOf(call)?.noteAccepted(call)
+    } catch (refusal) {
+      if (!isFenbuError(refusal) || !withhold(call, refusal)) throw refusal
+    }
     this.#inFlight++
 
     if (this.#spans !== undefined) {
@@ -194,6 +200,7 @@ export class Invoker {
   /** Releases the call's resources. Returns true if the response is still wanted. */
   #free(call: ServerCall, nowMs: number): boolean {
     call.released = true
+    call.onReleased?.()
     if (--this.#inFlight === 0) this.#onIdle?.()
     if (call.source !== undefined) {
       this.#streams--
@@ -227,10 +234,17 @@ export class Invoker {
     } catch (refusal) {
       if (!isFenbuError(refusal)) throw refusal
       call.waits = false
-      call.code = refusal.code
       this.#governance.refused(call, nowMs, refusal)
-      this.end(call, () => call.owner.refused(call, refusal))
+      // It will not run, so no repeat may wait for it.
+      call.onReleased?.()
+      if (withhold(call, refusal)) this.#admitted(call)
+      else this.#refuse(call, refusal)
     }
+  }
+
+  #refuse(call: ServerCall, refusal: FenbuError): void {
+    call.code = refusal.code
+    this.end(call, () => call.owner.refused(call, refusal))
   }
 
   readonly #admitted = (call: ServerCall): void => {
@@ -280,6 +294,10 @@ export class Invoker {
 
   #failed(call: ServerCall, error: unknown): void {
     if (call.ended || call.answered) return
+    if (call.refusal !== undefined && error === call.refusal) {
+      this.#refuse(call, call.refusal)
+      return
+    }
     call.answered = true
     call.failed(error)
 
@@ -288,6 +306,13 @@ export class Invoker {
     if (this.#clock.monotonicMs() >= call.deadline) call.owner.expire(call)
     this.end(call, (micros) => call.owner.failure(call, micros, this.failureOf(call, error), error))
   }
+}
+
+/** Withholds the refusal of a possible repeat, which would fail over and run again. Returns false for any other call. */
+function withhold(call: ServerCall, refusal: FenbuError): boolean {
+  if (!deduplicatorOf(call)?.mayBeRepeat(call)) return false
+  call.refusal = refusal
+  return true
 }
 
 /** Records metrics and ends the span. Called after the response is written, which may change the code. */

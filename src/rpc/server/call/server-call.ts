@@ -96,6 +96,10 @@ export class ServerCall implements AmbientCall, Deadline {
   isBeforeMethod: boolean | undefined
   /** True once the handler has passed the call's idempotency key to `inbox.keyed`. */
   isKeyInInbox = false
+  /** A refusal by governance that is withheld because the call may be a repeat. The call can replay a result, but not run. */
+  refusal: FenbuError | undefined
+  /** Called when the call's resources are free. */
+  onReleased: (() => void) | undefined
   readonly #clock: Clock
   #abortReason: FenbuError | undefined
   #aborted = false
@@ -153,6 +157,11 @@ export class ServerCall implements AmbientCall, Deadline {
 
   get idempotencyKey(): string | undefined {
     return this.metadata[IDEMPOTENCY_KEY]
+  }
+
+  /** True if the caller sends a stream. */
+  get hasUpload(): boolean {
+    return false
   }
 
   /** The call's deadline, or the stream's once one is open. */

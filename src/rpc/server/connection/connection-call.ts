@@ -49,4 +49,8 @@ export class ConnectionCall extends ServerCall {
     )
     this.callId = callId
   }
+
+  override get hasUpload(): boolean {
+    return this.upload !== undefined
+  }
 }

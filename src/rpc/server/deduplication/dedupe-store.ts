@@ -25,3 +25,13 @@ export interface DedupeStore {
   /** Removes the key of a call that had no effect or returned a stream. */
   forget(key: string): Promise<void>
 }
+
+/** A store that belongs to one instance, so that a repeat would run again on any other. */
+export interface LocalStore extends DedupeStore {
+  /** True if `begin` would return an entry. */
+  hasLocally(key: string): boolean
+}
+
+export function isLocalStore(store: DedupeStore): store is LocalStore {
+  return 'hasLocally' in store
+}

@@ -15,6 +15,7 @@ import { isAsyncIterable } from '../call/async-iterable.ts'
 import type { HandlerFailure } from '../call/failure.ts'
 import { describeCall, type ProviderInterceptor } from '../call/interceptors.ts'
 import type { ServerCall } from '../call/server-call.ts'
+import { isLocalStore } from './dedupe-store.ts'
 import { KeyLock, type KeyLocks } from './key-lock.ts'
 import { KeyedCall, type KeyedService } from './keyed-call.ts'
 import { metadataDigestOf } from './metadata-digest.ts'
@@ -31,6 +32,8 @@ export class Deduplicator implements Deduplication {
   readonly #locks: KeyLocks
   readonly #service: KeyedService
   readonly #traceKeys = traceKeys()
+  /** The ends of the calls that governance has admitted or queued, by key without its scope. They may not have a lock yet. */
+  readonly #accepted = new Map<string, Set<Promise<void>>>()
 
   constructor(
     world: RpcWorld,
@@ -53,6 +56,30 @@ export class Deduplicator implements Deduplication {
     return !args.some((argument) => typeof argument === 'function' || isAsyncIterable(argument))
   }
 
+  /** Notes a call that governance has admitted or queued, until it is released. */
+  noteAccepted(call: ServerCall): void {
+    const key = keyOf(call, undefined)
+    const ends = this.#accepted.get(key) ?? new Set()
+    this.#accepted.set(key, ends)
+    const end = new Promise<void>((resolve) => {
+      call.onReleased = () => {
+        call.onReleased = undefined
+        ends.delete(end)
+        if (ends.size === 0) this.#accepted.delete(key)
+        resolve()
+      }
+    })
+    ends.add(end)
+  }
+
+  /** False if the call is certainly no repeat. Its arguments are not decoded yet, so its scope is unknown. */
+  mayBeRepeat(call: ServerCall): boolean {
+    if (call.hasUpload || call.provided.streams) return false
+    if (this.#scope !== undefined) return true
+    const key = keyOf(call, undefined)
+    return this.#accepted.has(key) || this.#knows(key)
+  }
+
   /** Runs a call that has a key, with its interceptors. */
   async run(call: ServerCall, interceptors: readonly ProviderInterceptor[]): Promise<unknown> {
     const scope = this.#scope && (await this.#scope(describeCall(call, call.args)))
@@ -60,6 +87,10 @@ export class Deduplicator implements Deduplication {
     const digest = digestOf(call.args)
     // Only the metadata can tell users apart without a scope. In the key, it would let a retry with a new request id run again.
     const metadataDigest = scope ? undefined : metadataDigestOf(call.metadata, this.#traceKeys)
+
+    // The first call may still be waiting for its admission.
+    if (call.refusal !== undefined && !this.#knows(key))
+      await Promise.all(this.#accepted.get(keyOf(call, undefined)) ?? [])
 
     // A duplicate waits outside the interceptors. Inside, it could hold a connection or a lock that the first call needs.
     let known: KeyEntry | undefined
@@ -69,10 +100,23 @@ export class Deduplicator implements Deduplication {
       known = await lock.join(call, digest)
     }
     if (call.aborted) call.signal.throwIfAborted()
+    if (call.refusal !== undefined && known === undefined && !this.#knows(key)) throw call.refusal
 
     const start = known ?? new KeyLock(this.#locks, key, call, digest)
     return await new KeyedCall(this.#service, call, interceptors, digest, metadataDigest, start).run()
   }
+
+  #knows(key: string): boolean {
+    const { store } = this.#service
+    return this.#locks.held.has(key) || (isLocalStore(store) && store.hasLocally(key))
+  }
+}
+
+/** Returns undefined if the call has no key, or its service does not deduplicate. */
+export function deduplicatorOf(call: ServerCall): Deduplicator | undefined {
+  if (call.idempotencyKey === undefined) return undefined
+  const { deduplication } = call.provided.service
+  return deduplication instanceof Deduplicator ? deduplication : undefined
 }
 
 /** Adds deduplication to a service. Returns it unchanged if that is turned off. */

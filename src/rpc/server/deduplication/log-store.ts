@@ -12,7 +12,7 @@ import { TaskLog } from '../../../platform/telemetry/index.ts'
 import type { DiskLog, LogStream } from '../../../server/storage/index.ts'
 import { type DedupeStatus, type KeyEntry, KeyTable, rpcError } from '../../core/index.ts'
 import { nodeRpcWorld, type RpcWorld } from '../../world.ts'
-import type { DedupeStore } from './dedupe-store.ts'
+import type { DedupeStore, LocalStore } from './dedupe-store.ts'
 import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from './log-records.ts'
 
 /** Options of `openDedupeLog`. */
@@ -98,7 +98,7 @@ async function storeId(stream: LogStream): Promise<string> {
   return id
 }
 
-class LogDedupeStore implements DedupeLog {
+class LogDedupeStore implements DedupeLog, LocalStore {
   readonly id: string
   readonly ttlMs: number
   readonly maxAnswerBytes: number
@@ -150,6 +150,11 @@ class LogDedupeStore implements DedupeLog {
         this.#restore(at++, record)
       }
     this.#expire()
+  }
+
+  hasLocally(key: string): boolean {
+    this.#expire()
+    return this.#table.get(key) !== undefined
   }
 
   async begin(key: string, digest: string): Promise<KeyEntry | undefined> {

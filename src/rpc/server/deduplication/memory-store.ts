@@ -1,13 +1,13 @@
 import type { Clock } from '../../../platform/base/index.ts'
 import { type DedupeStatus, type KeyEntry, KeyTable } from '../../core/index.ts'
-import type { DedupeStore } from './dedupe-store.ts'
+import type { LocalStore } from './dedupe-store.ts'
 import { EvictedKeys } from './evicted-keys.ts'
 
 /**
  * An in-memory store of idempotency keys. At its limits it evicts the oldest results, and keeps only a hash of their keys. It
  * never refuses a new key: running calls may exceed `maxEntries`, because the server limits their number.
  */
-export class MemoryDedupeStore implements DedupeStore {
+export class MemoryDedupeStore implements LocalStore {
   readonly id = undefined
   readonly ttlMs: number
   readonly maxAnswerBytes: number
@@ -32,6 +32,12 @@ export class MemoryDedupeStore implements DedupeStore {
 
   get status(): DedupeStatus {
     return { keys: this.#table.size, bytes: this.#table.bytes, evicted: this.#evicted }
+  }
+
+  hasLocally(key: string): boolean {
+    const nowMs = this.#clock.monotonicMs()
+    this.#table.expire(nowMs)
+    return this.#table.get(key) !== undefined || this.#evictedKeys.has(key, nowMs)
   }
 
   async begin(key: string, digest: string): Promise<KeyEntry | undefined> {
