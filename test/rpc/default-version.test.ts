@@ -34,14 +34,16 @@ describe('a consumer without a version', () => {
     expect(answers.map(({ value }) => value).sort()).toEqual(['2.0.0', '2.1.0'])
   })
 
-  it('moves on when the last instance of that version stops accepting calls', async () => {
+  it('moves on only when the last instance of that version has left the registry', async () => {
     const { registry, provided } = await providing(['1.0.0', '2.0.0', '3.0.0'])
     const proxy = callFrom(registry).service('s')
     expect(await answersOf(proxy)).toEqual(['1.0.0'])
     await provided['1.0.0'].registration.update({ state: 'draining' })
+    await expect(proxy.version()).rejects.toMatchObject({ code: 'RPC_NO_INSTANCE' })
+    await provided['1.0.0'].withdraw()
     expect(await answersOf(proxy)).toEqual(['2.0.0'])
     await provided['2.0.0'].registration.update({ weight: 0 })
-    expect(await answersOf(proxy)).toEqual(['3.0.0'])
+    await expect(proxy.version()).rejects.toMatchObject({ code: 'RPC_NO_INSTANCE' })
   })
 
   it('does not fail over to another major version', async () => {

@@ -4,7 +4,7 @@ import { PowerOfTwoBalancer } from './balancers/power-of-two.ts'
 import type { Member } from './member.ts'
 import { OutlierEjection } from './outlier-ejection.ts'
 import { ownerOfKey } from './routing/key-owner.ts'
-import { Router } from './routing/router.ts'
+import { type Registered, Router } from './routing/router.ts'
 import type { RoutedCall, RoutingRule } from './routing/routing-rule.ts'
 import type { Subset } from './routing/subset.ts'
 import { INSTANCE_WARM_UP_MS, warmUpShare } from './warm-up.ts'
@@ -49,6 +49,8 @@ export class ServiceGovernance<Choice extends Member> {
   #rules: readonly RoutingRule[]
   /** The members with a weight, in all versions. */
   #listed: readonly Choice[] = []
+  /** All instances, also those that take no calls. Undefined without `isLowestMajor`. */
+  #registered: readonly Registered[] | undefined
   #preferred: Choice | undefined
   #router: Router<Choice>
 
@@ -59,7 +61,7 @@ export class ServiceGovernance<Choice extends Member> {
     this.#permits = options.permits
     this.#prefers = options.prefers
     this.#rules = options.rules ?? []
-    this.#router = new Router<Choice>([], this.#rules, this.#zone, this.#isLowestMajor)
+    this.#router = new Router<Choice>([], this.#rules, this.#zone, undefined)
     const warmUpMs = options.warmUpMs ?? INSTANCE_WARM_UP_MS
     this.#context = { nowMs: 0, random: () => 0, warmUpMs, weightMax: 0, hashKey: undefined }
   }
@@ -79,8 +81,9 @@ export class ServiceGovernance<Choice extends Member> {
     return this.#outliers.total
   }
 
-  /** Replaces the list of instances. Those with a weight of 0 are left out. */
-  update(members: readonly Choice[]): void {
+  /** Replaces the list of instances. Those with a weight of 0 and the `draining` ones only count for the lowest major version. */
+  update(members: readonly Choice[], draining: readonly Registered[] = []): void {
+    if (this.#isLowestMajor) this.#registered = [...members, ...draining]
     this.#listed = members.filter((member) => member.weight > 0)
     this.#rebuild()
   }
@@ -92,7 +95,7 @@ export class ServiceGovernance<Choice extends Member> {
   }
 
   #rebuild(): void {
-    this.#router = new Router(this.#listed, this.#rules, this.#zone, this.#isLowestMajor)
+    this.#router = new Router(this.#listed, this.#rules, this.#zone, this.#registered)
     const { members } = this.#router
     this.#preferred = this.#prefers && members.find(this.#prefers)
     this.#outliers.update(members)

@@ -247,7 +247,7 @@ export interface ServiceOptions<Name extends string = string> extends PolicyChoi
   readonly timeoutMs?: number
   /** Maximum lifetime of an open stream, in ms. Defaults to the client's; 1 to 86,400,000. */
   readonly streamTimeoutMs?: number
-  /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default: the lowest major version that accepts calls. */
+  /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default: the lowest registered major version. */
   readonly version?: string
   /** The group of instances to call. Default `default`. */
   readonly group?: string
@@ -404,7 +404,7 @@ export type ClientInterceptor = Interceptor<OutgoingCall, OutgoingCallChanges>
 
 /** Options of `invoke` and `broadcast`: call options, and the service options that apply to one call. */
 export interface InvokeOptions extends CallOptions {
-  /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default: the lowest major version that accepts calls. */
+  /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default: the lowest registered major version. */
   readonly version?: string
   /** The group of instances to call. Default `default`. */
   readonly group?: string

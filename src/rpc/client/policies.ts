@@ -60,6 +60,7 @@ export class Policies {
   #book: RuleBook | undefined
   #methods = new Map<string, MethodPolicy>()
   #members: readonly Instance[] = []
+  #draining: readonly Pick<Instance, 'version' | 'tags'>[] = []
   readonly #limits = new StateCache(
     (options: readonly ResolvedLimitOptions[]) => new RateLimits(options, this.#limitStore),
   )
@@ -118,10 +119,11 @@ export class Policies {
   }
 
   /** Applies a new instance list. */
-  update(members: readonly Instance[]): void {
+  update(members: readonly Instance[], draining: readonly Pick<Instance, 'version' | 'tags'>[]): void {
     this.#members = members
+    this.#draining = draining
     this.#governance(this.#chosen.all)
-    for (const governance of this.#governances.values()) governance.update(members)
+    for (const governance of this.#governances.values()) governance.update(members, draining)
   }
 
   /** Applies new rules, from the next call on. */
@@ -187,7 +189,7 @@ export class Policies {
         permits: (instance, nowMs) => instance.permits(this.#choosingFor, nowMs),
         ...(prefersLocal(choices) && { prefers: (instance) => instance.channel.inProcess }),
       })
-      governance.update(this.#members)
+      governance.update(this.#members, this.#draining)
       this.#governances.set(key, governance)
     }
     return governance

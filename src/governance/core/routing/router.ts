@@ -10,6 +10,9 @@ import {
 } from './routing-rule.ts'
 import { Subset } from './subset.ts'
 
+/** A registered instance, which need not accept calls. */
+export type Registered = Pick<Member, 'version' | 'tags'>
+
 /** A lane's instances, and for each rule those of each of its targets. */
 interface Lane<Choice extends Member> {
   readonly all: Subset<Choice>
@@ -18,13 +21,13 @@ interface Lane<Choice extends Member> {
 
 /**
  * Selects the candidate instances of a call: first by lane (tag routing), then by the first matching rule. All subsets
- * are precomputed when the instances or the rules change. With `isLowestMajor`, a lane consists of its lowest major version,
- * and only a target that names a version reaches another one.
+ * are precomputed when the instances or the rules change. With `registered`, a lane consists of the lowest major version that
+ * is registered in it, and only a target that names a version reaches another one.
  */
 export class Router<Choice extends Member> {
   /** The members that any call can reach. */
   readonly members: readonly Choice[]
-  readonly #isLowestMajor: boolean
+  readonly #registered: readonly Registered[] | undefined
   readonly #rules: readonly RoutingRule[]
   readonly #zone: string
   readonly #main: Lane<Choice>
@@ -35,18 +38,15 @@ export class Router<Choice extends Member> {
     members: readonly Choice[],
     rules: readonly RoutingRule[],
     zone: string,
-    isLowestMajor: boolean,
+    registered: readonly Registered[] | undefined,
   ) {
-    this.#isLowestMajor = isLowestMajor
+    this.#registered = registered
     this.#rules = rules
     this.#zone = zone
     this.#empty = new Subset<Choice>([], zone)
     const tags = new Set(members.map(({ tags }) => tags['tag']))
-    for (const tag of tags) {
-      const lane = members.filter((member) => member.tags['tag'] === tag)
-      if (tag !== undefined) this.#lanes.set(tag, this.#lane(lane))
-    }
-    this.#main = this.#lane(members.filter((member) => member.tags['tag'] === undefined))
+    for (const tag of tags) if (tag !== undefined) this.#lanes.set(tag, this.#lane(members, tag))
+    this.#main = this.#lane(members, undefined)
 
     const subsets = [this.#main, ...this.#lanes.values()].flatMap(({ all, targets }) => [
       all,
@@ -76,8 +76,10 @@ export class Router<Choice extends Member> {
     return rule.ifNone === 'refuse' ? this.#empty : lane.all
   }
 
-  #lane(members: readonly Choice[]): Lane<Choice> {
-    const usual = this.#isLowestMajor ? ofLowestMajor(members) : members
+  #lane(all: readonly Choice[], tag: string | undefined): Lane<Choice> {
+    const isInLane = ({ tags }: Registered): boolean => tags['tag'] === tag
+    const members = all.filter(isInLane)
+    const usual = this.#registered ? ofLowestMajor(members, this.#registered.filter(isInLane)) : members
     const subset = (target: RouteTarget): Subset<Choice> =>
       new Subset(
         (target.version === undefined ? usual : members).filter((member) => fitsTarget(target, member)),
@@ -87,9 +89,12 @@ export class Router<Choice extends Member> {
   }
 }
 
-function ofLowestMajor<Choice extends Member>(members: readonly Choice[]): readonly Choice[] {
-  const majorOf = ({ version }: Member): number => Number.parseInt(version, 10) || 0
-  const lowest = members.reduce((least, member) => Math.min(least, majorOf(member)), Number.POSITIVE_INFINITY)
+function ofLowestMajor<Choice extends Member>(
+  members: readonly Choice[],
+  registered: readonly Registered[],
+): readonly Choice[] {
+  const majorOf = ({ version }: Registered): number => Number.parseInt(version, 10) || 0
+  const lowest = registered.reduce((least, one) => Math.min(least, majorOf(one)), Number.POSITIVE_INFINITY)
   return members.filter((member) => majorOf(member) === lowest)
 }
 

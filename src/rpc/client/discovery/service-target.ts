@@ -220,7 +220,7 @@ export class ServiceTarget {
     CLOSE.watch(this.#watch.close())
     for (const instance of this.#instances.values()) instance.channel.listed(-1)
     this.#instances.clear()
-    this.policies.update([])
+    this.policies.update([], [])
   }
 
   async #loadList(): Promise<void> {
@@ -252,7 +252,12 @@ export class ServiceTarget {
     this.#instances = new Map(fitting.map((one) => [one.id, this.#instance(one, previous.get(one.id))]))
     for (const instance of this.#instances.values()) instance.channel.listed(1)
     for (const instance of previous.values()) instance.channel.listed(-1)
-    this.policies.update([...this.#instances.values()])
+
+    // A restart of the lowest major version must not send its calls to the next one.
+    const draining = list.instances
+      .filter((one) => !this.#channels.acceptsCalls(one) && this.#matches(one))
+      .map(({ version, metadata }) => ({ version, tags: metadata }))
+    this.policies.update([...this.#instances.values()], draining)
   }
 
   #matches({ group, version }: ListedInstance): boolean {
