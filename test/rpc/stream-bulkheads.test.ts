@@ -38,6 +38,15 @@ describe.each(['provider', 'consumer'])('the bulkhead of a %s', (side) => {
     return { pair, rules, open, trade }
   }
 
+  it('counts the streams and uploads of all methods together', async () => {
+    const { pair, open, trade } = setUp()
+    open.stream()
+    open.upload()
+    await pair.pass(100)
+    expect(await pair.soon(Promise.all([open.stream(), open.upload()]))).toEqual([FULL, FULL])
+    expect(await trade()).toEqual(['ok', 'ok', FULL])
+  })
+
   it.each(['stream', 'upload'])('counts each open %s apart from the other methods', async (kind) => {
     const { pair, rules, open, trade } = setUp()
     const first = new AbortController()

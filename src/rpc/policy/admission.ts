@@ -108,9 +108,9 @@ export interface Permits {
   bulkhead: Bulkhead<Admission>
   /** Permits that calls of this method hold. */
   held: number
-  /** True once a call of the method has opened a stream. */
+  /** True once the method is known to have a stream or an upload. */
   streams: boolean
-  /** Sets `streams`, which gives the method a bulkhead of its own. */
+  /** Sets `streams`, which moves the method to the bulkhead of the methods with streams. */
   separate(): void
 }
 

@@ -12,11 +12,12 @@ const UNLIMITED: ResolvedBulkheadOptions = {
  * The bulkheads of a set of methods. Methods with the same options object share one. Permits are counted by method, so
  * that running and queued calls follow their method when rules change, split or merge bulkheads.
  *
- * A method that has opened a stream shares none: its streams would use up the permits of the other methods.
+ * The methods with streams share a second bulkhead, because their streams would use up the permits of the other methods.
  */
 export class Bulkheads<Method> {
   readonly #permits = new Map<Method, Permits>()
   readonly #bulkheads = new Map<ResolvedBulkheadOptions, Bulkhead<Admission>>()
+  readonly #streamBulkheads = new Map<ResolvedBulkheadOptions, Bulkhead<Admission>>()
 
   /** `options` applies to a new method only; `reconfigure` changes those of a known one. */
   permitsOf(method: Method, options: ResolvedBulkheadOptions): Permits {
@@ -25,7 +26,7 @@ export class Bulkheads<Method> {
 
     const permits: Permits = {
       options,
-      bulkhead: this.#bulkheadOf(options),
+      bulkhead: this.#bulkheadOf(options, false),
       held: 0,
       streams: false,
       separate: () => {
@@ -53,16 +54,18 @@ export class Bulkheads<Method> {
     const all = [...this.#permits.values()]
     const waiters = all.flatMap(({ bulkhead }) => bulkhead.takeWaiters())
     this.#bulkheads.clear()
+    this.#streamBulkheads.clear()
     for (const permits of all) {
-      permits.bulkhead = permits.streams ? new Bulkhead(permits.options) : this.#bulkheadOf(permits.options)
+      permits.bulkhead = this.#bulkheadOf(permits.options, permits.streams)
       permits.bulkhead.adoptRunning(permits.held)
     }
     for (const waiter of waiters.sort((one, other) => one.queuedMs - other.queuedMs)) waiter.requeue()
   }
 
-  #bulkheadOf(options: ResolvedBulkheadOptions): Bulkhead<Admission> {
-    const bulkhead = this.#bulkheads.get(options) ?? new Bulkhead(options)
-    this.#bulkheads.set(options, bulkhead)
+  #bulkheadOf(options: ResolvedBulkheadOptions, streams: boolean): Bulkhead<Admission> {
+    const bulkheads = streams ? this.#streamBulkheads : this.#bulkheads
+    const bulkhead = bulkheads.get(options) ?? new Bulkhead(options)
+    bulkheads.set(options, bulkhead)
     return bulkhead
   }
 }

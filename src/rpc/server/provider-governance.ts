@@ -310,6 +310,7 @@ export class ProviderGovernance {
     waiter: ServerCallWaiter,
   ): void {
     counters.checked++
+    if (permits?.streams === false && (call.hasUpload || call.provided.streams)) permits.separate()
     const admission = new Admission(
       limits,
       permits,
