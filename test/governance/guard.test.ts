@@ -325,7 +325,14 @@ describe('a guard that retries', () => {
   it('retries what certainly did not run, with exponential backoff and jitter', async () => {
     const world = new FakeWorld()
     const events: GuardEvent[] = []
-    const guard = govern({ retry: { delayMs: 100 }, on: (event) => events.push(event) }, world)
+    const guard = govern(
+      {
+        limit: { type: 'sliding-window', permits: 9, keysMax: 9 },
+        retry: { delayMs: 100 },
+        on: (event) => events.push(event),
+      },
+      world,
+    )
     const { fn, calls } = flaky(2, busy)
     const answered = guard.run(fn, { key: 'anna' })
     await settled()

@@ -9,7 +9,10 @@ describe('a guard that hedges', () => {
   it('calls a slow function a second time, takes the first answer, and aborts the other', async () => {
     const world = new FakeWorld()
     const events: GuardEvent[] = []
-    const guard = govern({ ...HEDGE, on: (event) => events.push(event) }, world)
+    const guard = govern(
+      { ...HEDGE, fallback: { type: 'last-good' }, on: (event) => events.push(event) },
+      world,
+    )
     const calls = new Calls()
     const run = guard.run(calls.make, { key: 'anna' })
     await world.passed(49)

@@ -19,7 +19,7 @@ describe('the key of a guarded call', () => {
     await expect(govern(options).run(expect.unreachable)).rejects.toMatchObject(invalid(text))
   })
 
-  it.each([{ limit: ONE }, { breaker: {}, fallback: SUBSTITUTE }])(
+  it.each([{ limit: ONE }, { breaker: {}, fallback: SUBSTITUTE }, { breaker: {}, on() {} }])(
     'is refused by %j, which would ignore it',
     async (options) => {
       await expect(govern(options).run(expect.unreachable, { key: 'ann' })).rejects.toMatchObject(

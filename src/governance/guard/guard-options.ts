@@ -138,8 +138,7 @@ export function resolveGuardOptions<Answer>(options: GuardOptions<Answer>): Reso
       `hedge.delayMs ${hedge.ms} is not below timeoutMs ${policy.timeoutMs}: no second attempt would ever begin`,
     )
   const keyNeededBy = reasonForKey(policy, options.fallback)
-  const isKeyPassedOn =
-    options.fallback?.type === 'call' || options.mock?.type === 'call' || options.on !== undefined
+  const isKeyPassedOn = options.fallback?.type === 'call' || options.mock?.type === 'call'
   return {
     name: fields.text('name', 'guard'),
     policy,

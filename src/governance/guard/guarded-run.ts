@@ -3,8 +3,8 @@ import { callerCauseOf, causedByCaller, type Priority } from '../core/index.ts'
 
 export interface RunOptions {
   /**
-   * Key of the call. A limit with `keysMax` and the `last-good` fallback require it, and a `call` fallback, a `call` mock and
-   * `on` receive it. A guard with none of these refuses it.
+   * Key of the call. A limit with `keysMax` and the `last-good` fallback require it, and a `call` fallback and a `call` mock
+   * receive it. A guard with none of these refuses it.
    */
   readonly key?: string
   /** Aborting rejects with the signal's reason, releases the call's permits and aborts the function's signal. */
