@@ -25,7 +25,7 @@ it('stored rules apply to the first call', async () => {
   expect(await other.service('sms').send()).toBe('off')
 })
 
-it('warns of a missing rule file, applies it when it appears, and warns of a later typo', async () => {
+it('applies a changed rule file, and warns of a later typo', async () => {
   const warnings = emittedWarnings()
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-rules-'))
   atEnd(() => rm(folder, { recursive: true }))
@@ -33,14 +33,14 @@ it('warns of a missing rule file, applies it when it appears, and warns of a lat
   const write = (document) =>
     writeFile(`${path}.new`, JSON.stringify(document)).then(() => rename(`${path}.new`, path))
 
+  await write({ format: 1, rules: [] })
   await using rules = rulesFromFile(path, { pollMs: 10 })
   await using app = await connect('static:', { governance: { rules } })
-  expect(warnings).toEqual([warning('FenbuRules', 'ENOENT'), warning('FenbuRules', 'starts without')])
 
   await write(RULES)
   await expect.poll(() => app.service('sms').send()).toBe('off')
   await write({ format: 1, rules: [{ service: 'sms', timeout: 1 }] })
-  await expect.poll(() => warnings.slice(2)).toEqual([warning('FenbuRules', 'version 1 stays in force')])
+  await expect.poll(() => warnings).toEqual([warning('FenbuRules', 'version 2 stays in force')])
 })
 
 it('the wait for rules ends at the timeout with a warning, and at an abort with its reason', async () => {

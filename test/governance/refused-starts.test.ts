@@ -34,6 +34,12 @@ describe.each([
     },
   )
 
+  it('refuses a file that does not exist', async () => {
+    emittedWarnings()
+    await using rules = rulesFromFile(join(import.meta.dirname, 'no-such-rules.json'))
+    await expect(start(rules)).rejects.toThrow('no-such-rules.json')
+  })
+
   it('refuses a shared limit without a store in a file or in code', async () => {
     const document = documentOf({ side: 'provider', limit })
     await expect(start(await fileWith(JSON.stringify(document)))).rejects.toThrow(NO_STORE)

@@ -29,7 +29,7 @@ const FILE_BYTES_MAX = 4 * RULES_CHARACTERS_MAX
 /**
  * Creates a rule source that watches a JSON file, which may have comments. Replace the file by a rename, or a partial write may be read and
  * rejected. If the file is invalid or missing, `problem` is set and the old rules stay in force. `connect` and
- * `createRpcServer` refuse to start with an invalid file.
+ * `createRpcServer` refuse to start with a file that is invalid, missing or unreadable.
  */
 export function rulesFromFile(path: string, options: FileRulesOptions = {}): RuleSource {
   stringOption('rulesFromFile', 'path', path ?? null, '')

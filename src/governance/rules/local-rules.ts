@@ -1,12 +1,11 @@
-import { isFenbuError } from '../../platform/base/index.ts'
 import { checkLimitStore, type LimitStore } from '../shared-limits/limit-store.ts'
 import type { RuleSource } from './rule-source.ts'
 
 /**
  * Refuses a start with unusable rules from code or a file, which are deployed with the process. Rules in an engine never
- * refuse it: one mistake there would keep every process from restarting. Neither does a file that cannot be read.
+ * refuse it: one mistake there would keep every process from restarting.
  *
- * Throws the `RulesError` of the source, or `OPTION_INVALID` for a shared limit of this side without a store.
+ * Throws the problem of the source, or `OPTION_INVALID` for a shared limit of this side without a store.
  */
 export function checkLocalRules(
   source: RuleSource | undefined,
@@ -17,7 +16,7 @@ export function checkLocalRules(
 
   const { name, current, problem } = source
   if (current !== undefined) checkLimitStore(name, current.book.limitsOf(side), store)
-  else if (problem !== undefined && !isFenbuError(problem, 'GOVERNANCE_RULES_UNREACHABLE')) throw problem
+  else if (problem !== undefined) throw problem
 }
 
 /** Waits for the first read of a file, and then does `checkLocalRules`. */
