@@ -1,3 +1,4 @@
+import { createInterface } from 'node:readline'
 import { PassThrough, Readable } from 'node:stream'
 import { describe, expect, it, vi } from 'vitest'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
@@ -131,4 +132,16 @@ describe("a client's upload that was sent", () => {
     const fallback = { type: 'call', call: (_error, [upload]) => read(upload) }
     await expect(client.service('s', { fallback }).put(rows())).rejects.toMatchObject(ALREADY_READ)
   })
+})
+
+it('an iterable that gives every reader the same iterator is sent only once', async () => {
+  const { client } = await providing(read)
+  const input = new PassThrough()
+  const lines = createInterface({ input })
+  lines[Symbol.asyncIterator]()
+  input.end('a\nb\n')
+  expect(await client.invoke('s', 'put', [lines])).toEqual(['a', 'b'])
+  await expect(client.invoke('s', 'put', [lines])).rejects.toThrow(
+    /already been read.*wrap it in a generator/,
+  )
 })

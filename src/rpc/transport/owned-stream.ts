@@ -18,7 +18,7 @@ export type StreamScope = <Result>(action: () => Result) => Result
 /** Sources that can be read only once and were closed unread. Another call must not take one for an empty stream. */
 const closedUnread = new WeakSet<object>()
 
-/** Sources that can be read only once and that an upload has begun to read. */
+/** Iterators, and sources that can be read only once, that an upload has begun to read. */
 const uploaded = new WeakSet<object>()
 
 /** Returns a scope that runs code in the current async context. */
@@ -151,11 +151,16 @@ export class OwnedStream implements AsyncIterableIterator<unknown> {
   }
 
   #open(): AsyncIterator<unknown> {
-    if (this.#isUpload && isReadOnce(this.#source)) {
-      if (wasRead(this.#source)) throw alreadyRead()
-      uploaded.add(this.#source)
-    }
-    return iteratorOf(this.#source)
+    const source = this.#source
+    if (!this.#isUpload) return iteratorOf(source)
+    if (wasRead(source)) throw alreadyRead()
+
+    // Some iterables, such as a readline interface, give every reader the same iterator.
+    const iterator = iteratorOf(source)
+    if (uploaded.has(iterator)) throw alreadyRead()
+    uploaded.add(iterator)
+    if (isReadOnce(source)) uploaded.add(source)
+    return iterator
   }
 
   #failed(error: unknown): void {

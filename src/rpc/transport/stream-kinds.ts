@@ -57,7 +57,8 @@ export function isDisturbed(source: object): boolean {
 
 /** The error for a second reader, which would otherwise miss messages without noticing. */
 export function alreadyRead(outcome: Outcome = 'unknown'): FenbuError {
-  const message = 'this stream has already been read; it can be read or sent only once'
+  const message =
+    'this stream has already been read; it can be read or sent only once. To send what is left of it, wrap it in a generator: (async function* () { yield* stream })()'
   return rpcError('RPC_CANCELLED', message, { outcome })
 }
 
