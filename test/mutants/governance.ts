@@ -186,8 +186,8 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
   {
     id: 'main lane sees the instances of others',
     file: 'src/governance/core/routing/router.ts',
-    find: "members.filter((member) => member.tags['tag'] === undefined)",
-    replace: 'members',
+    find: 'all.filter(isInLane)',
+    replace: 'tag === undefined ? all : all.filter(isInLane)',
     why: 'Calls of users would reach instances that are being tried out.',
     tests: ['test/governance/routing.test.ts'],
   },

@@ -31,7 +31,3 @@ export interface LocalStore extends DedupeStore {
   /** True if `begin` would return an entry. */
   hasLocally(key: string): boolean
 }
-
-export function isLocalStore(store: DedupeStore): store is LocalStore {
-  return 'hasLocally' in store
-}

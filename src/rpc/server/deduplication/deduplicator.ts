@@ -15,7 +15,7 @@ import { isAsyncIterable } from '../call/async-iterable.ts'
 import type { HandlerFailure } from '../call/failure.ts'
 import { describeCall, type ProviderInterceptor } from '../call/interceptors.ts'
 import type { ServerCall } from '../call/server-call.ts'
-import { isLocalStore } from './dedupe-store.ts'
+import type { DedupeStore, LocalStore } from './dedupe-store.ts'
 import { KeyLock, type KeyLocks } from './key-lock.ts'
 import { KeyedCall, type KeyedService } from './keyed-call.ts'
 import { metadataDigestOf } from './metadata-digest.ts'
@@ -149,4 +149,8 @@ function keyOf({ service, group, method, principal, idempotencyKey }: ServerCall
     throw declareOutcome(error, 'not-executed')
   }
   return JSON.stringify([...parts, createHash('sha256').update(scope).digest('base64url')])
+}
+
+function isLocalStore(store: DedupeStore): store is LocalStore {
+  return 'hasLocally' in store
 }
