@@ -244,13 +244,11 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
       return
     }
 
-    const { clock } = this.#core.world
-    const startedMs = clock.monotonicMs()
     try {
-      await replyWithResult(this.#core, this.#format, delivery, await handle())
-      late.ended(delivery, clock.monotonicMs() - startedMs)
+      await late.run(delivery, async () =>
+        replyWithResult(this.#core, this.#format, delivery, await handle()),
+      )
     } catch (error) {
-      late.ended(delivery, undefined)
       // The requester learns of a timeout at once, so no later attempt may succeed.
       throw isFenbuError(error, 'MQ_HANDLER_TIMEOUT') ? nonRetryable(error) : error
     }

@@ -5,11 +5,11 @@ const TIMEOUT_MS = 3_000
 const SKIPPED = 'MQ_REQUEST_SKIPPED not-executed'
 
 /** Each request names the time for which its handler works. */
-async function start(queueOptions = {}, consumeOptions = { concurrency: 2 }) {
+async function start(queueOptions = {}, consumeOptions = { concurrency: 2 }, clockAheadMs = 0) {
   const { broker, client, run, pause } = await virtualScene('overloaded requests')
   const handled = new Set()
   const dead = []
-  const consumer = client()
+  const consumer = client({}, clockAheadMs)
   const handle = async ({ id, workMs }) => {
     handled.add(id)
     await broker.pause(workMs)
@@ -72,6 +72,25 @@ describe('a consumer of requests', () => {
     const { request, offer } = await start()
     const results = await offer(4, 3_000, () => request(2_920))
     expect(count(results)).toBe(4)
+  })
+
+  it.each([
+    ['one request has hung', 1, 3_100],
+    ['a backlog has made replies late', 4, 2_400],
+  ])('answers bursts of quick requests between slow ones after %s', async (_, length, workMs) => {
+    const { request, offer } = await start()
+    expect(count(await offer(length, 0, () => request(workMs)))).toBeLessThan(length)
+    const answered = []
+    for (let round = 0; round < 6; round++) {
+      await offer(2, 0, () => request(2_400))
+      answered.push(count(await offer(16, 0, () => request(150))))
+    }
+    expect(answered.slice(length === 1 ? 0 : 3).filter((ok) => ok < 16)).toEqual([])
+  })
+
+  it('skips nothing on an idle queue when its clock is ahead', async () => {
+    const { request, offer } = await start({}, {}, 1_500)
+    expect(count(await offer(10, 2_500, () => request(1_800)))).toBe(10)
   })
 
   it('skips no request that has its own expiresMs', async () => {

@@ -56,9 +56,11 @@ export class VirtualBroker {
   }
 
   /** `query` follows the host in the URL, and may also name further hosts. */
-  client(options: MqClientOptions = {}, query = ''): MqClient {
+  client(options: MqClientOptions = {}, query = '', clockAheadMs = 0): MqClient {
     const random = seededRandom(`client ${this.#seed} ${this.#clients++}`)
-    const world = { ...this.#world, timers: this.server.time.timers, random }
+    const { clock: base, timers } = this.server.time
+    const clock = { monotonicMs: () => base.monotonicMs(), wallMs: () => base.wallMs() + clockAheadMs }
+    const world = { ...this.#world, clock, timers, random }
     const connect = this.network.connect.bind(this.network)
     return connectIn({ ...world, connect }, `amqp://${HOST}${query}`, options)
   }

@@ -7,7 +7,8 @@ export async function virtualScene(seed: string) {
   await broker.start()
   const clients = []
   onTestFinished(() => broker.until(Promise.all(clients.map((one) => one.close()))))
-  const client = (options = {}) => clients[clients.push(broker.client(options)) - 1]
+  const client = (options = {}, clockAheadMs = 0) =>
+    clients[clients.push(broker.client(options, '', clockAheadMs)) - 1]
   const run = (work) => broker.until(work)
   const pause = (ms) => run(broker.pause(ms))
   const until = async (isMet) => {

@@ -44,7 +44,7 @@ function setUp({ slots = 4, workMs = 200, aborts = false, governance = undefined
     return (await pair.soon(Promise.all(calls))).filter(Boolean)
   }
   const burst = (length) => pair.soon(Promise.all(Array.from({ length }, () => codeOf(job.a()))))
-  return { pair, job, state, offer, burst, capacity: (slots * 1_000) / workMs }
+  return { pair, job, state, uniform, offer, burst, capacity: (slots * 1_000) / workMs }
 }
 
 const count = (results, wanted = 'ok') => results.filter((result) => result === wanted).length
@@ -114,11 +114,46 @@ describe('a provider that is not overloaded', () => {
     expect(new Set(results.filter((_, i) => i % 4 === 0 && i !== 100))).toEqual(new Set(['ok']))
   })
 
-  it.each([false, true])('serves all calls soon after an outage (handlers abort: %s)', async (aborts) => {
-    const { state, offer } = setUp({ slots: 1_000, workMs: 100, aborts, consumer: { breaker: false } })
+  it.each([false, true])('rejects nothing during or after an outage (handlers abort: %s)', async (aborts) => {
+    const { state, offer, burst } = setUp({ slots: 1_000, workMs: 100, aborts, consumer: { breaker: false } })
+    await offer(50, 1_000)
     state.hangs = true
-    await offer(50, 10_000)
+    expect(await offer(50, 10_000)).not.toContain(REJECTED)
     state.hangs = false
-    expect(new Set(await offer(50, 6_000, { skippedMs: 2_000 }))).toEqual(new Set(['ok']))
+    expect(count(await burst(100))).toBe(100)
+  })
+
+  it('rejects nothing during or after a pause that is longer than the timeout', async () => {
+    const { pair, job, offer, burst } = setUp({ slots: 1_000 })
+    const resumesAtMs = pair.time.clock.monotonicMs() + 3_500
+    const call = (i) =>
+      job.sleep(200 + (i < 60 ? 0 : Math.max(0, resumesAtMs - pair.time.clock.monotonicMs())))
+    const results = await offer(30, 6_000, { call })
+    expect(results.length - count(results)).toBeGreaterThan(10)
+    expect(results).not.toContain(REJECTED)
+    expect(count(await burst(200))).toBe(200)
+  })
+
+  const logNormal = (medianMs) => (_, uniform) =>
+    medianMs * Math.exp(0.9 * Math.sqrt(-2 * Math.log(uniform())) * Math.cos(2 * Math.PI * uniform()))
+  it.each([
+    ['a long tail', logNormal(300)],
+    ['one hung shard of three', (i) => (i % 3 === 0 ? 5_000 : 200)],
+    ['one hung shard of three, and slow responses from the others', (i) => (i % 3 === 0 ? 5_000 : 600)],
+    ['one hung tenant that makes most calls', (i) => (i % 4 === 0 ? 200 : 5_000)],
+  ])('keeps no limit after an outage for a method with %s', async (_, durationMs) => {
+    const { job, offer, uniform } = setUp({ consumer: { breaker: false } })
+    // Slow responses before the outage make it look like an overload.
+    await offer(40, 1_000, { call: () => job.sleep(900) })
+    expect(await offer(40, 3_000, { call: () => job.sleep(3_000) })).toContain(REJECTED)
+    const call = (i) => job.sleep(durationMs(i, uniform))
+    expect(await offer(40, 50_000, { skippedMs: 35_000, call })).not.toContain(REJECTED)
+  })
+
+  it('ends the limit of an overload once its calls have been quick for three times the timeout', async () => {
+    const { offer } = setUp({ consumer: { breaker: false } })
+    expect(await offer(40, 10_000)).toContain(REJECTED)
+    await offer(5, 6_000)
+    expect(await offer(1_000, 100)).not.toContain(REJECTED)
   })
 })

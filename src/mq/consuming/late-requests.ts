@@ -13,21 +13,27 @@ const MARGIN_MS_MAX = 100
 const MARGIN_SHARE_MAX = 1 / 10
 /** A request that has waited for less than this share of its timeout has met no backlog, and always runs. */
 const WAITED_SHARE_MIN = 1 / 10
-/** An overload ends after this many times the timeout without a late or skipped request. */
+/** A reply with less than this share of its timeout left prolongs an overload. Skips keep most replies from being late. */
+const NEARLY_LATE_SHARE = 1 / 5
+/** An overload ends after this many times the timeout without such a reply. */
 const OVERLOAD_TIMEOUTS = 2
 
 /**
  * Decides which requests one consumer skips.
  *
- * An overloaded queue delivers each request just before it expires, so every reply is late. Once a reply has been late,
- * the consumer therefore skips the requests that have less time left than its handler has recently needed. Until then
- * it skips none, so a burst that can be answered in time is never affected.
+ * An overloaded queue delivers each request just before it expires, so every reply is late. Once a backlog has made a
+ * reply late, the consumer therefore skips the requests that have less time left than its handler has recently needed.
+ * Until then it skips none, so a burst that can be answered in time is never affected.
+ *
+ * A skip rests on a prediction that may be wrong, so only requests that have run start or prolong an overload.
  */
 export class LateRequests {
   readonly #clock: Clock
   /** From the start of the handler until the confirm of its reply, in ms; oldest first. */
   readonly #durationsMs: number[] = []
   #overloadedUntilMs = Number.NEGATIVE_INFINITY
+  /** Time at which the latest request ended or was skipped. */
+  #freedMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -41,27 +47,40 @@ export class LateRequests {
     if (delivery.redelivered) return undefined
 
     const leftMs = remainingMs(delivery, this.#clock)
-    if (timeoutMs - leftMs < WAITED_SHARE_MIN * timeoutMs) return undefined
+    if (!hasWaited(timeoutMs, leftMs)) return undefined
     const neededMs = this.#usualDurationMs(timeoutMs) + marginMs(timeoutMs)
     if (leftMs >= neededMs) return undefined
 
-    this.#noteOverload(timeoutMs)
+    this.#freedMs = this.#clock.monotonicMs()
     return `the request had ${Math.max(0, Math.round(leftMs))} of its ${timeoutMs} ms left, and a reply takes about ${Math.round(neededMs)} ms`
   }
 
-  /** Reports a request that was not skipped. `durationMs` is undefined if it has failed. */
-  ended(delivery: Delivery, durationMs: number | undefined): void {
+  /** Runs a request that is not skipped. `answer` resolves when its reply is confirmed. */
+  async run(delivery: Delivery, answer: () => Promise<void>): Promise<void> {
     const timeoutMs = timeoutOf(delivery)
-    if (timeoutMs === undefined) return
+    if (timeoutMs === undefined) return await answer()
 
-    if (durationMs !== undefined && this.#durationsMs.push(durationMs) > DURATIONS_KEPT)
-      this.#durationsMs.shift()
-    if (remainingMs(delivery, this.#clock) < marginMs(timeoutMs)) this.#noteOverload(timeoutMs)
+    const startedMs = this.#clock.monotonicMs()
+    // A backlog fills a free slot at once. Otherwise the request only seems to have waited, as when the clocks differ.
+    const isFromBacklog =
+      hasWaited(timeoutMs, remainingMs(delivery, this.#clock)) &&
+      delivery.receivedMs - this.#freedMs < WAITED_SHARE_MIN * timeoutMs
+    try {
+      await answer()
+      if (this.#durationsMs.push(this.#clock.monotonicMs() - startedMs) > DURATIONS_KEPT)
+        this.#durationsMs.shift()
+    } finally {
+      this.#freedMs = this.#clock.monotonicMs()
+      // A longer run would have been late without any backlog.
+      if (isFromBacklog && this.#freedMs - startedMs < timeoutMs) this.#noteIfLate(delivery, timeoutMs)
+    }
   }
 
-  #noteOverload(timeoutMs: number): void {
-    const untilMs = this.#clock.monotonicMs() + OVERLOAD_TIMEOUTS * timeoutMs
-    this.#overloadedUntilMs = Math.max(this.#overloadedUntilMs, untilMs)
+  #noteIfLate(delivery: Delivery, timeoutMs: number): void {
+    const nowMs = this.#clock.monotonicMs()
+    const leftMsMin = nowMs < this.#overloadedUntilMs ? NEARLY_LATE_SHARE * timeoutMs : marginMs(timeoutMs)
+    if (remainingMs(delivery, this.#clock) < leftMsMin)
+      this.#overloadedUntilMs = Math.max(this.#overloadedUntilMs, nowMs + OVERLOAD_TIMEOUTS * timeoutMs)
   }
 
   /** A run that took longer than this whole timeout was another kind of work, or has hung. */
@@ -75,6 +94,10 @@ export class LateRequests {
 function timeoutOf({ message }: Delivery): number | undefined {
   const timeoutMs = message.properties.headers?.get(HEADER.TIMEOUT)
   return typeof timeoutMs === 'number' ? timeoutMs : undefined
+}
+
+function hasWaited(timeoutMs: number, leftMs: number): boolean {
+  return timeoutMs - leftMs >= WAITED_SHARE_MIN * timeoutMs
 }
 
 function marginMs(timeoutMs: number): number {

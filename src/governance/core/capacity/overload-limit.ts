@@ -1,10 +1,16 @@
 import { type Priority, shareOf } from './priority.ts'
 
+/** Number of recent responses whose majority decides whether a method is slow. */
+const RESPONSES_KEPT = 5
+/** A response is slow if it has taken more than this share of the timeout. */
+const SLOW_SHARE = 1 / 2
 /** The limit starts when this many more calls have timed out than have ended in time. */
 const EXCESS_TIMEOUTS = 10
-/** Those calls must have arrived over this share of their timeout, so that a single pause or burst starts no limit. */
+/** Those calls must have arrived over this share of their timeout, so that a single burst starts no limit. */
 const ARRIVAL_SPAN_SHARE = 1 / 4
-/** The limit ends after this many times the timeout without a call that timed out. */
+/** The limit ends when the method has been quick for this many times the timeout, without a rejection. */
+const QUICK_TIMEOUTS = 3
+/** It also ends after this many times the timeout without a timeout that counts. */
 const LASTING_TIMEOUTS = 30
 /** Least time after which it ends, in ms. It outlasts the first pauses of a consumer's circuit breaker. */
 const LASTING_MS_MIN = 30_000
@@ -12,12 +18,10 @@ const LASTING_MS_MIN = 30_000
 const BURST_FACTOR = 2
 /** Decrease for a timeout. When all calls in flight time out, the limit therefore halves. */
 const DECREASE = 1 / 2
-/** Least increase for a response. In a lasting overload, one call times out for every `DECREASE / INCREASE_MIN` responses. */
-const INCREASE_MIN = 1 / 30
-/** The increase is the amount by which the slowest recent response stayed below this share of its timeout. */
-const SLOW_SHARE = 2 / 3
-/** Factor by which each response reduces the weight of the slowest one. */
-const DECAY = 0.98
+/** Increase for a response of a slow method. In a lasting overload, one call times out for every `DECREASE / SLOW_INCREASE` responses. */
+const SLOW_INCREASE = 1 / 30
+/** Increase for a response of a quick method. The queue that a larger one builds would be noticed too late. */
+const QUICK_INCREASE = 1 / 2
 
 /**
  * A limit on the concurrent calls of one method, which exists only after most of them have timed out.
@@ -25,6 +29,9 @@ const DECAY = 0.98
  * A handler may wait in a queue that the provider cannot see, such as that of a connection pool. Under overload, that
  * queue grows until every call is late. This limit keeps it as short as the callers' timeout requires: each timeout lowers
  * the limit, and each response raises it.
+ *
+ * Such a queue also delays the calls that succeed, whereas an outage, a hung shard or a long tail leaves most of them
+ * quick. A timeout therefore counts only while most recent responses are slow.
  *
  * Calls with similar timeouts share a limit, so that an impatient caller does not lower that of the others. Every limit
  * counts all calls of the method.
@@ -40,6 +47,9 @@ export class OverloadLimit {
   #lastAbandonedMs = Number.NEGATIVE_INFINITY
   /** Handlers that were abandoned up to this time no longer count. */
   #forgottenUpToMs = Number.NEGATIVE_INFINITY
+  /** A ring buffer with the latencies of the latest responses, in ms. */
+  readonly #latenciesMs = new Float64Array(RESPONSES_KEPT)
+  #nextLatency = 0
   /** By `classOf` the timeout. */
   readonly #series = new Map<number, TimeoutSeries>()
 
@@ -69,6 +79,8 @@ export class OverloadLimit {
   responded(nowMs: number, arrivedMs: number, timeoutMs: number): void {
     this.#awaited--
     if (this.#abandoned > 0 && arrivedMs > this.#lastAbandonedMs) this.#forgetAbandoned()
+    this.#latenciesMs[this.#nextLatency] = nowMs - arrivedMs
+    this.#nextLatency = (this.#nextLatency + 1) % RESPONSES_KEPT
 
     const series = this.#seriesOf(nowMs, timeoutMs)
     if (series === undefined) return
@@ -77,16 +89,31 @@ export class OverloadLimit {
       return
     }
 
-    series.usedShare = Math.max((nowMs - arrivedMs) / timeoutMs, series.usedShare * DECAY)
+    if (arrivedMs > series.startedMs) series.drainedMs ??= nowMs
+    const isSlow = this.#isSlow(timeoutMs)
     // A limit that rejects nothing is not tested, and would grow far beyond the capacity.
-    if (isStrained(series, nowMs, timeoutMs))
-      series.limit += Math.max(INCREASE_MIN, SLOW_SHARE - series.usedShare)
+    if (isStrained(series, nowMs, timeoutMs)) series.limit += isSlow ? SLOW_INCREASE : QUICK_INCREASE
+
+    series.quickSinceMs = isSlow ? undefined : (series.quickSinceMs ?? nowMs)
+    if (nowMs - (series.quickSinceMs ?? nowMs) >= QUICK_TIMEOUTS * timeoutMs)
+      this.#series.delete(classOf(timeoutMs))
   }
 
   timedOut(nowMs: number, arrivedMs: number, timeoutMs: number): void {
     this.cancelled(nowMs)
 
-    const series = this.#seriesOf(nowMs, timeoutMs) ?? this.#beginSeries(arrivedMs, timeoutMs)
+    const isSlow = this.#isSlow(timeoutMs)
+    const current = this.#seriesOf(nowMs, timeoutMs)
+    if (current?.limit !== undefined && current.drainedMs !== undefined && arrivedMs >= current.drainedMs) {
+      // No queue of this method explains a timeout beside quick responses, or one at the lowest limit.
+      if (!isSlow || current.limit - DECREASE < 1) {
+        this.#series.delete(classOf(timeoutMs))
+        return
+      }
+    }
+    if (!isSlow) return
+
+    const series = current ?? this.#beginSeries(arrivedMs, timeoutMs)
     series.endsAtMs = nowMs + Math.max(LASTING_MS_MIN, LASTING_TIMEOUTS * timeoutMs)
     strain(series, nowMs)
     if (series.limit !== undefined) {
@@ -96,7 +123,9 @@ export class OverloadLimit {
 
     series.excess = Math.min(EXCESS_TIMEOUTS, series.excess + 1)
     const isLasting = arrivedMs - series.firstArrivalMs >= ARRIVAL_SPAN_SHARE * timeoutMs
-    if (series.excess === EXCESS_TIMEOUTS && isLasting) series.limit = Math.max(1, this.#awaited)
+    if (series.excess < EXCESS_TIMEOUTS || !isLasting) return
+    series.limit = Math.max(1, this.#awaited)
+    series.startedMs = nowMs
   }
 
   cancelled(nowMs: number): void {
@@ -108,6 +137,12 @@ export class OverloadLimit {
   /** Reports the end of a handler whose call timed out or was cancelled at `abandonedMs`. */
   abandonedEnded(abandonedMs: number): void {
     if (abandonedMs > this.#forgottenUpToMs) this.#abandoned--
+  }
+
+  #isSlow(timeoutMs: number): boolean {
+    let slow = 0
+    for (const latencyMs of this.#latenciesMs) if (latencyMs > SLOW_SHARE * timeoutMs) slow++
+    return slow > RESPONSES_KEPT / 2
   }
 
   /** A later call has overtaken these handlers, so they delay nothing, and some may never end. */
@@ -133,7 +168,9 @@ export class OverloadLimit {
       strainedMs: firstArrivalMs,
       excess: 0,
       limit: undefined,
-      usedShare: 0,
+      startedMs: firstArrivalMs,
+      drainedMs: undefined,
+      quickSinceMs: undefined,
       allowsBurst: false,
     }
     this.#series.set(classOf(timeoutMs), series)
@@ -150,8 +187,12 @@ interface TimeoutSeries {
   /** Timeouts minus responses, until the limit starts. */
   excess: number
   limit: number | undefined
-  /** The largest share of its timeout that a recent response has used. Quick ones, as from a cache, must not hide a queue. */
-  usedShare: number
+  /** Time at which the limit started. */
+  startedMs: number
+  /** Time of the first response to a call that the limit admitted. The earlier queue had drained by then. */
+  drainedMs: number | undefined
+  /** Time of the first of the responses since which the method has been quick and has rejected nothing. */
+  quickSinceMs: number | undefined
   allowsBurst: boolean
 }
 
@@ -162,6 +203,7 @@ function classOf(timeoutMs: number): number {
 
 function strain(series: TimeoutSeries, nowMs: number): void {
   series.strainedMs = nowMs
+  series.quickSinceMs = undefined
   series.allowsBurst = false
 }
 
