@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { currentCall, defineError } from '../../src/rpc/index.ts'
 import { EvictedKeys } from '../../src/rpc/server/deduplication/evicted-keys.ts'
 import { metadataDigestOf } from '../../src/rpc/server/deduplication/metadata-digest.ts'
@@ -142,6 +142,23 @@ describe.each([
     finish.open()
     expect(await Promise.all(calls)).toEqual([1, 1])
   })
+})
+
+it('repeats of a hung call that have timed out keep no place on their connection', async () => {
+  const registry = new MemoryRegistry()
+  const server = await serve(registry, { maxInFlight: 4 })
+  const finish = gate()
+  const hang = vi.fn(() => finish.opened)
+  await server.provide('s', { hang, ping: () => 'pong' })
+  const client = callFrom(registry)
+  const call = (timeoutMs) => client.invoke('s', 'hang', [], { idempotencyKey: 'k', timeoutMs })
+
+  const first = call(60_000)
+  await expect.poll(() => hang).toHaveBeenCalled()
+  await Promise.allSettled([call(200), call(200), call(200)])
+  await expect.poll(() => client.invoke('s', 'ping', []).catch(({ code }) => code)).toBe('pong')
+  finish.open()
+  await first
 })
 
 describe('the memory store at its limits', () => {

@@ -24,7 +24,8 @@ function setUp({ slots = 4, workMs = 200, aborts = false, governance = undefined
       else free++
     }
   }
-  const methods = { a: onPool, b: onPool, c: onPool, quick() {}, sleep: (ms) => sleep(time, ms) }
+  const cached = (isHit) => isHit || onPool()
+  const methods = { cached, a: onPool, b: onPool, c: onPool, quick() {}, sleep: (ms) => sleep(time, ms) }
   const pair = new VirtualPair(methods, { governance })
   const { time } = pair
   const job = pair.client.service('s', { timeoutMs: 1_000, ...consumer })
@@ -74,6 +75,14 @@ describe('a provider behind a pool', () => {
     const results = await offer(2 * capacity, 40_000, { skippedMs: 20_000, call })
     expect(count(results) / (20 * capacity)).toBeGreaterThan(0.8)
     await Promise.all(quick)
+  })
+
+  it('finishes most of what it can when a tenth of the calls are cache hits', async () => {
+    const { job, offer, capacity } = setUp({ slots: 10, workMs: 100 })
+    const hit = () => job.cached(true).then(() => Promise.reject({ code: 'not counted' }))
+    const call = (i) => (i % 10 === 0 ? hit() : job.cached(false))
+    const results = await offer(2.2 * capacity, 20_000, { skippedMs: 10_000, call })
+    expect(count(results) / (10 * capacity)).toBeGreaterThan(0.8)
   })
 
   it('counts its rejections, and has none with adaptive: false', async () => {

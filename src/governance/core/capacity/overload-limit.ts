@@ -1,9 +1,12 @@
 import { type Priority, shareOf } from './priority.ts'
 
-/** Number of recent responses whose majority decides whether a method is slow. */
+/** A method is slow if `SLOW_RESPONSES` of this many recent responses were. A queue for one connection gives no more before it is too long. */
 const RESPONSES_KEPT = 5
+const SLOW_RESPONSES = 2
 /** A response is slow if it has taken more than this share of the timeout. */
 const SLOW_SHARE = 1 / 2
+/** A timeout also counts for this many times the timeout after a slow phase. Once all queued calls are late, only cache hits respond. */
+const SLOW_TIMEOUTS = 3
 /** The limit starts when this many more calls have timed out than have ended in time. */
 const EXCESS_TIMEOUTS = 10
 /** Those calls must have arrived over this share of their timeout, so that a single burst starts no limit. */
@@ -31,7 +34,7 @@ const QUICK_INCREASE = 1 / 2
  * the limit, and each response raises it.
  *
  * Such a queue also delays the calls that succeed, whereas an outage, a hung shard or a long tail leaves most of them
- * quick. A timeout therefore counts only while most recent responses are slow.
+ * quick. A timeout therefore counts only during and just after a phase of slow responses.
  *
  * Calls with similar timeouts share a limit, so that an impatient caller does not lower that of the others. Every limit
  * counts all calls of the method.
@@ -50,6 +53,8 @@ export class OverloadLimit {
   /** A ring buffer with the latencies of the latest responses, in ms. */
   readonly #latenciesMs = new Float64Array(RESPONSES_KEPT)
   #nextLatency = 0
+  /** By `classOf` the timeout: the time of the latest slow response of a slow phase. */
+  readonly #slowAtMs = new Map<number, number>()
   /** By `classOf` the timeout. */
   readonly #series = new Map<number, TimeoutSeries>()
 
@@ -81,6 +86,8 @@ export class OverloadLimit {
     if (this.#abandoned > 0 && arrivedMs > this.#lastAbandonedMs) this.#forgetAbandoned()
     this.#latenciesMs[this.#nextLatency] = nowMs - arrivedMs
     this.#nextLatency = (this.#nextLatency + 1) % RESPONSES_KEPT
+    if (nowMs - arrivedMs > SLOW_SHARE * timeoutMs && this.#isSlow(timeoutMs))
+      this.#slowAtMs.set(classOf(timeoutMs), nowMs)
 
     const series = this.#seriesOf(nowMs, timeoutMs)
     if (series === undefined) return
@@ -102,7 +109,8 @@ export class OverloadLimit {
   timedOut(nowMs: number, arrivedMs: number, timeoutMs: number): void {
     this.cancelled(nowMs)
 
-    const isSlow = this.#isSlow(timeoutMs)
+    const sinceSlowMs = nowMs - (this.#slowAtMs.get(classOf(timeoutMs)) ?? Number.NEGATIVE_INFINITY)
+    const isSlow = this.#isSlow(timeoutMs) || sinceSlowMs < SLOW_TIMEOUTS * timeoutMs
     const current = this.#seriesOf(nowMs, timeoutMs)
     if (current?.limit !== undefined && current.drainedMs !== undefined && arrivedMs >= current.drainedMs) {
       // No queue of this method explains a timeout beside quick responses, or one at the lowest limit.
@@ -142,7 +150,7 @@ export class OverloadLimit {
   #isSlow(timeoutMs: number): boolean {
     let slow = 0
     for (const latencyMs of this.#latenciesMs) if (latencyMs > SLOW_SHARE * timeoutMs) slow++
-    return slow > RESPONSES_KEPT / 2
+    return slow >= SLOW_RESPONSES
   }
 
   /** A later call has overtaken these handlers, so they delay nothing, and some may never end. */

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { invalidOption } from '../../../platform/base/index.ts'
+import { abortable, invalidOption } from '../../../platform/base/index.ts'
 import {
   type DedupeStatus,
   type Deduplication,
@@ -90,7 +90,7 @@ export class Deduplicator implements Deduplication {
 
     // The first call may still be waiting for its admission.
     if (call.refusal !== undefined && !this.#knows(key))
-      await Promise.all(this.#accepted.get(keyOf(call, undefined)) ?? [])
+      await abortable(Promise.all(this.#accepted.get(keyOf(call, undefined)) ?? []), call.signal)
 
     // A duplicate waits outside the interceptors. Inside, it could hold a connection or a lock that the first call needs.
     let known: KeyEntry | undefined

@@ -1,3 +1,4 @@
+import { abortableWait } from '../../../platform/base/index.ts'
 import { type Deadline, type KeyEntry, rpcError } from '../../core/index.ts'
 import type { DeadlineTimer } from '../../deadline-timer.ts'
 import type { ServerCall } from '../call/server-call.ts'
@@ -21,7 +22,7 @@ export class KeyLock implements Deadline {
   readonly key: string
   readonly #locks: KeyLocks
   readonly #call: ServerCall
-  readonly #duplicates: ((entry: KeyEntry | undefined) => void)[] = []
+  readonly #duplicates = new Set<(entry: KeyEntry | undefined) => void>()
   #deadlineMs: number
   #isShielded = false
   /** The digest of the arguments as the caller sent them. */
@@ -49,7 +50,12 @@ export class KeyLock implements Deadline {
       this.#deadlineMs = duplicate.deadline
       if (this.#isShielded) this.#arm()
     }
-    return await new Promise((resolve) => this.#duplicates.push(resolve))
+
+    // The first call may hang, and a duplicate that has timed out must not keep its place on the connection.
+    return await abortableWait<KeyEntry | undefined>(duplicate.signal, (resolve) => {
+      this.#duplicates.add(resolve)
+      return () => this.#duplicates.delete(resolve)
+    })
   }
 
   /** Called before the key is looked up. `digest` covers the arguments of the handler. */
