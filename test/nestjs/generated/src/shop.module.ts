@@ -143,6 +143,7 @@ const tables = {
       synchronize: true,
     }),
     FenbuModule.forRoot({
+      name: 'shop',
       url: 'embedded:',
       pipeline: true,
       workflows: { client: DataSource },
