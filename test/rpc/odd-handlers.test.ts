@@ -61,6 +61,8 @@ describe('a handler', () => {
     async (_, first, second) => {
       const { server, client } = await calling({
         odd: () => ({
+          // Any other thenable is converted to a promise, which settles once.
+          [Symbol.asyncIterator]: counting,
           // biome-ignore lint/suspicious/noThenProperty: that is what it is about.
           then(resolve: (value: unknown) => void) {
             resolve(first)

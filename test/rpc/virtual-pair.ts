@@ -36,7 +36,7 @@ export class VirtualPair {
   /** Several objects of methods are several instances. */
   constructor(
     methods: object | readonly object[],
-    { way, client, limits, governance, maxConnectionAgeMs = 0 }: PairOptions = {},
+    { way, client, limits, governance = {}, maxConnectionAgeMs = 0 }: PairOptions = {},
   ) {
     this.network = new VirtualNetwork(this.time, seededRandom(1), {
       nature: () => ({ delayMsMax: 0, capacityBytes: 2 ** 20, splitting: 0, ...way }),

@@ -162,13 +162,15 @@ it('parking a run uses no permit', async () => {
   expect(begun).toEqual(['a1', 'b1'])
 })
 
-it('the first job of an import begins before most of its runs have got their keys', async () => {
+it('the first job of an import begins after one batch has got its keys', async () => {
   const workflows = await open()
-  await workflows.handle('sms').startAll(pairs(10_000).map(([id]) => [id, id]))
+  await workflows.handle('sms').startAll(pairs(1_000).map(([id]) => [id, id]))
   const key = vi.fn((id) => id)
   const sms = workflows.define('sms', () => key.mock.calls.length, {
     perSecond: 1,
     perKey: { key, limit: 1 },
   })
-  expect(await sms.result(100)).toBeLessThan(5_000)
+
+  // The keys of that batch are computed again with their places.
+  expect(await sms.result(100)).toBeLessThan(3 * 128)
 })

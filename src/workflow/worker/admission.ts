@@ -67,7 +67,7 @@ export class Admission {
   /** By version, the latest first. */
   #definitions: ReadonlyMap<number, Definition> = new Map()
   readonly #keyChecks = new Map<Definition, KeyCheck>()
-  /** The checks that have read their first page. */
+  /** The checks that have read their first page, or had no waiting run to read. */
   readonly #checked = new Set<KeyCheck>()
   /** The hashes of the keys that may have a free place and a waiting run. The sweep finds those that a crash has lost. */
   readonly #pending = new Set<string>()
@@ -140,6 +140,9 @@ export class Admission {
       for (const definition of waiting) await attend(this.#database, definition, ATTENDANCE_MS, signal)
       this.#attendance.wait(this.#database.clock.nowMs(), ATTENDANCE_MS)
     }
+
+    for (const [definition, check] of this.#keyChecks)
+      if (!waiting.includes(definition)) this.#checked.add(check)
 
     // The end of a first check or of a correction lets the worker claim.
     let hasChanged = false
