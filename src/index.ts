@@ -10,6 +10,7 @@ export {
   connect,
   type HealthOptions,
   type ShutdownOptions,
+  type TargetTls,
 } from './app/index.ts'
 export { FenbuError, isFenbuError, type Outcome } from './platform/base/index.ts'
 export type { TlsOptions } from './platform/host/index.ts'

@@ -12,7 +12,7 @@ import { closeAll } from './close-all.ts'
 import { ConnectedApp, type Engines } from './connected-app.ts'
 import { openDataSets } from './data-sets.ts'
 import { EmbeddedServers } from './embedded-servers.ts'
-import { storeTls, tlsFor, warnOfUnencrypted } from './engine-tls.ts'
+import { resolveEngineTls } from './engine-tls.ts'
 import { targetsOfEnvironment } from './environment.ts'
 import { appError } from './errors.ts'
 import { waitForLimitStore, waitForRules } from './governance-stores.ts'
@@ -74,45 +74,44 @@ async function open(
   embedded: EmbeddedServers,
   opened: (() => Promise<void>)[],
 ): Promise<App> {
+  const tlsFor = resolveEngineTls(targets, options)
   const releaseLogger = options.logger && useLogger(options.logger)
   opened.push(async () => releaseLogger?.())
-  warnOfUnencrypted(targets, options)
   opened.push(() => embedded.close())
 
   const coordinationUrl = targets.coordination && (await embedded.resolve(targets.coordination))
   const coordination = coordinationUrl
     ? await openCoordinationEngine(coordinationUrl, {
         sessionTimeoutMs: options.sessionTimeoutMs,
-        ...tlsFor(targets.coordination, options.tls),
+        ...tlsFor('coordination', targets.coordination),
       })
     : undefined
   if (coordination) opened.push(() => coordination.close())
 
-  const registry = await openAppRegistry(targets, embedded, options)
+  const registry = await openAppRegistry(targets, embedded, options, tlsFor)
   opened.push(() => registry.close())
-  const limitStore = await openAppLimitStore(targets, embedded, options)
+  const limitStore = await openAppLimitStore(targets, embedded, options, tlsFor)
   if (limitStore) opened.push(() => limitStore.close())
 
-  const { locks, createIdSources } = await openLocksAndIds(targets, embedded, options)
+  const { locks, createIdSources } = await openLocksAndIds(targets, embedded, options, tlsFor)
   if (locks) opened.push(() => locks.close())
 
   const mq =
-    targets.mq && (await openMqEngine(await embedded.resolve(targets.mq), mqOptions(targets.mq, options)))
+    targets.mq &&
+    (await openMqEngine(await embedded.resolve(targets.mq), {
+      ...mqOptions(options),
+      ...tlsFor('mq', targets.mq),
+    }))
   if (mq) opened.push(() => mq.close())
 
   const dataSets =
     targets.kv === undefined
       ? undefined
-      : await openDataSets(targets.kv, embedded, storeTls(targets.kv, targets, options).tls)
+      : await openDataSets(targets.kv, embedded, tlsFor('kv', targets.kv).tls)
 
   const engines = {
     dataSets,
-    sessions: new AppSessions(
-      targets.session,
-      embedded,
-      options,
-      storeTls(targets.session, targets, options),
-    ),
+    sessions: new AppSessions(targets.session, embedded, options, tlsFor('session', targets.session).tls),
     coordination,
     registry,
     hasRegistry: targets.hasRegistry,
@@ -124,7 +123,7 @@ async function open(
   await waitForAll(targets, engines, options)
 
   // The rules are opened only now, so that their first read does not fail on an engine that is still starting.
-  const rules = await openAppRules(targets, coordination, embedded, options)
+  const rules = await openAppRules(targets, coordination, embedded, options, tlsFor)
   const ownsRules = rules !== undefined && rules !== options.rules
   if (ownsRules) opened.push(() => rules.close())
   const isEngineDown = coordination
@@ -149,8 +148,8 @@ async function open(
   return new ConnectedApp({ options, releaseLogger, embedded, transactions, rules, ...engines })
 }
 
-function mqOptions(url: string, { name, tls, mq }: ResolvedConnectOptions): MqClientOptions {
-  return { ...mq, ...(name !== undefined && { name }), ...tlsFor(url, tls) }
+function mqOptions({ name, mq }: ResolvedConnectOptions): MqClientOptions {
+  return { ...mq, ...(name !== undefined && { name }) }
 }
 
 /** True if the locks are in the application's Redis, etcd or SQL registry, which may start from its cache. */

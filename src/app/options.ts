@@ -13,6 +13,7 @@ import type { Logger } from '../platform/telemetry/index.ts'
 import type { RegistryOptions } from '../registry/index.ts'
 import type { CompressionOptions, RpcClientOptions, RpcServerOptions } from '../rpc/index.ts'
 import { drainTimeOption } from './drain-time.ts'
+import type { ConnectTargets } from './targets.ts'
 import type { AppTransactionsOptions } from './transactions.ts'
 
 export interface ConnectOptions {
@@ -35,12 +36,12 @@ export interface ConnectOptions {
    */
   readonly drainTimeoutMs?: number
   /**
-   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:`, `nacos:`, `amqps:` and `rediss:` URLs. A database takes its TLS parameters from
-   * its URL. `connect` warns of each URL that stays unencrypted.
-   * `ca` verifies the server, `cert` and `key` identify the client.
+   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:`, `nacos:`, `amqps:` and `rediss:` URLs: `ca` verifies the server, `cert` and
+   * `key` identify the client. `connect` refuses it if a URL would stay unencrypted, such as `amqp:` or a database without TLS parameters.
+   * If the engines differ, name the targets, as in `{ coordination: { ca }, mq: { ca } }`.
    * Calls between services use `provide.tls` and `consume.tls` instead.
    */
-  readonly tls?: TlsOptions
+  readonly tls?: TlsOptions | TargetTls
   /** Options of the RPC server, which the first `provide` opens. Default: a free port on 127.0.0.1. */
   readonly provide?: Omit<RpcServerOptions, 'registry'>
   /** Options of the RPC client. */
@@ -80,12 +81,8 @@ export interface ConnectOptions {
   readonly registry?: Omit<RegistryOptions, 'app' | 'coordination' | 'sessionTimeoutMs'>
 }
 
-/** The TLS options of the store of locks, ids, data sets or sessions. */
-export interface StoreTls {
-  readonly tls?: TlsOptions
-  /** True for a Redis that is not the registry. `tls` may be meant only for other engines, so it goes through `sharedRedisTls`. */
-  readonly isShared: boolean
-}
+/** TLS options by target of `connect`. A target that is left out has those of another one with the same URL, or none. */
+export type TargetTls = { readonly [Target in keyof ConnectTargets]?: TlsOptions }
 
 export interface ResolvedConnectOptions {
   readonly name: string | undefined
@@ -94,7 +91,7 @@ export interface ResolvedConnectOptions {
   readonly signal: AbortSignal | undefined
   readonly sessionTimeoutMs: number
   readonly drainTimeoutMs: number | undefined
-  readonly tls: TlsOptions | undefined
+  readonly tls: TlsOptions | TargetTls | undefined
   readonly provide: Omit<RpcServerOptions, 'registry'>
   readonly consume: Omit<RpcClientOptions, 'registry'>
   readonly rules: RuleSource | 'tree' | 'none'

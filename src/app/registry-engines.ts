@@ -1,11 +1,10 @@
 import type { ZooKeeperEngine } from '../coordination/shared.ts'
 import { type LimitStore, openLimitStore, type RuleSource, rulesFromUrl } from '../governance/index.ts'
 import { rulesFromTree } from '../governance/internal.ts'
-import { checkClientTls } from '../platform/engines/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import { openRegistries } from '../registry/internal.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
-import { registryTls, tlsFor } from './engine-tls.ts'
+import type { EngineTls } from './engine-tls.ts'
 import type { ResolvedConnectOptions } from './options.ts'
 import { isOutsideTree } from './registry-targets.ts'
 import type { ResolvedTargets } from './targets.ts'
@@ -15,8 +14,9 @@ export async function openAppRegistry(
   { registries }: ResolvedTargets,
   embedded: EmbeddedServers,
   options: ResolvedConnectOptions,
+  tlsFor: EngineTls,
 ): Promise<OpenedRegistry> {
-  if (options.registry.tls) checkClientTls(options.registry.tls, 'registry.tls')
+  const { tls: _, ...registryOptions } = options.registry
   const parts = []
   for (const target of registries) {
     const url = await embedded.resolve(target)
@@ -27,8 +27,8 @@ export async function openAppRegistry(
       createTables: options.createTables,
       ...(options.name !== undefined && { app: options.name }),
       ...(!isCached && { cacheFolder: false as const }),
-      ...options.registry,
-      ...(options.registry.tls === undefined && tlsFor(target, options.tls)),
+      ...registryOptions,
+      ...tlsFor('registry', target),
     }
     parts.push({ url, options: own })
   }
@@ -41,22 +41,21 @@ export async function openAppRules(
   coordination: ZooKeeperEngine | undefined,
   embedded: EmbeddedServers,
   options: ResolvedConnectOptions,
+  tlsFor: EngineTls,
 ): Promise<RuleSource | undefined> {
   if (options.rules === 'none') return undefined
   if (options.rules !== 'tree') return options.rules
   if (rules === undefined) return coordination && rulesFromTree(coordination.client)
-  return await rulesFromUrl(await embedded.resolve(rules), registryTls(rules, options))
+  return await rulesFromUrl(await embedded.resolve(rules), tlsFor('registry', rules))
 }
 
 export async function openAppLimitStore(
-  { limits, registries }: ResolvedTargets,
+  { limits }: ResolvedTargets,
   embedded: EmbeddedServers,
   options: ResolvedConnectOptions,
+  tlsFor: EngineTls,
 ): Promise<LimitStore | undefined> {
   if (limits === undefined) return undefined
-  const tls = registries.includes(limits) ? registryTls(limits, options) : tlsFor(limits, options.tls)
-  return openLimitStore(await embedded.resolve(limits), {
-    ...options.limits,
-    ...(options.limits.tls === undefined && tls),
-  })
+  const { tls: _, ...limitOptions } = options.limits
+  return openLimitStore(await embedded.resolve(limits), { ...limitOptions, ...tlsFor('limits', limits) })
 }

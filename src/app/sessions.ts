@@ -1,8 +1,9 @@
 import { checkRecord, normalizeUrl } from '../platform/base/index.ts'
+import type { TlsOptions } from '../platform/engines/index.ts'
 import type { Sessions, SessionsOptions, SessionsTarget } from '../session/index.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
-import type { ResolvedConnectOptions, StoreTls } from './options.ts'
+import type { ResolvedConnectOptions } from './options.ts'
 
 /** The store of `app.sessions`: the given one, or else the first fenbu server, Redis, PostgreSQL or MySQL among the application's other engines. */
 export function sessionsTarget(
@@ -24,7 +25,7 @@ export class AppSessions {
   readonly #target: SessionsTarget | undefined
   readonly #embedded: EmbeddedServers
   readonly #options: ResolvedConnectOptions
-  readonly #tls: StoreTls
+  readonly #tls: TlsOptions | undefined
   readonly #clients = new Set<Promise<Pick<Sessions, 'close' | 'callsFinished'>>>()
   #isClosed = false
 
@@ -32,7 +33,7 @@ export class AppSessions {
     target: SessionsTarget | undefined,
     embedded: EmbeddedServers,
     options: ResolvedConnectOptions,
-    tls: StoreTls,
+    tls: TlsOptions | undefined,
   ) {
     this.#target = target
     this.#embedded = embedded
@@ -72,11 +73,7 @@ export class AppSessions {
     const to = typeof target === 'string' ? await this.#embedded.resolve(target) : target
     const { createTables } = this.#options
     const { connect } = await import('../session/index.ts')
-    let { tls } = this.#tls
-    if (tls && this.#tls.isShared && !('tls' in options)) {
-      const { sharedRedisTls } = await import('../platform/engines/redis/index.ts')
-      tls = await sharedRedisTls(to as string, tls)
-    }
+    const tls = this.#tls
     return connect(to, { createTables, ...(tls && { tls }), ...options })
   }
 }

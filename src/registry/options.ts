@@ -3,12 +3,12 @@ import {
   booleanOption,
   checkKnownOptions,
   invalidOption,
+  optionError,
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
 import { checkClientTls, type TlsOptions } from '../platform/engines/index.ts'
-import { warn } from '../platform/telemetry/index.ts'
 import { DEFAULT_ROOT } from './core/index.ts'
 
 export interface RegistryOptions {
@@ -96,9 +96,9 @@ export function resolveRegistryOptions(options: RegistryOptions = {}): ResolvedR
     throw invalidOption(where, 'coordination', coordination, 'a client of fenbu/coordination')
   if (tls !== undefined) checkClientTls(tls)
   if (tls !== undefined && coordination !== undefined)
-    warn(
-      'registry: the option tls does not apply to the client in the option coordination, which has its own settings',
-      { type: 'FenbuTls' },
+    throw optionError(
+      'OPTION_INVALID',
+      'registry: tls does not apply to the client in the option coordination; give it to that client instead',
     )
   return {
     app: options.app === undefined ? undefined : stringOption(where, 'app', options.app, ''),

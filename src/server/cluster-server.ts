@@ -13,7 +13,6 @@ import {
   nodeRandom,
   nodeTimers,
   purposeProblem,
-  requiresClientCertificate,
   type Service,
   type TlsOptions,
 } from '../platform/host/index.ts'
@@ -117,7 +116,7 @@ export class ClusterServer extends BaseServer {
   protected override purposeProblem(tls: TlsOptions): string | undefined {
     const { members, certificateName } = this.#cluster
     const hasPeers = members.length > 1 || Boolean(this.#node?.peers.status().length)
-    const isChecked = hasPeers && (requiresClientCertificate(tls) || certificateName !== undefined)
+    const isChecked = hasPeers && (tls?.requireClientCertificate || certificateName !== undefined)
     const problem = isChecked ? purposeProblem(tls.cert!, 'clientAuth') : undefined
     if (problem === undefined) return super.purposeProblem(tls)
     return `the other members will refuse this member: its ${problem}; issue one with both serverAuth and clientAuth`

@@ -1,5 +1,5 @@
 import { isFenbuError } from '../platform/base/index.ts'
-import { openBackend, type SessionsTarget, warnOfUnusedTls } from './backends/open-backend.ts'
+import { checkTakesTls, openBackend, type SessionsTarget } from './backends/open-backend.ts'
 import { resolveSessionsOptions, type SessionData, type SessionsOptions } from './options.ts'
 import { unavailable } from './records.ts'
 import { Sessions } from './sessions.ts'
@@ -21,8 +21,9 @@ export async function connect<Data extends object = SessionData>(
   options: SessionsOptions<Data> = {},
 ): Promise<Sessions<Data>> {
   const resolved = resolveSessionsOptions(options as SessionsOptions)
+  if (resolved.tls) checkTakesTls('sessions', target)
+  if (resolved.takeOver?.tls) checkTakesTls('sessions: takeOver', resolved.takeOver.from ?? target)
   const backend = await openBackend(target, resolved)
-  if (resolved.tls) warnOfUnusedTls([target, resolved.takeOver?.from])
   let legacy: LegacyStore | undefined
   try {
     if (resolved.takeOver) {

@@ -22,6 +22,8 @@ export type UserId = string | number | bigint
 export interface TakeOverOptions {
   /** The Redis of connect-redis. Default: the store itself, if that is Redis. */
   readonly from?: RedisTarget
+  /** Configures TLS for a `rediss:` URL in `from`. Default: the `tls` of the sessions. */
+  readonly tls?: TlsOptions
   /** The `prefix` option of connect-redis. Default `sess:`. */
   readonly prefix?: string
   /** The `serializer.parse` option of connect-redis. Default `JSON.parse`. */
@@ -185,7 +187,7 @@ export function isUserId(value: unknown): value is UserId {
 
 function checkTakeOver(options: TakeOverOptions): void {
   const where = 'sessions: takeOver'
-  checkKnownOptions(where, options, ['from', 'prefix', 'parse'])
+  checkKnownOptions(where, options, ['from', 'tls', 'prefix', 'parse'])
   if (options.prefix !== '') stringOption(where, 'prefix', options.prefix, '')
   if (options.parse !== undefined) checkFunction(where, 'parse', options.parse)
 }

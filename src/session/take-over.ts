@@ -6,11 +6,10 @@ import {
   type RedisEngine,
   type RedisScript,
   redisScript,
-  sharedRedisTls,
 } from '../platform/engines/redis/index.ts'
 import { warn } from '../platform/telemetry/index.ts'
 import type { BackendOptions } from './backends/backend.ts'
-import { redisOf, redisTls, type SessionsTarget } from './backends/open-backend.ts'
+import { redisOf, type SessionsTarget } from './backends/open-backend.ts'
 import {
   GENERATION_PROPERTY,
   generationOf,
@@ -58,9 +57,7 @@ export class LegacyStore {
       const allowed = 'the redis: URL that connect-redis uses, or { redis: client }'
       throw invalidOption('sessions: takeOver', 'from', options.from && 'another URL', allowed)
     }
-    // `tls` may be meant only for the store, and `from` may be a server of another authority.
-    const isShared = options.from !== undefined && tls !== undefined && isSecureRedis(redis)
-    const ownTls = isShared ? await sharedRedisTls(redis, tls) : redisTls(redis, tls)
+    const ownTls = options.tls ?? (isSecureRedis(redis) ? tls : undefined)
     const clients = [await openRedis(redis, ownTls)]
     const unprefixed = typeof redis === 'string' && withoutKeyPrefix(redis)
     if (unprefixed) clients.push(await openRedis(unprefixed, ownTls))

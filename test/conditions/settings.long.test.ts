@@ -15,7 +15,6 @@ import { connect } from '../../src/index.ts'
 import { Consume, FenbuModule } from '../../src/nestjs/index.ts'
 import { invalidOption, shown } from '../../src/platform/base/index.ts'
 import { checkExposure } from '../../src/platform/host/index.ts'
-import { useLogger } from '../../src/platform/telemetry/index.ts'
 import { createRpcClient, createRpcServer } from '../../src/rpc/index.ts'
 import { createBackup, type FenbuServer, startServer, verifyBackup } from '../../src/server/index.ts'
 import { connect as connectTransactions, openSqlite } from '../../src/transaction/index.ts'
@@ -40,14 +39,6 @@ function temporaryFile() {
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-settings-'))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
   return join(folder, 'file')
-}
-
-/** The warnings of the running test. */
-function warnings() {
-  const problems = []
-  const warn = (_message, { problem }) => problem && problems.push(problem)
-  onTestFinished(useLogger({ info() {}, error() {}, warn }))
-  return problems
 }
 
 const openApp = async (options) => closing(await connect(shared.url, options))
@@ -84,36 +75,25 @@ describe('requireClientCertificate', () => {
     })
   }
 
-  describe.each(Object.entries(LISTENERS))('of the %s listener', (name, listen) => {
-    it.each(['true', '1', 1])('requires a certificate if it is %j', async (value) => {
-      const problems = warnings()
+  const NOT_BOOLEAN = ['true', '1', 1, 'yes', 'false', '', 0, null]
+  const refusal = { code: 'OPTION_INVALID', message: expect.stringContaining('requireClientCertificate') }
+
+  describe.each(Object.entries(LISTENERS))('of the %s listener', (_name, listen) => {
+    it.each([true, false])('decides whether a client needs a certificate: %j', async (value) => {
       const port = await listen({ ...SERVER, requireClientCertificate: value })
-      expect([await isAdmitted(port), await isAdmitted(port, CLIENT)]).toEqual([false, true])
-      expect(problems.join()).not.toContain('requireClientCertificate')
+      expect([await isAdmitted(port), await isAdmitted(port, CLIENT)]).toEqual([!value, true])
     })
 
-    it.each(['yes', 'false'])('warns that no certificate is required if it is %j', async (value) => {
-      const problems = warnings()
-      expect(await isAdmitted(await listen({ ...SERVER, requireClientCertificate: value }))).toBe(true)
-      expect(problems.join()).toContain(`is "${value}", so no client certificate is required`)
-    })
-
-    it('reports the effect of an empty text', async () => {
-      const problems = warnings()
-      const isOpen = name === 'HTTP'
-      expect(await isAdmitted(await listen({ ...SERVER, requireClientCertificate: '' }))).toBe(isOpen)
-      expect(problems.join()).toContain(isOpen ? 'no client certificate' : 'requires a client certificate')
+    it.each(NOT_BOOLEAN)('is refused if it is %j', async (value) => {
+      await expect(listen({ ...SERVER, requireClientCertificate: value })).rejects.toMatchObject(refusal)
     })
   })
 
-  it('allows an address beyond loopback, with a warning if the text requires no certificate', () => {
-    const problems = warnings()
+  it('allows an address beyond loopback only if it is true', () => {
     const check = (value) => checkExposure('0.0.0.0', { tls: { ...SERVER, requireClientCertificate: value } })
-    check('true')
-    expect(problems).toEqual([])
-    check('yes')
-    expect(problems).toEqual([expect.stringContaining('nothing authenticates the peers')])
+    check(true)
     expect(() => check(false)).toThrow('refusing to listen')
+    for (const value of NOT_BOOLEAN) expect(() => check(value)).toThrow(expect.objectContaining(refusal))
   })
 })
 

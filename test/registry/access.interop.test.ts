@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { it } from 'vitest'
 import { connect, useLogger } from '../../src/index.ts'
 import { openConsul } from '../../src/platform/engines/consul/index.ts'
-import { openRedisDatabase, redisScript } from '../../src/platform/engines/redis/index.ts'
+import { openRedis, redisScript } from '../../src/platform/engines/redis/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { examine } from '../../src/tools/cli/diagnosis/diagnosis.ts'
 import { freePort } from '../free-port.ts'
@@ -93,7 +93,7 @@ it('explains a missing database, missing permissions and an outage of Redis', as
   const address = `127.0.0.1:${server.port}`
   const options = { timeoutMs: 60_000 }
   await expect(connect(`redis://${address}/99`, options)).rejects.toThrow('DB index is out of range')
-  const missing = await openRedisDatabase(`redis://${address}/99`)
+  const missing = await openRedis(`redis://${address}/99`)
   onTestFinished(() => missing.close())
   const write = redisScript(`return redis.call('set', KEYS[1], '')`)
   await expect(missing.run(write, ['a'], [], options)).rejects.toMatchObject({ code: 'ENGINE_REFUSED' })

@@ -9,7 +9,7 @@ export async function openBuckets(url: string, options: { readonly tls?: TlsOpti
   if (scheme === 'fenbu' || scheme === 'embedded')
     return new TreeBuckets(await openCoordinationEngine(url, options))
 
-  const { openRedisDatabase } = await import('../../platform/engines/redis/index.ts')
+  const { openRedis } = await import('../../platform/engines/redis/index.ts')
   const { redisBuckets } = await import('./redis-buckets.ts')
-  return redisBuckets(await openRedisDatabase(engineUrl(url), options.tls))
+  return redisBuckets(await openRedis(engineUrl(url), options.tls))
 }

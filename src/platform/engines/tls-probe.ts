@@ -46,13 +46,6 @@ export async function probeTls(
   return (await answerTo(anonymous)) === 'client-certificate' ? 'client-certificate' : undefined
 }
 
-/** Resolves with the fault of a TLS handshake, or with undefined if it has none. Rejects if the server does not answer. */
-export async function tryHandshake(address: Address, tls: TlsOptions): Promise<TlsFault | undefined> {
-  const answer = await firstAnswer(openTls(address, tls))
-  if (answer === 'closed' || answer === 'none' || answer === 'text') throw new Error('no TLS handshake')
-  return answer === 'tls' || answer === 'dropped' ? undefined : answer
-}
-
 function speaksTls(answer: Answer): boolean {
   return answer !== 'closed' && answer !== 'none' && answer !== 'tls-unsupported'
 }

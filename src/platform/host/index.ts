@@ -43,7 +43,6 @@ export {
   materialNames,
   purposeProblem,
   renewedTls,
-  requiresClientCertificate,
   type TlsOptions,
   validityProblem,
   withServerName,

@@ -1,5 +1,5 @@
 import type { X509Certificate } from 'node:crypto'
-import { checkKnownOptions, invalidOption, optionError } from '../base/index.ts'
+import { booleanOption, checkKnownOptions, invalidOption, optionError } from '../base/index.ts'
 import { hostError } from './errors.ts'
 import { checkKeyMaterial, type MaterialNames, parseCertificates, type TlsMaterial } from './key-material.ts'
 
@@ -11,10 +11,7 @@ export interface TlsOptions {
   readonly key?: string | Uint8Array
   /** Authorities that peers are checked against; by default those of the system (clients) or none (servers). */
   readonly ca?: string | Uint8Array
-  /**
-   * Servers: refuse clients without a certificate of `ca`. Default false. `'true'`, `'1'` and `1` count as true, and any other text
-   * causes a warning.
-   */
+  /** Servers: refuse clients without a certificate of `ca`. Default false. */
   readonly requireClientCertificate?: boolean
   /** Clients: the name that the server's certificate must carry; by default the host. */
   readonly serverName?: string
@@ -37,18 +34,11 @@ export function serverTlsMaterial(tls: TlsOptions, where = 'tls'): TlsMaterial {
   checkShape(tls, where)
   if (tls.cert === undefined || tls.key === undefined)
     throw invalidOption(where, tls.cert === undefined ? 'cert' : 'key', undefined, 'PEM; a server needs both')
+  const isMutual = booleanOption(where, 'requireClientCertificate', tls.requireClientCertificate, false)
   // Without `ca` Node would take the public authorities, and anyone can have a certificate of those.
-  if (tls.requireClientCertificate && tls.ca === undefined)
+  if (isMutual && tls.ca === undefined)
     throw invalidOption(where, 'ca', undefined, 'PEM of the authority that signs client certificates')
   return checkKeyMaterial(tls, materialNames(`${where}.`))
-}
-
-/** The values of `requireClientCertificate` that mean true. An environment variable is always a text. */
-const REQUIRING: readonly unknown[] = [true, 'true', '1', 1]
-
-/** True if the options ask a server to refuse clients without a certificate. */
-export function requiresClientCertificate(tls: TlsOptions | undefined): boolean {
-  return REQUIRING.includes(tls?.requireClientCertificate)
 }
 
 /** Checks the options of a client. Throws OPTION_* and HOST_TLS_INVALID. @internal */

@@ -165,10 +165,6 @@ export const WARNING_TYPES = {
       'A subquery in raw SQL may aggregate a column of the outer query, which gives one result for each shard.',
     remedy: 'Move the aggregate into the outer query, or qualify the column.',
   },
-  FenbuRedisDatabase: {
-    meaning: 'Redis refused the database number of the URL, so the keys are in database 0.',
-    remedy: 'Correct the database number.',
-  },
   FenbuRedisEviction: {
     meaning: 'Redis evicts keys when it is full, so it can lose locks or sessions.',
     remedy: 'Set `maxmemory-policy` to `noeviction`.',
@@ -241,10 +237,6 @@ export const WARNING_TYPES = {
   FenbuTelemetry: {
     meaning: '`@opentelemetry/api` cannot be loaded, so nothing is recorded.',
     remedy: 'Install it where fenbu is installed.',
-  },
-  FenbuTls: {
-    meaning: 'The option `tls` does not apply to a connection.',
-    remedy: 'Use `rediss:` or `amqps:`, or put the TLS parameters into the URL of the database.',
   },
   FenbuTopology: {
     meaning: 'The client uses a queue or an exchange that exists, although it differs or cannot be checked.',

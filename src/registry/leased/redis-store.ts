@@ -2,7 +2,7 @@ import { onAbort, type Timer } from '../../platform/base/index.ts'
 import { type EngineCallOptions, nodeTimers } from '../../platform/engines/index.ts'
 import {
   onAnyShard,
-  openRedisDatabase,
+  openRedis,
   type RedisEngine,
   type RedisScript,
 } from '../../platform/engines/redis/index.ts'
@@ -33,7 +33,7 @@ const PAGE_SERVICES = 200
 type ReadReply = [complete: number, last: string, count: number, dueMs: number, ...records: (string | null)[]]
 
 export async function openRedisStore(url: string, options: ResolvedRegistryOptions): Promise<LeaseStore> {
-  return new RedisStore(await openRedisDatabase(url, options.tls), options)
+  return new RedisStore(await openRedis(url, options.tls), options)
 }
 
 /** Records in Redis, with their deadlines in a sorted set; the layout is in `redis-scripts.ts`. No command scans keys. */

@@ -2,16 +2,10 @@ import {
   checkKnownOptions,
   invalidOption,
   normalizeUrl,
+  optionError,
   withoutCredentials,
 } from '../../platform/base/index.ts'
-import {
-  engineError,
-  engineUrl,
-  isSecureRedis,
-  type RedisClient,
-  type TlsOptions,
-} from '../../platform/engines/index.ts'
-import { warn } from '../../platform/telemetry/index.ts'
+import { engineError, engineUrl, isSecureRedis, type RedisClient } from '../../platform/engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 
 /** A Redis or Valkey URL, or the application's `ioredis` client, which may use Sentinel or be a `Cluster`. */
@@ -28,10 +22,7 @@ export async function openBackend(target: SessionsTarget, options: BackendOption
   const redis = redisOf(target)
   if (redis !== undefined) {
     checkRequirePrimary(options, false, 'a replica of Redis also answers the scripts that read sessions')
-    return (await import('./redis.ts')).openRedisBackend(redis, {
-      ...options,
-      tls: redisTls(redis, options.tls),
-    })
+    return (await import('./redis.ts')).openRedisBackend(redis, options)
   }
   const url = engineUrl(target as string | URL)
   switch (/^[a-z][a-z0-9+.-]*(?=:)/i.exec(url)?.[0].toLowerCase()) {
@@ -76,19 +67,13 @@ export function redisOf(target: SessionsTarget): string | RedisClient | undefine
   return to.redis
 }
 
-/** The option `tls` applies to `rediss:` and `valkeys:`. Another URL is unencrypted, and a client has its own settings. */
-export function redisTls(redis: string | RedisClient, tls: TlsOptions | undefined): TlsOptions | undefined {
-  return isSecureRedis(redis) ? tls : undefined
-}
-
-/** Warns if neither the store nor the Redis of a takeover is a URL to which the option `tls` applies. */
-export function warnOfUnusedTls(targets: readonly (SessionsTarget | undefined)[]): void {
-  const takesTls = (to: unknown): boolean =>
-    isSecureRedis(to) || (typeof to === 'string' && /^fenbu:/i.test(to))
-  if (targets.map(normalizeUrl).some(takesTls)) return
-  warn(
-    'sessions: the option tls has no effect on this store. It applies to fenbu: and rediss: URLs; a database takes its TLS parameters from its URL, and a client has its own settings',
-    { type: 'FenbuTls' },
+/** Refuses TLS options for a target that would ignore them. */
+export function checkTakesTls(where: string, target: SessionsTarget | undefined): void {
+  const to = normalizeUrl(target)
+  if (isSecureRedis(to) || (typeof to === 'string' && /^fenbu:/i.test(to))) return
+  throw optionError(
+    'OPTION_INVALID',
+    `${where}: tls applies only to fenbu: and rediss: URLs; a database takes its TLS parameters from its URL, and a client has its own settings`,
   )
 }
 

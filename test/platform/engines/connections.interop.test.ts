@@ -66,12 +66,16 @@ describe('Redis', () => {
     return { old, next, relay, failOver }
   }
 
-  it('warns if the database of its URL does not exist', async () => {
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    onTestFinished(() => warn.mockRestore())
-    const { url } = await sharedRedis()
-    await closing(await openRedis(url.replace(/\d+$/, '99999'))).ready()
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining('refused database 99999'), 'FenbuRedisDatabase')
+  it('refuses a database that does not exist, by URL and with a client, and says where its keys are', async () => {
+    const url = (await sharedRedis()).url.replace(/\d+$/, '99999')
+    const client = closing(new Redis(url), 'disconnect').on('error', () => {})
+    for (const to of [url, client])
+      await expect(closing(await openRedis(to)).ready()).rejects.toMatchObject({
+        code: 'ENGINE_REFUSED',
+        message: expect.stringContaining('write /0 to keep them'),
+      })
+    await expect(closing(connect(url)).lock('job')).rejects.toThrow('DB index is out of range')
+    await expect(openRedis(url.replace(/\d+$/, 'shop'))).rejects.toMatchObject({ code: 'ENGINE_URL_INVALID' })
   })
 
   it('follows a failover that keeps its connections, by URL and with a client that stays untouched', async () => {

@@ -48,25 +48,15 @@ it("the application's tls reaches a Redis that holds only locks, ids and session
   expect(warnings).toEqual([])
 })
 
-it('it also reaches a Redis for locks that starts after the application', async () => {
-  await redis.kill()
-  const connecting = connect(
-    { registry: NO_REGISTRY, lock: secureUrl },
-    { tls: CLIENT_TLS, timeoutMs: 60_000 },
-  )
-  await redis.start()
-
-  await using app = await connecting
-  await using lease = await app.lock('job')
-  expect(lease.isHeld()).toBe(true)
-})
-
-it('a Redis with a public certificate works, with a warning, beside a tls that is meant for another engine', async () => {
+it('a Redis is never verified with the default authorities in place of tls, and each target can have its own', async () => {
   const program = `import { connect } from 'fenbu'
     const [url, ca] = [process.env.REDIS_URL, process.env.OTHER_CA]
-    const app = await connect({ registry: '${NO_REGISTRY}', lock: url, session: url }, { tls: { ca } })
+    const targets = { coordination: 'embedded:', lock: url }
+    const refused = await connect(targets, { tls: { ca }, timeoutMs: 1000 }).catch((error) => error)
+    console.log(refused.code)
+    await refused.close?.()
+    const app = await connect(targets, { tls: { coordination: { ca } } })
     await (await app.lock('job')).close()
-    await (await app.sessions()).create({})
     await app.close()`
   const env = {
     NODE_EXTRA_CA_CERTS: certificateFile('ca.crt'),
@@ -74,43 +64,21 @@ it('a Redis with a public certificate works, with a warning, beside a tls that i
     OTHER_CA: pem('untrusted-ca.crt'),
   }
 
-  const { stderr } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], {
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], {
     env,
   })
-  expect(stderr).toContain(`${secureUrl} is verified with the default authorities and without the option tls`)
+  expect(stdout).toBe('APP_ENGINE_UNREACHABLE\n')
 })
 
-it('the tls of sessions reaches the Redis of a takeover', async () => {
-  const warnings = collectWarnings()
+it('the Redis of a takeover has its own tls, or else that of the sessions', async () => {
   await command(redis.port, 'set', 'sess:old', '{"userId":"ada"}')
-  await using sessions = await connectSessions(redis.url, { tls: CLIENT_TLS, takeOver: { from: secureUrl } })
-
-  expect((await sessions.load('old')).data).toEqual({ userId: 'ada' })
-  expect(warnings).toEqual([])
-})
-
-it('sessions warn of a tls that has no effect', async () => {
-  const warnings = collectWarnings()
-  await using _ = await connectSessions(redis.url, { tls: CLIENT_TLS })
-  expect(warnings).toEqual([expect.stringContaining('the option tls has no effect on this store')])
-})
-
-it('an application with tls warns once of each URL that stays unencrypted', async () => {
-  const warnings = collectWarnings()
-  const targets = { registry: NO_REGISTRY, lock: redis.url, limits: redis.url }
-  await using _plain = await connect(
-    { ...targets, session: 'postgres://127.0.0.1:1/shop' },
-    { tls: CLIENT_TLS },
-  )
-  await using _secure = await connect(
-    { session: 'postgres://127.0.0.1:1/shop?sslmode=require' },
-    { tls: CLIENT_TLS },
-  )
-
-  expect(warnings).toEqual([
-    expect.stringContaining(`tls does not apply to ${redis.url};`),
-    expect.stringContaining('tls does not apply to postgres://127.0.0.1:1/shop;'),
-  ])
+  for (const [store, options] of [
+    [redis.url, { takeOver: { from: secureUrl, tls: CLIENT_TLS } }],
+    [`${secureUrl}/1`, { tls: CLIENT_TLS, takeOver: { from: secureUrl } }],
+  ]) {
+    await using sessions = await connectSessions(store, { namespace: 'shop', ...options })
+    expect((await sessions.load('old')).data).toEqual({ userId: 'ada' })
+  }
 })
 
 it('the error for an untrusted certificate says to pass a client, which works', async () => {

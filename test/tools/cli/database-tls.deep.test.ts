@@ -163,10 +163,8 @@ describe.each([
   })
 })
 
-it('fenbu doctor says so if it has checked a database without the TLS flags', async () => {
+it('fenbu doctor does not check a database without the TLS flags', async () => {
   const { url } = await sharedPostgres()
   const { stdout } = await fenbu('doctor', url, '--tls-ca', 'test/platform/host/certificates/ca.crt')
-  expect(stdout).toMatch(
-    /PostgreSQL \d+.*advice +it was checked without the --tls-… flags.*does not support SSL/s,
-  )
+  expect(stdout).toMatch(/UNFIT.*does not support SSL/s)
 })

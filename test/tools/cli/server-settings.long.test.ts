@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { connect as connectTls } from 'node:tls'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/coordination/index.ts'
 import { connect as connectMq } from '../../../src/mq/index.ts'
 import { operations } from '../../../src/protocols/zookeeper/index.ts'
@@ -120,7 +120,8 @@ describe('a server takes its options', () => {
       env: {
         ...process.env,
         HOME: folder,
-        FENBU_SERVER_TLS_CA: '',
+        FENBU_SERVER_TLS_CERT: '',
+        FENBU_SERVER_MONITORING: '',
         FENBU_SERVER_PORT: 'tcp://127.0.0.1:7430',
       },
     })
@@ -129,7 +130,6 @@ describe('a server takes its options', () => {
     const record = async () => JSON.parse((await lines.next()).value)
     const [line] = (await once(createInterface(server.stdout), 'line')) as [string]
     expect(line).toContain(`(data in ${folder}/data,`)
-    expect(await record()).toMatchObject({ problem: expect.stringContaining('FENBU_SERVER_TLS_CA is empty') })
     expect(await record()).toMatchObject({ event: 'users.loaded' })
     const ready = await record()
     expect(ready).toMatchObject({
@@ -209,4 +209,28 @@ describe('a server takes its options', () => {
       stderr: expect.stringContaining('--config /nowhere cannot be read as JSON'),
     })
   })
+})
+
+it.each([
+  ['server', 'FENBU_SERVER_TLS_CERT'],
+  ['server', 'FENBU_SERVER_TLS_CA'],
+  ['server', 'FENBU_SERVER_USERS'],
+  ['server', 'FENBU_SERVER_REQUIRE_AUTH'],
+  ['server', 'FENBU_SERVER_CLUSTER_SECRET_FILE'],
+  ['server', 'FENBU_SERVER_CONFIG'],
+  ['console', 'FENBU_CONSOLE_TLS_CA'],
+])('fenbu %s does not start with an empty %s', async (verb, variable) => {
+  vi.stubEnv(variable, ' ')
+  onTestFinished(() => vi.unstubAllEnvs())
+  const { exitCode, stderr } = await fenbu(verb, '--port', '0')
+  expect(stderr).toContain(`${variable} is empty`)
+  expect(exitCode).toBe(EXIT.USAGE)
+})
+
+it.each([
+  [['doctor', 'amqp://shop:secret@127.0.0.1:1'], 'does not encrypt the connection to amqp://127.0.0.1:1'],
+  [['console', '--port', '0', '--url', 'redis://:secret@127.0.0.1:1'], 'applies to no URL'],
+])('%j refuses TLS flags that it would not use', async (command, problem) => {
+  const { stderr } = await fenbu(...command, '--tls-ca', 'test/platform/host/certificates/ca.crt')
+  expect(stderr).toContain(problem)
 })

@@ -44,9 +44,9 @@ export async function openBackend(
       return treeBackend(engine.client, paths, () => engine.close())
     }
     default: {
-      const { openRedisDatabase } = await import('../../../platform/engines/redis/index.ts')
+      const { openRedis } = await import('../../../platform/engines/redis/index.ts')
       const { redisBackend } = await import('./redis.ts')
-      return redisBackend(await openRedisDatabase(engineUrl(url), tls), paths, { timeoutMs })
+      return redisBackend(await openRedis(engineUrl(url), tls), paths, { timeoutMs })
     }
   }
 }

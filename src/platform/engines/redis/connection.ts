@@ -99,16 +99,18 @@ function serverNameOf(url: string): { readonly servername: string } | undefined 
 
 /** Clients like the application's. Each one resolves the address, asks the sentinels or loads the slot map anew. */
 export function duplicatesOf(client: RedisClient): RedisClientFactory {
-  const source = client as {
-    readonly condition?: { readonly select?: number } | null
-    duplicate(...overrides: object[]): RedisClient
-  }
+  const source = client as { duplicate(...overrides: object[]): RedisClient }
   return (seed) => {
     if (client.isCluster) return source.duplicate(seed ? [seed] : [], ownClusterOptions(client.options))
     // `duplicate` copies only the options, and would miss a later `select`: the locks would be in another database.
-    const db = source.condition?.select
-    return source.duplicate({ ...OWN_OPTIONS, ...FAILOVER_OPTIONS, ...(db !== undefined && { db }) })
+    return source.duplicate({ ...OWN_OPTIONS, ...FAILOVER_OPTIONS, db: databaseOf(client) })
   }
+}
+
+/** The database that a client has last selected, or else that of its options. */
+export function databaseOf(client: RedisClient): number {
+  const { condition } = client as { readonly condition?: { readonly select?: number } | null }
+  return Number(condition?.select ?? client.options?.db ?? 0)
 }
 
 /** A client like that of a Cluster's node, for the node at `host:port`. It ends with its connection, since the primary may change. */
@@ -203,17 +205,4 @@ export class RedisConnection {
     for (const client of this.#draining) client.disconnect()
     this.#draining.clear()
   }
-}
-
-/** After a failed `SELECT`, the driver continues in database 0 and reports that only as an event. */
-export function warnIfSelectFailed(error: unknown): void {
-  const { command, message } = (error ?? {}) as {
-    command?: { name: string; args: unknown[] }
-    message?: string
-  }
-  if (command?.name !== 'select') return
-  process.emitWarning(
-    `Redis refused database ${command.args[0]} (${message}), so fenbu's keys are in database 0. Correct the database number.`,
-    'FenbuRedisDatabase',
-  )
 }

@@ -12,6 +12,10 @@ const COMMAND_DENIED = /can't run this command/
 const COMMAND_UNKNOWN = /Unknown (?:\w+ )?command called from/
 const KEY_DENIED = /(?:permissions to|can't) access .*\bkeys?\b/
 const CHANNEL_DENIED = /(?:permissions to access|can't publish to) .*\bchannels?\b/
+const NOT_LOGGED_IN = /\b(NOAUTH|WRONGPASS)\b/
+/** Locks, ids and sessions may be there, so another number could restart the sequences of ids. */
+const DATABASE_REMEDY =
+  'correct the database number; keys that were written with the refused number are in database 0, so write /0 to keep them'
 
 /** The request that has failed. */
 export interface RedisRequest {
@@ -29,7 +33,8 @@ export function redisFailure(
 ): Error {
   const { name, message } = cause
   if (name === 'ReplyError') {
-    const remedy = remedyFor(message, request)
+    const isSelect = (cause as { readonly command?: { readonly name: string } }).command?.name === 'select'
+    const remedy = isSelect && !NOT_LOGGED_IN.test(message) ? DATABASE_REMEDY : remedyFor(message, request)
     return engineError('ENGINE_REFUSED', `${url} refuses: ${message}${remedy ? `; ${remedy}` : ''}`, {
       cause,
     })

@@ -1,6 +1,5 @@
 export { onAnyShard } from './cluster.ts'
 export { warnOfEviction } from './eviction.ts'
 export { redisSetting } from './findings.ts'
-export { isNotPrimary, openRedis, openRedisDatabase, type RedisEngine } from './redis.ts'
+export { isNotPrimary, openRedis, type RedisEngine } from './redis.ts'
 export { allowWhenFull, type RedisScript, redisScript, slotScript } from './scripts.ts'
-export { sharedRedisTls } from './shared-tls.ts'

@@ -11,11 +11,11 @@ import {
   type CreateClient,
   clientOfNode,
   clientsOfUrl,
+  databaseOf,
   duplicatesOf,
   needsSubstitute,
   type RedisClientFactory,
   RedisConnection,
-  warnIfSelectFailed,
 } from './connection.ts'
 import { DuplicateCredentials } from './credentials.ts'
 import { type RedisRequest, redisFailure } from './failures.ts'
@@ -93,18 +93,9 @@ export interface RedisEngine extends Engine {
  * only duplicated (`needsSubstitute`).
  */
 export async function openRedis(to: string | RedisClient, tls?: TlsOptions): Promise<RedisEngine> {
-  if (typeof to !== 'string')
-    return new Redis('redis: a client that was handed in', duplicatesOf(to), { borrowed: to })
-  return new Redis(withoutCredentials(to), await clientsOfUrl(to, tls), {})
-}
-
-/**
- * Like `openRedis`, but refuses every command if the URL's database cannot be selected. `openRedis` warns and continues in
- * database 0, where the locks and ids of such a URL already are.
- */
-export async function openRedisDatabase(url: string, tls?: TlsOptions): Promise<RedisEngine> {
-  checkRedisDatabase(url)
-  return new Redis(withoutCredentials(url), await clientsOfUrl(url, tls), { requiresDatabase: true })
+  if (typeof to !== 'string') return new Redis('redis: a client that was handed in', duplicatesOf(to), to)
+  checkRedisDatabase(to)
+  return new Redis(withoutCredentials(to), await clientsOfUrl(to, tls))
 }
 
 class Redis implements RedisEngine {
@@ -114,9 +105,10 @@ class Redis implements RedisEngine {
   readonly #log: ConnectionLog
   readonly #keyPrefix: string
   readonly #borrowed: RedisClient | undefined
-  readonly #requiresDatabase: boolean
   /** Clients that have confirmed their database. */
   readonly #selected = new WeakSet<RedisClient>()
+  /** The confirmations in flight. */
+  readonly #selecting = new WeakMap<RedisClient, Promise<void>>()
   /** The latest connection error of each client. The driver does not pass it to the commands that it fails. */
   readonly #socketErrors = new WeakMap<RedisClient, unknown>()
   readonly #commands: RedisConnection
@@ -143,15 +135,10 @@ class Redis implements RedisEngine {
   /** An open engine keeps the process alive, also while it has no connection. */
   #stopKeepAlive: (() => void) | undefined
 
-  constructor(
-    url: string,
-    factory: RedisClientFactory,
-    { borrowed, requiresDatabase = false }: { borrowed?: RedisClient; requiresDatabase?: boolean },
-  ) {
+  constructor(url: string, factory: RedisClientFactory, borrowed?: RedisClient) {
     this.url = url
     this.#log = new ConnectionLog(this.name, url)
     this.#borrowed = borrowed
-    this.#requiresDatabase = requiresDatabase
     this.#factory = factory
     this.#credentials = borrowed && new DuplicateCredentials(borrowed)
     const create: CreateClient = (connection) => this.#observed(factory(this.#seed), connection)
@@ -303,15 +290,13 @@ class Redis implements RedisEngine {
   #observed(client: RedisClient, connection: RedisConnection): RedisClient {
     ignoreOtherPrimaries(client)
     // Without a listener, the driver prints the error.
-    client.on('error', (error) => {
-      this.#socketErrors.set(client, error)
-      if (!this.#requiresDatabase) warnIfSelectFailed(error)
-    })
+    client.on('error', (error) => this.#socketErrors.set(client, error))
     client.on('ready', () => this.#socketErrors.delete(client))
 
     // An open connection stays, because the server may not accept the new password yet.
     this.#credentials?.noteCreated(client)
     client.on('close', () => {
+      this.#selected.delete(client)
       if (this.#credentials?.isOutdated(client)) connection.replace(client)
     })
     return client
@@ -367,15 +352,18 @@ class Redis implements RedisEngine {
       const client = connection.client()
       // A lone command is written at once.
       if (this.#inFlight > 0) this.#corker.hold(client)
-      const reply = this.#inDatabase(client, command)
+      // A command must not be sent, or sent again, after its caller has stopped waiting.
+      let isAwaited = true
+      const selecting = this.#confirmDatabase(client)
+      const reply = selecting
+        ? selecting.then(() => (isAwaited ? command(client) : Promise.reject(signal?.reason)))
+        : command(client)
 
       connection.begin(client)
       this.#inFlight++
       if (isLarge) this.#largeInFlight++
       const received = this.#largeInFlight > 0 ? bytesReceivedBy(client) : undefined
 
-      // A command that fails after its caller has stopped waiting must not be sent again.
-      let isAwaited = true
       const fail = (cause: unknown): void => {
         if (!isAwaited) return
         const isBehindLargeReply = !isLarge && received !== undefined && received !== bytesReceivedBy(client)
@@ -445,13 +433,21 @@ class Redis implements RedisEngine {
     throw failure
   }
 
-  #inDatabase<Reply>(client: RedisClient, command: (client: RedisClient) => Promise<Reply>): Promise<Reply> {
-    const db = client.options?.db ?? 0
-    if (!this.#requiresDatabase || db === 0 || this.#selected.has(client)) return command(client)
-    return client.select(db).then(() => {
-      this.#selected.add(client)
-      return command(client)
-    })
+  /**
+   * After a refused `SELECT` the driver continues in database 0, so commands wait until the server has accepted one. They share
+   * that wait, which keeps their order. Returns undefined if there is nothing to wait for.
+   */
+  #confirmDatabase(client: RedisClient): Promise<void> | undefined {
+    const db = databaseOf(client)
+    if (db === 0 || this.#selected.has(client)) return undefined
+    let selecting = this.#selecting.get(client)
+    if (selecting === undefined) {
+      selecting = client.select(db).then(() => {})
+      const end = (): boolean => this.#selecting.delete(client)
+      selecting.then(() => end() && this.#selected.add(client), end)
+      this.#selecting.set(client, selecting)
+    }
+    return selecting
   }
 }
 

@@ -46,7 +46,10 @@ export function parseRedisUrl(url: string): RedisUrl {
 /** Throws `ENGINE_URL_INVALID` if the path is not a database number. */
 export function checkRedisDatabase(url: string): void {
   if (!/^\d*\/?$/.test(PARTS.exec(url)?.[3] ?? ''))
-    throw invalidEngineUrl(url, 'the path must be a database number; for a namespace write ?namespace=shop')
+    throw invalidEngineUrl(
+      url,
+      'the path must be a database number; leave it out to keep the keys that were written with this URL, or write ?namespace=shop for a new namespace',
+    )
 }
 
 function topologyOf(

@@ -7,7 +7,6 @@ import { hostError } from '../errors.ts'
 import type { Protocol } from '../protocol.ts'
 import { serverTlsMaterial, type TlsOptions } from '../tls.ts'
 import { Admission } from './admission.ts'
-import { clientCheckOf } from './client-certificates.ts'
 import type { ResolvedListenerOptions } from './listener-options.ts'
 import { PendingConnection } from './pending-connection.ts'
 import { recogniseService } from './recognise.ts'
@@ -126,7 +125,9 @@ export class Acceptor {
   #tlsServer(tls: TlsOptions): TlsServer {
     const server = createTlsServer({
       ...serverTlsMaterial(tls),
-      ...clientCheckOf(tls, tls.ca !== undefined),
+      // With an authority, a client may present a certificate even if none is required.
+      requestCert: tls.ca !== undefined,
+      rejectUnauthorized: tls.requireClientCertificate === true,
     })
     server.on('secureConnection', (socket) => {
       const pending = this.#pending.get(endpoints(socket))

@@ -8,7 +8,6 @@ import type { PeerCertificate } from '../peer-certificate.ts'
 import { serverTlsMaterial, type TlsOptions } from '../tls.ts'
 import { nodeTimers, nodeUnrefTimers } from '../world.ts'
 import { Admission, peerShareOf } from './admission.ts'
-import { clientCheckOf } from './client-certificates.ts'
 import { HttpPipeline } from './http-pipeline.ts'
 import { type ListenerCloseOptions, listen } from './listener.ts'
 import { checkExposure, LISTENER_DEFAULTS } from './listener-options.ts'
@@ -232,7 +231,8 @@ function makeTlsServer(
       ...limits,
       ...serverTlsMaterial(tls),
       handshakeTimeout: HTTP_LIMITS.tlsHandshakeMs,
-      ...clientCheckOf(tls, false),
+      requestCert: tls.requireClientCertificate === true,
+      rejectUnauthorized: tls.requireClientCertificate === true,
     },
     handle,
   )

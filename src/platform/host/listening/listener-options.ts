@@ -5,7 +5,6 @@ import {
   stringOption,
   wholeNumberOption,
 } from '../../base/index.ts'
-import { warnAtStart } from '../../telemetry/index.ts'
 import { isLoopback } from '../address.ts'
 import {
   type ConnectionOptions,
@@ -13,7 +12,7 @@ import {
   resolveConnectionOptions,
 } from '../connection/options.ts'
 import { hostError } from '../errors.ts'
-import { requiresClientCertificate, type TlsOptions } from '../tls.ts'
+import type { TlsOptions } from '../tls.ts'
 import { peerShareOf } from './admission.ts'
 import type { Service, SocketService } from './service.ts'
 
@@ -127,15 +126,14 @@ export function checkExposure(
 ): void {
   const insecure = booleanOption(WHERE, 'insecure', options.insecure, false)
   const authenticated = booleanOption(WHERE, 'authenticated', options.authenticated, false)
-  if (isLoopback(host) || insecure || authenticated || requiresClientCertificate(options.tls)) return
+  const isMutual = booleanOption(
+    'tls',
+    'requireClientCertificate',
+    options.tls?.requireClientCertificate,
+    false,
+  )
+  if (isLoopback(host) || insecure || authenticated || isMutual) return
 
-  // Deployed servers start with a text such as 'yes', which requires no certificate, and must keep starting.
-  if (options.tls?.requireClientCertificate) {
-    warnAtStart(
-      `listening on ${host}, but nothing authenticates the peers; set tls.requireClientCertificate to true`,
-    )
-    return
-  }
   throw hostError(
     'HOST_EXPOSED',
     `refusing to listen on ${host}: nothing authenticates the peers. Listen on 127.0.0.1, require client certificates (--tls-ca) or authentication (--users), or allow it with insecure: true (--insecure)`,

@@ -29,7 +29,7 @@ import {
   openEtcd,
   openMysqlPool,
   openPostgres,
-  openRedisDatabase,
+  openRedis,
   postgresRightsFindings,
   REDIS_INFO_DENIED,
   type RunQuery,
@@ -64,14 +64,14 @@ const EXAMINERS: Readonly<Record<string, Examiner>> = {
   fenbu: examineCoordination,
   zookeeper: examineCoordination,
   amqp: examineBroker,
-  amqps: withOptionalTls(examineBroker),
+  amqps: (url, options) => examineBroker(url, options, options.tls),
   etcd: examineEtcd,
   consul: examineConsul,
   nacos: examineNacos,
   redis: examineRedis,
-  rediss: withOptionalTls(examineRedis),
+  rediss: (url, options) => examineRedis(url, options, options.tls),
   valkey: examineRedis,
-  valkeys: withOptionalTls(examineRedis),
+  valkeys: (url, options) => examineRedis(url, options, options.tls),
   postgres: examinePostgres,
   postgresql: examinePostgres,
   mysql: examineMysql,
@@ -214,22 +214,8 @@ async function examineNacos(url: string, { tls, ...options }: DiagnosisOptions):
   }
 }
 
-/** One command examines many engines, so `tls` may be meant for another one while this one has a public certificate. */
-function withOptionalTls(
-  examiner: (url: string, options: DiagnosisOptions, tls?: TlsOptions) => Promise<Report>,
-): Examiner {
-  return async (url, options) => {
-    try {
-      return await examiner(url, options, options.tls)
-    } catch (error) {
-      if (options.tls === undefined) throw error
-      return await examiner(url, options).catch(() => Promise.reject(error))
-    }
-  }
-}
-
 async function examineRedis(url: string, options: DiagnosisOptions, tls?: TlsOptions): Promise<Report> {
-  const engine = await openRedisDatabase(url, tls)
+  const engine = await openRedis(url, tls)
   try {
     const info = await engine.info(options).catch((error: unknown) => {
       if (!isFenbuError(error, 'ENGINE_REFUSED') || !INFO_UNAVAILABLE.test(error.message)) throw error

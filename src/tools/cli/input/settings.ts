@@ -9,6 +9,8 @@ const FILE_FLAG = 'config'
 const SERVICE_LINK = /^(?:tcp|udp|sctp):\/\//
 const PATH_ARGUMENT = /<(?:file|folder)>/
 const KEY_FILE_OPTION = /^tls-|-secret-file$/
+/** Without one of these options, a server encrypts less or admits more. */
+const PROTECTING_OPTION = /^tls-|-secret-file$|users$|^require-auth$|^cluster-certificate-name$/
 
 export interface SettingSources {
   /** For each flag whose value came from a variable or from the file of `--config`, its name there. */
@@ -29,6 +31,7 @@ export function withSettings(verb: Command): Command {
 /** Merges the options of the command line, the environment and the file. Throws `CLI_ARGUMENT_INVALID`. */
 export async function mergedOptions<Flags extends object>(verb: Command): Promise<Flags> {
   const file = (verb.getOptionValue(FILE_FLAG) as string | undefined) ?? environmentValue(verb, FILE_FLAG)
+  if (file === undefined) refuseEmptyVariable(verb, FILE_FLAG)
   const fromFile = file === undefined ? {} : await readSettings(withHome(file), verb)
   const sources = new Map<string, string>()
   for (const option of verb.options) {
@@ -50,6 +53,7 @@ export async function mergedOptions<Flags extends object>(verb: Command): Promis
       }
     }
     const merged: unknown = verb.getOptionValue(key)
+    if (merged === undefined && PROTECTING_OPTION.test(name)) refuseEmptyVariable(verb, name)
     if (typeof merged === 'string' && PATH_ARGUMENT.test(option.flags))
       verb.setOptionValue(key, withHome(merged))
   }
@@ -61,21 +65,21 @@ export function nameOf({ sources }: SettingSources, flag: string): string {
   return sources?.get(flag) ?? flag
 }
 
-/** A warning for each empty variable that leaves the command without a certificate, key or secret. */
-export function emptyVariableWarnings(verb: Command): readonly string[] {
-  return verb.options
-    .filter((option) => KEY_FILE_OPTION.test(option.name()))
-    .filter((option) => verb.getOptionValue(option.attributeName()) === undefined)
-    .map((option) => variableOf(verb, option.name()))
-    .filter((variable) => process.env[variable] !== undefined)
-    .map((variable) => `${variable} is empty, so fenbu ${verb.name()} starts without that file`)
+/** A template such as `${CA_FILE}` with a missing value must not turn a protection off. */
+function refuseEmptyVariable(verb: Command, option: string): void {
+  const variable = variableOf(verb, option)
+  if (process.env[variable]?.trim() !== '') return
+  throw cliError(
+    'CLI_ARGUMENT_INVALID',
+    `${variable} is empty; give it a value, or unset it to run fenbu ${verb.name()} without --${option}`,
+  )
 }
 
 function variableOf(verb: Command, option: string): string {
   return `FENBU_${verb.name()}_${option}`.toUpperCase().replaceAll('-', '_')
 }
 
-/** An empty variable counts as unset, because templates such as `${CA_FILE}` produce one. */
+/** An empty variable counts as unset, because templates such as `${PORT}` produce one. */
 function environmentValue(verb: Command, option: string): string | undefined {
   const text = process.env[variableOf(verb, option)]?.trim()
   return !text || (option === 'port' && SERVICE_LINK.test(text)) ? undefined : text

@@ -16,7 +16,7 @@ import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../input/provider-flags.ts'
 import { duration } from '../input/quantities.ts'
-import { emptyVariableWarnings, mergedOptions, withSettings } from '../input/settings.ts'
+import { mergedOptions, withSettings } from '../input/settings.ts'
 import { readTls } from '../input/tls.ts'
 import { print, printMessage } from '../output/output.ts'
 import { serverAddresses } from '../server/server-addresses.ts'
@@ -112,8 +112,8 @@ function collect(value: string, before: readonly string[] = []): readonly string
 
 async function serve(verb: Command): Promise<void> {
   const flags = await mergedOptions<ConsoleFlags>(verb)
-  for (const warning of emptyVariableWarnings(verb)) printMessage(warning)
   const settings = await settingsOf(flags)
+  await checkTlsIsUsed(settings)
   const { openConsole } = await import('../../console/index.ts')
   const open = (port: number): ReturnType<typeof openConsole> =>
     openConsole(settings, {
@@ -183,6 +183,16 @@ async function settingsOf(flags: ConsoleFlags): Promise<InspectSettings> {
     digest: readDigest(flags),
     clusterCredentials: await readCredentials(flags),
   }
+}
+
+async function checkTlsIsUsed(settings: InspectSettings): Promise<void> {
+  if (settings.tls === undefined || settings.hasTlsProviders) return
+  const { tlsFor } = await import('../../inspect/index.ts')
+  const urls = Object.values(settings.urls).flat()
+  if (settings.urls.cluster?.length || urls.some((url) => tlsFor(settings, url).tls)) return
+  throw invalid(
+    '--tls-… applies to no URL; write amqps: or rediss:, put the TLS parameters of a database into its URL, or add --tls-providers',
+  )
 }
 
 function furtherDatabases(

@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { normalizeUrl } from '../../../platform/base/index.ts'
+import { normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
 import type { Finding } from '../../../platform/engines/index.ts'
 import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
 import type { Diagnosis } from '../diagnosis/diagnosis.ts'
@@ -25,6 +25,7 @@ const HEADS: Readonly<Record<Finding['severity'], string>> = {
 }
 
 const AMQP = /^\s*amqps?:/i
+const UNENCRYPTED = /^\s*(?:amqp|redis|valkey):/i
 
 const EXAMPLES = `
 Examples:
@@ -76,6 +77,13 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     )
   if (flags.management !== undefined && !all.some((url) => AMQP.test(url)))
     throw cliError('CLI_ARGUMENT_INVALID', '--management needs the URL of its broker, such as amqp://rabbit')
+  const unencrypted = all.find((url) => UNENCRYPTED.test(url))
+  // The flags may be meant only for an `https:` URL in `--management`.
+  if (unencrypted !== undefined && readTls(flags) && !/^\s*https:/i.test(flags.management ?? ''))
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `--tls-… does not encrypt the connection to ${withoutCredentials(unencrypted)}; write amqps: or rediss:, or check that engine in a command without the flags`,
+    )
   const examined = await Promise.all(
     all.map(async (url) => withPolicies(url, await examineOne(url, flags), flags)),
   )
@@ -89,25 +97,12 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     )
 }
 
-/**
- * The `--tls-*` flags may be meant for another engine of the same command. A database that fails with them is therefore
- * examined as its URL says, and the diagnosis reports that.
- */
 async function examineOne(url: string, flags: Flags): Promise<Diagnosis> {
   const { examine } = await import('../diagnosis/diagnosis.ts')
   const tls = readTls(flags)
+  const takesFlags = isDatabaseServer(url) && !hasTlsParameters(url)
   const options = { timeoutMs: flags.timeoutMs, ...(tls && { tls }) }
-  if (tls === undefined || !isDatabaseServer(url) || hasTlsParameters(url)) return examine(url, options)
-  const secure = await examine(withDatabaseTls(url, flags), options)
-  if (secure.version !== undefined) return secure
-  const plain = await examine(url, options)
-  if (plain.version === undefined) return secure
-  const unverified: Finding = {
-    severity: 'advice',
-    what: `it was checked without the --tls-… flags, because it fails with them: ${secure.findings[0]!.what}`,
-    todo: 'if it should use TLS, correct the flags or the server; TLS parameters in its URL are never dropped',
-  }
-  return { ...plain, findings: [...plain.findings, unverified] }
+  return await examine(takesFlags ? withDatabaseTls(url, flags) : url, options)
 }
 
 /** AMQP does not reveal policies, and a fenbu broker has none. */

@@ -8,7 +8,7 @@ import type { ClusterOptions, ServerOptions } from '../../../server/index.ts'
 import { cliError, withFileName } from '../errors.ts'
 import { EXIT } from '../exit.ts'
 import { readSecret } from '../input/secret.ts'
-import { emptyVariableWarnings, mergedOptions, nameOf } from '../input/settings.ts'
+import { mergedOptions, nameOf } from '../input/settings.ts'
 import { readTls } from '../input/tls.ts'
 import { print } from '../output/output.ts'
 import { brokerOptionsOf, connectionLimitsOf } from '../server/broker-options.ts'
@@ -24,7 +24,6 @@ export function serverCommand(): Command {
     .action(async (_: object, command: Command) => {
       const flags = await mergedOptions<ServerFlags>(command)
       const stopLog = startServerLog(flags)
-      for (const problem of emptyVariableWarnings(command)) log('warning', { problem })
       const signals = listenForSignals()
       let reload: ServerReload | undefined
       try {
