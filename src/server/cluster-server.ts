@@ -216,6 +216,7 @@ export class ClusterServer extends BaseServer {
     this.#hasJoined = true
     if (this.#cluster.waitForMajority) await this.#caughtUp(node, isNew)
     if (definitions) await this.#import(definitions)
+    this.#mq?.importPoliciesLater()
     if (this.#mq) await this.#reportUsers(this.#mq)
   }
 
@@ -327,6 +328,7 @@ export class ClusterServer extends BaseServer {
         ],
         files: this.folder.files,
       },
+      usesPolicies: () => this.#mq?.broker.usesPolicies ?? false,
       written: () => log.status().batches,
       pendingSyncMs: () => log.pendingSyncMs,
       onGroup: (name, replica) => this.#catchUp.add(name, replica),

@@ -7,6 +7,7 @@ import {
   type Changed,
   type ExchangeDeclaration,
   exchangeTypeOf,
+  type Policy,
   Queue,
   type QueueDeclaration,
   type QueueType,
@@ -33,6 +34,7 @@ import {
   bindingBytes,
   exchangeBytes,
   HOST_BYTES,
+  policyBytes,
   queueBytes,
   TRIE_NODE_BYTES,
   warningBytes,
@@ -40,6 +42,7 @@ import {
 import {
   choice,
   type Fields,
+  fieldsOf,
   invalid,
   isUnsupported,
   nameIn,
@@ -49,6 +52,15 @@ import {
   toJson,
   unsupported,
 } from './json.ts'
+import {
+  keysWithoutEffect,
+  OPERATOR_COMPONENT,
+  onlyLiftsDeliveryLimit,
+  operatorParameter,
+  policiesWith,
+  readPolicy,
+} from './policy-entries.ts'
+import { policyRecords, whyPoliciesMustWait } from './policy-routes.ts'
 import {
   bindingDefinition,
   bindingsOf,
@@ -60,8 +72,6 @@ import {
 import { RABBITMQ_VERSION } from './status-routes.ts'
 import { topicPermissionRecords } from './topic-permission-routes.ts'
 
-/** Sections that have no effect in this broker. */
-const UNSUPPORTED = ['policies', 'operator_policies', 'parameters']
 /** Number of warnings of one import that also go to the server's log. */
 const LOGGED_WARNINGS_MAX = 20
 
@@ -91,8 +101,8 @@ function exportDefinitions(call: Call): ManagementResponse {
       topic_permissions: topicPermissionRecords(call),
       global_parameters: [],
     }),
-    parameters: [],
-    policies: [],
+    parameters: policyRecords(hosts, true, operatorParameter).map(scoped),
+    policies: policyRecords(hosts, false).map(scoped),
     queues: queuesOf(hosts)
       .filter(isExported)
       .map((queue) => exportedQueue(call, queue))
@@ -142,8 +152,9 @@ export function importDefinitions(call: Call): Promise<ManagementResponse> {
 async function beginImport(call: Call): Promise<ImportPlan> {
   const budget = new HeapBudget(call.server)
   const document = call.fields(budget)
+  const policyProblem = policySections(document) && (await whyPoliciesMustWait(call))
   return await call.change((track) => {
-    const checked = new ImportPlan(call, budget, document)
+    const checked = new ImportPlan(call, budget, document, policyProblem)
     for (const change of checked.accounts.splice(0)) call.broker.changes.changeAccount(change, track())
     return checked
   })
@@ -153,11 +164,24 @@ async function runImport(call: Call): Promise<ManagementResponse> {
   const plan = await beginImport(call)
   await call.change((track) => plan.declare(track))
   await call.change((track) => plan.bind(track))
+  // A length limit acts at once, so its dead-letter exchange must be bound before.
+  await call.change((track) => plan.putPolicies(track))
   const { warnings } = plan
   // A server that imports at its start logs the warnings itself, and it need not be the leader.
   const logged = call instanceof ServerCall ? [] : warnings.slice(0, LOGGED_WARNINGS_MAX)
   for (const warning of logged) call.server.warn(`Import of definitions: ${warning}`)
   return warnings.length === 0 ? NO_CONTENT : ok({ warnings })
+}
+
+/** Returns the part of a definitions file that has its policies and operator policies, or undefined if it has none. */
+export function policySections({ policies, parameters }: Fields): Fields | undefined {
+  const ordinary = Array.isArray(policies) ? policies : []
+  const operator = Array.isArray(parameters) ? parameters.filter(isOperatorPolicy) : []
+  return ordinary.length + operator.length > 0 ? { policies: ordinary, parameters: operator } : undefined
+}
+
+function isOperatorPolicy(parameter: Fields | null): boolean {
+  return parameter?.['component'] === OPERATOR_COMPONENT
 }
 
 interface PlannedBinding {
@@ -177,6 +201,7 @@ interface HostPlan {
   readonly exchanges: Map<string, ExchangeDeclaration>
   readonly queues: Map<string, QueueDeclaration>
   readonly bindings: PlannedBinding[]
+  readonly policies: Policy[]
 }
 
 /**
@@ -197,7 +222,8 @@ class ImportPlan {
   /** The `keyOf` each skipped entry. */
   readonly #skipped = new Set<string>()
 
-  constructor(call: Call, budget: HeapBudget, document: Fields) {
+  /** `policyProblem` is the reason why no policy can be stored now. */
+  constructor(call: Call, budget: HeapBudget, document: Fields, policyProblem: string | undefined) {
     this.#call = call
     this.#budget = budget
     const each = (section: string, read: (entry: Fields, label: string) => unknown): void =>
@@ -214,11 +240,21 @@ class ImportPlan {
     each('queues', (entry, label) => this.#queue(entry, label))
     each('bindings', (entry) => this.#binding(entry))
     this.#trieNodes.clear()
+    each('policies', (entry, label) => this.#policy(entry, label, false))
+    each('parameters', (entry, label) => {
+      if (isOperatorPolicy(entry))
+        this.#policy(
+          { ...fieldsOf(entry['value'], "'value'"), name: entry['name'], vhost: entry['vhost'] },
+          label,
+          true,
+        )
+    })
+    this.#checkPolicies(policyProblem)
 
     const ignore = (section: string, effect = '', reason = ''): void => {
       const labels: string[] = []
       each(section, (entry, label) => {
-        if (onlyLiftsDeliveryLimit(entry)) return
+        if (section === 'parameters' && isOperatorPolicy(entry)) return
         budget.addTemporary(warningBytes(label))
         labels.push(label)
       })
@@ -227,7 +263,12 @@ class ImportPlan {
           `${section} are not supported, and were ignored${effect}: ${labels.join(', ')}${reason}`,
         )
     }
-    for (const section of UNSUPPORTED) ignore(section)
+    ignore('parameters')
+    ignore(
+      'operator_policies',
+      ', as RabbitMQ does',
+      `; list them in 'parameters', with the component ${OPERATOR_COMPONENT}`,
+    )
     if (call.path.vhost !== undefined && Array.isArray(document['topic_permissions']))
       ignore(
         'topic_permissions',
@@ -263,6 +304,14 @@ class ImportPlan {
         if (!host.findBinding(from, to, routingKey, args))
           changes.bind(host, from, to, routingKey, args, track())
       }
+  }
+
+  putPolicies(track: () => Changed): void {
+    const { changes, state } = this.#call.broker
+    for (const [host, plan] of this.#hosts) {
+      const policies = plan.policies.length > 0 && policiesWith(stillThere(state.hosts, host), plan.policies)
+      if (policies) changes.changeAccount({ type: 'put-policies', host, policies }, track())
+    }
   }
 
   #each(section: string, entries: unknown, read: (entry: Fields, label: string) => unknown): void {
@@ -302,6 +351,7 @@ class ImportPlan {
       exchanges: new Map(),
       queues: new Map(),
       bindings: [],
+      policies: [],
     })
   }
 
@@ -455,6 +505,31 @@ class ImportPlan {
       )
   }
 
+  #policy(entry: Fields, label: string, isOperator: boolean): void {
+    const plan = this.#hostOf(entry)
+    const policy = readPolicy(entry, isOperator)
+    plan.policies.push(policy)
+    // The same import at the next start must find room beside this policy.
+    this.#budget.addTemporary(policyBytes(policy))
+    if (plan.host.policies.all.length === 0) this.#budget.addStored(policyBytes(policy))
+
+    const keys = keysWithoutEffect(policy)
+    if (keys.length > 0) this.#warn(`${label} has keys that fenbu does not apply: ${toJson(keys)}`)
+  }
+
+  #checkPolicies(problem: string | undefined): void {
+    const plans = [...this.#hosts.values()].filter(({ policies }) => policies.length > 0)
+    for (const { host, policies } of plans) policiesWith(host, policies)
+    if (problem === undefined) return
+
+    const areNeeded = !plans.every(({ policies }) => policies.every(onlyLiftsDeliveryLimit))
+    for (const { policies } of plans) policies.length = 0
+    if (!areNeeded) return
+    // A refused start would stop the rolling upgrade that removes the problem. That member imports its policies later.
+    if (this.#call instanceof ServerCall) this.#warn(`the policies are not in effect yet: ${problem}`)
+    else throw invalid(`${problem}. Nothing was imported`)
+  }
+
   /** Counts the last `newNodes` words of a pattern, except those that an earlier binding of the import shares. */
   #countTrieNodes(exchange: string, pattern: string, newNodes: number = pattern.split('.').length): void {
     const path = `${exchange}.${pattern}`
@@ -478,12 +553,6 @@ class ImportPlan {
   #kept(label: string): void {
     this.#warn(`${label} exists with other properties, which were kept`)
   }
-}
-
-/** True for a policy like that of `mq.definitions`. This broker has no default limit, so it needs no warning. */
-function onlyLiftsDeliveryLimit({ definition }: Fields): boolean {
-  const { 'delivery-limit': limit, ...others } = Object(definition)
-  return typeof limit === 'number' && (limit < 0 || limit >= 2 ** 31 - 1) && Object.keys(others).length === 0
 }
 
 function keyOf(section: string, host: unknown, name: unknown): string {

@@ -2,7 +2,7 @@
 // after a full collection, on 64-bit Node 20. test/conditions/inputs fails if they are too high or too low.
 import { endOfJsonString } from '../../platform/base/index.ts'
 import type { FieldTable, FieldValue } from '../../protocols/amqp/index.ts'
-import type { Broker, ExchangeDeclaration, QueueDeclaration } from '../broker/core/index.ts'
+import type { Broker, ExchangeDeclaration, Policy, QueueDeclaration } from '../broker/core/index.ts'
 
 const QUEUE_BYTES = 1_150
 const EXCHANGE_BYTES = 760
@@ -12,6 +12,9 @@ export const TRIE_NODE_BYTES = 376
 export const HOST_BYTES = 5_600
 /** A user, or its permissions in one virtual host. */
 export const ACCOUNT_BYTES = 250
+
+/** A policy with its compiled pattern, beside its JSON. This one is an upper bound. */
+const POLICY_BYTES = 2_000
 
 const SLOT_BYTES = 8
 const STRING_BYTES = 16
@@ -32,6 +35,10 @@ export function exchangeBytes({ name, type, args }: ExchangeDeclaration): number
   return EXCHANGE_BYTES + name.length + tableBytes(args) + delayStore + trieRoot
 }
 
+export function policyBytes(policy: Policy): number {
+  return POLICY_BYTES + 4 * JSON.stringify(policy).length
+}
+
 /** Without the nodes of a trie. The name of a binding repeats its key and its arguments. */
 export function bindingBytes(kind: string, routingKey: string, args: FieldTable): number {
   return (kind === 'direct' ? 400 : 230) + 2 * routingKey.length + 1.5 * tableBytes(args)
@@ -42,7 +49,8 @@ export function brokerBytes({ state: { hosts, accounts } }: Broker): number {
   let bytes = accounts.users.size * ACCOUNT_BYTES
   for (const ofUser of accounts.permissions.values()) bytes += ofUser.size * ACCOUNT_BYTES
 
-  for (const { queues, exchanges } of hosts.values()) {
+  for (const { queues, exchanges, policies } of hosts.values()) {
+    for (const policy of policies.all) bytes += policyBytes(policy)
     for (const queue of queues.values()) bytes += queueBytes(queue)
     for (const exchange of exchanges.values()) {
       const { kind, matcher, bindings } = exchange

@@ -6,6 +6,7 @@ import { Call, type ManagementResponse, type Route, refused, ServerCall } from '
 import { DEFINITION_ROUTES, importDefinitions } from './definitions.ts'
 import type { ManagedBroker } from './managed-broker.ts'
 import { MESSAGE_ROUTES } from './message-routes.ts'
+import { POLICY_ROUTES } from './policy-routes.ts'
 import { STATUS_ROUTES } from './status-routes.ts'
 import { TOPIC_PERMISSION_ROUTES } from './topic-permission-routes.ts'
 import { TOPOLOGY_ROUTES } from './topology-routes.ts'
@@ -32,6 +33,7 @@ const ROUTES = [
   ACCOUNT_ROUTES,
   TOPIC_PERMISSION_ROUTES,
   TOPOLOGY_ROUTES,
+  POLICY_ROUTES,
   MESSAGE_ROUTES,
   DEFINITION_ROUTES,
   UNSUPPORTED_ROUTES,

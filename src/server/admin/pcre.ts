@@ -1,4 +1,4 @@
-// RabbitMQ's permissions are PCRE patterns, and the broker matches with JavaScript's. A pattern is translated once, before it is
+// RabbitMQ's permissions and policies have PCRE patterns, and the broker matches with JavaScript's. A pattern is translated once, before it is
 // stored, so that all members read it alike. The result is also valid PCRE, so an export still suits RabbitMQ.
 import { compilePattern } from '../broker/core/index.ts'
 import { invalid, unsupported } from './json.ts'

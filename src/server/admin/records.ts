@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto'
 import type { FieldTable } from '../../protocols/amqp/index.ts'
 import {
+  type AppliedPolicies,
   type Channel,
   type Exchange,
   listQueue,
@@ -65,7 +66,17 @@ export function queueRecord(server: ManagedBroker, queue: Queue): Fields {
     consumers: queue.consumers.size,
   }
   const stats = { message_stats: queueStats(server, queue) }
-  return Object.assign(queueDefinition(queue), state, messageCounts([listQueue(queue)]), stats)
+  return Object.assign(
+    queueDefinition(queue),
+    state,
+    messageCounts([listQueue(queue)]),
+    stats,
+    policyFields(queue.applied),
+  )
+}
+
+function policyFields({ policy, operatorPolicy, definition }: AppliedPolicies): Fields {
+  return { policy, operator_policy: operatorPolicy, effective_policy_definition: definition }
 }
 
 export function messageCounts(queues: readonly QueueListing[]): Fields {
@@ -98,6 +109,7 @@ export function exchangeRecord(item: { vhost: string; exchange: Exchange }): Fie
   const { delayStore } = item.exchange
   return {
     ...exchangeDefinition(item),
+    policy: item.exchange.applied.policy,
     ...(delayStore && { messages_delayed: delayStore.levels.backlogs[0]?.unsettled ?? 0 }),
   }
 }

@@ -5,12 +5,6 @@ import { list } from './listing.ts'
 
 /** The paths of each feature's lists and entries. */
 const FEATURES = [
-  { name: 'policies', lists: ['policies', 'policies/:vhost'], entry: 'policies/:vhost/:name' },
-  {
-    name: 'operator policies',
-    lists: ['operator-policies', 'operator-policies/:vhost'],
-    entry: 'operator-policies/:vhost/:name',
-  },
   { name: 'limits', lists: ['vhost-limits', 'vhost-limits/:vhost'], entry: 'vhost-limits/:vhost/:name' },
   { name: 'limits', lists: ['user-limits', 'user-limits/:user'], entry: 'user-limits/:user/:name' },
   {

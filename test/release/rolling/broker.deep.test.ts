@@ -5,7 +5,8 @@ import { seededRandom } from '../../../sim/simulator/index.ts'
 import * as currentCore from '../../../src/server/broker/core/index.ts'
 import { askServer } from '../../../src/server/cluster/peers/index.ts'
 import { freePort } from '../../free-port.ts'
-import { ALL, apiAt } from '../../server/admin/api.ts'
+import { ALL, apiAt, channelAt } from '../../server/admin/api.ts'
+import { policyDefinitions } from '../../server/admin/policies.ts'
 import { publishAt, tenantDefinitions } from '../../server/admin/topic-permissions.ts'
 import { newBrokerCluster } from '../../server/broker/cluster-broker.ts'
 import { MemoryPages } from '../../server/broker/memory-pages.ts'
@@ -146,6 +147,50 @@ it('a released leader adds a current member to a cluster with topic permissions'
   await ask(founder, { ask: 'add', address: added })
   await joined
   await expect.poll(() => publishAt(addedPort, 'other.paid')).toBe(403)
+})
+
+it('a cluster keeps its messages while it waits to store policies, and then takes no released member', async () => {
+  const file = join(temporaryDirectory(), 'definitions.json')
+  writeFileSync(file, JSON.stringify(policyDefinitions()))
+  const { addresses, upgrade } = await startReleasedCluster(['--definitions', file])
+  const ports = addresses.map((address) => Number(address.split(':')[1]))
+  const ask = (at, request) => askServer(addresses[at], request, { timeoutMs: SLOW_MS })
+  async function leadOn(at) {
+    const { nodeId } = await ask(at, { ask: 'report' })
+    await expect.poll(() => ask(at, { ask: 'transfer', node: nodeId })).toBeDefined()
+  }
+  /** Sends a message that only a policy keeps, and one that needs none. Resolves with the number of all kept ones. */
+  async function keptAt(at) {
+    await leadOn(at)
+    const channel = await channelAt(ports[at])
+    channel.publish('shop', 'unknown', '')
+    channel.publish('rescue', '', '')
+    return await channel.count('kept')
+  }
+
+  await upgrade(0)
+  await leadOn(0)
+  await upgrade(1)
+  const refused = await apiAt(ports[0])('POST definitions', policyDefinitions())
+  expect([refused.status, refused.body.reason]).toEqual([400, expect.stringContaining(addresses[2])])
+  expect([await keptAt(0), await keptAt(2)]).toEqual([1, 2])
+
+  await upgrade(2)
+  expect([await keptAt(0), await keptAt(1), await keptAt(2)]).toEqual([4, 6, 8])
+
+  const port = await freePort()
+  const address = `127.0.0.1:${port}`
+  const flags = [
+    '--port',
+    `${port}`,
+    '--data',
+    temporaryDirectory(),
+    '--cluster',
+    [...addresses, address].join(),
+  ]
+  server('released', flags).ready.catch(() => undefined)
+  await expect.poll(() => askServer(address, { ask: 'report' }, { timeoutMs: SLOW_MS })).toBeDefined()
+  await expect(ask(2, { ask: 'add', address })).rejects.toThrow('does not support policies')
 })
 
 function newMachine({ Broker, BrokerMachine, resolveBrokerOptions }) {

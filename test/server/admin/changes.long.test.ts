@@ -147,13 +147,16 @@ it('does not change what the configuration sets', async () => {
   expect(JSON.stringify(await api('GET definitions'))).not.toContain('secret')
 })
 
-it('imports its own export into another server, and names policies in a warning', async () => {
+it('imports its own export into another server, and names parameters in a warning', async () => {
   const [first, second] = [await startManaged(), await startManaged()]
   expect(
-    await first.api('POST definitions', { ...DEFINITIONS, policies: [{ name: 'ha', vhost: 'shop' }] }),
+    await first.api('POST definitions', {
+      ...DEFINITIONS,
+      parameters: [{ name: 'up', vhost: 'shop', component: 'shovel' }],
+    }),
   ).toEqual({
     status: 200,
-    body: { warnings: ['policies are not supported, and were ignored: policies[0] "ha"'] },
+    body: { warnings: ['parameters are not supported, and were ignored: parameters[0] "up"'] },
   })
   const { body: exported } = await first.api('GET definitions')
   expect(exported).toMatchObject({ queues: DEFINITIONS.queues, bindings: DEFINITIONS.bindings })
@@ -173,9 +176,11 @@ it('imports its own export into another server, and names policies in a warning'
   expect(await (await channelAt(first.server.port, APP)).count('orders')).toBe(0)
 })
 
-it('says that it does not support policies and streams as the default queue type', async () => {
+it('says that it does not support parameters and streams as the default queue type', async () => {
   const { api } = await startManaged()
-  expect((await api('PUT policies/%2F/ha', {})).body.reason).toBe('fenbu does not support policies')
+  expect((await api('PUT parameters/shovel/%2F/up', {})).body.reason).toBe(
+    'fenbu does not support parameters',
+  )
   const vhosts = [{ name: 'shop', metadata: { default_queue_type: 'stream' } }]
   expect((await api('POST definitions', { vhosts })).body.warnings).toEqual([
     expect.stringContaining('vhosts[0] "shop": the default queue type stream was ignored'),

@@ -28,7 +28,7 @@ async function findings(lists: object) {
   }).listen(0, '127.0.0.1')
   onTestFinished(() => server.close().closeAllConnections())
   await once(server, 'listening')
-  return await policyFindings(`http://127.0.0.1:${server.address().port}`, 'a/b', { timeoutMs: 60_000 })
+  return await policyFindings(`http://127.0.0.1:${server.address().port}`, 'a/b', { timeoutMs: 60_000 }, true)
 }
 
 describe("fenbu doctor and RabbitMQ's policies", () => {

@@ -1,5 +1,6 @@
 import type { ByteReader, ByteWriter } from '../../../platform/bytes/index.ts'
 import { mqError } from '../../../protocols/amqp/index.ts'
+import type { Policy } from './topology/policies.ts'
 
 /** A user's permissions in one virtual host, as in RabbitMQ: regular expressions for queue and exchange names. */
 export interface Permissions {
@@ -43,7 +44,7 @@ export const INITIAL_USER: StoredUser = {
   hash: '',
 }
 
-/** A change of users, permissions or virtual hosts. */
+/** A change of users, permissions or virtual hosts. `put-policies` replaces all policies of its virtual host. */
 export type AccountChange =
   | { readonly type: 'put-user'; readonly user: StoredUser }
   | { readonly type: 'delete-user'; readonly user: string }
@@ -58,6 +59,7 @@ export type AccountChange =
   | ({ readonly type: 'delete-topic-permissions' } & Pick<TopicPermissions, 'user' | 'host' | 'exchange'>)
   | { readonly type: 'put-host'; readonly host: string }
   | { readonly type: 'put-default-queue-type'; readonly host: string; readonly queueType: QueueType }
+  | { readonly type: 'put-policies'; readonly host: string; readonly policies: readonly Policy[] }
   | { readonly type: 'delete-host'; readonly host: string }
 
 export type QueueType = 'classic' | 'quorum'
@@ -76,7 +78,7 @@ export class Accounts {
   readonly #quorumHosts = new Set<string>()
   #isChanged = false
 
-  apply(change: AccountChange): void {
+  apply(change: Exclude<AccountChange, { readonly type: 'put-policies' }>): void {
     this.#isChanged = true
     if (change.type === 'put-user') this.users.set(change.user.name, change.user)
     else if (change.type === 'delete-user') {
@@ -176,6 +178,8 @@ export function readAccountChange(reader: ByteReader): AccountChange {
       return { type, user: name, host: second, exchange: rest[0] ?? '' }
     case 'put-default-queue-type':
       return { type, host: name, queueType: second as QueueType }
+    case 'put-policies':
+      return { type, host: name, policies: JSON.parse(second) }
     case 'put-host':
     case 'delete-host':
       return { type, host: name }
@@ -204,6 +208,8 @@ function fieldsOf(change: AccountChange): string[] {
       return [change.user, change.host, change.exchange]
     case 'put-default-queue-type':
       return [change.host, change.queueType]
+    case 'put-policies':
+      return [change.host, JSON.stringify(change.policies)]
     default:
       return [change.host]
   }

@@ -34,9 +34,16 @@ export {
 } from './options.ts'
 export { withDefaultQueueType } from './queue/default-queue-type.ts'
 export { Queue } from './queue/queue.ts'
-export { readQueueSettings } from './queue/queue-arguments.ts'
+export { DURATION_MS_MAX, readQueueSettings } from './queue/queue-arguments.ts'
 export type { QueueDeclaration } from './queue/queue-declaration.ts'
 export type { Exchange, ExchangeDeclaration } from './topology/exchange.ts'
+export {
+  type AppliedPolicies,
+  POLICY_TARGETS,
+  type Policy,
+  type PolicyDefinition,
+  QUEUE_POLICY_KEYS,
+} from './topology/policies.ts'
 export type { Changed } from './topology/topology-changes.ts'
 export { VirtualHost } from './topology/virtual-host.ts'
 export { compilePattern, removedUser, User, type UserDefinition, type UserOverview } from './users.ts'

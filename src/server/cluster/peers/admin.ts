@@ -32,7 +32,7 @@ export interface NodeReport {
   /** Number of peer connections refused since the server started, by error code. */
   readonly refused?: Readonly<Record<string, number>>
   readonly optionalGroups?: OptionalGroupsReport
-  /** The additions to the groups' logs that this server can apply. Only members of 0.6.0 read them. */
+  /** The additions to the groups' logs that this server can apply. */
   readonly capabilities?: readonly string[]
   /** Age of the pending sync of the server's log. Present only while its disk counts as hung. */
   readonly diskHungMs?: number

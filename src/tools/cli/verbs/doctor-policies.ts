@@ -88,11 +88,12 @@ export const POLICIES_UNCHECKED: Finding = {
   todo: 'add --management http://user:password@host:15672',
 }
 
-/** The policies of a virtual host that harm the client's delay queues, retry queues or partitions, and the queues that a restart cuts. */
+/** The policies of a virtual host that harm the client's delay queues, retry queues or partitions, and the queues that a restart of RabbitMQ cuts. */
 export async function policyFindings(
   management: string,
   virtualHost: string,
   flags: ManagementFlags,
+  isRabbitMq: boolean,
 ): Promise<readonly Finding[]> {
   const list = <Item>(what: string, query = {}): Promise<readonly Item[]> =>
     fetchList(management, `${what}/${encodeURIComponent(virtualHost)}`, flags, query)
@@ -117,7 +118,7 @@ export async function policyFindings(
     return [
       ...findingsOf('policy', policies, used, possible),
       ...findingsOf('operator policy', operatorPolicies, used, possible),
-      ...lengthLimitFindings(queues, policies, operatorPolicies),
+      ...(isRabbitMq ? lengthLimitFindings(queues, policies, operatorPolicies) : []),
     ]
   } catch (error) {
     const todo =

@@ -51,7 +51,7 @@ export function doctorCommand(): Command {
     .option('--config <file>', 'JSON file that contains engine URLs')
     .option(
       '--management <url>',
-      "URL of RabbitMQ's management API, to check the policies and queues of the amqp: URLs",
+      "URL of the broker's management API, to check the policies and queues of the amqp: URLs",
     )
     .option('--json', 'print JSON')
     .option('--timeout-ms <ms>', 'timeout for each request', duration(1, 600_000), 5_000)
@@ -105,14 +105,17 @@ async function examineOne(url: string, flags: Flags): Promise<Diagnosis> {
   return await examine(takesFlags ? withDatabaseTls(url, flags) : url, options)
 }
 
-/** AMQP does not reveal policies, and a fenbu broker has none. */
+/** AMQP does not reveal policies. */
 async function withPolicies(url: string, diagnosis: Diagnosis, flags: Flags): Promise<Diagnosis> {
-  if (!AMQP.test(url) || !diagnosis.version?.startsWith('RabbitMQ')) return diagnosis
+  if (!AMQP.test(url) || diagnosis.version === undefined) return diagnosis
+  const isRabbitMq = diagnosis.version.startsWith('RabbitMQ')
+  if (!isRabbitMq && flags.management === undefined) return diagnosis
+
   const { parseMqUrl } = await import('../../../mq/internal.ts')
   const more =
     flags.management === undefined
       ? [POLICIES_UNCHECKED]
-      : await policyFindings(flags.management, parseMqUrl(normalizeUrl(url)).virtualHost, flags)
+      : await policyFindings(flags.management, parseMqUrl(normalizeUrl(url)).virtualHost, flags, isRabbitMq)
   return { ...diagnosis, findings: [...diagnosis.findings, ...more] }
 }
 

@@ -103,7 +103,9 @@ export const rows = {
   'virtual hosts by HTTP': row('HTTP', hosts, { below: 36_000, above: 38_000 }),
   'virtual hosts by file': row('file', hosts, { above: 41_000 }),
   'skipped entries': row('HTTP', (count) => ({ queues: listOf(count, () => 0) }), { above: 3_000_000 }),
-  'ignored policies': row('HTTP', (count) => ({ policies: listOf(count, () => ({})) }), { above: 2_500_000 }),
+  'ignored parameters': row('HTTP', (count) => ({ parameters: listOf(count, () => ({})) }), {
+    above: 2_500_000,
+  }),
 
   'two imports at once, of which one fits': {
     heapMib: 48,

@@ -14,7 +14,7 @@ export interface BacklogImage {
   readonly pages: readonly PageImage[]
   /** Delivery counts of requeued messages, as flat pairs: sequence, count. */
   readonly returns: readonly number[]
-  /** Body sizes as flat pairs: sequence, bytes. Empty unless the queue has a byte limit. */
+  /** Body sizes as flat pairs: sequence, bytes. Empty unless the queue has a byte limit; see `measure` for gaps. */
   readonly sizes: readonly number[]
 }
 
@@ -44,7 +44,10 @@ export class Backlog {
   /** Requeued messages, all of which precede the cursor. */
   readonly #requeued = new RequeuedMessages()
   /** Body size of each unsettled message; tracked only if the queue has a byte limit. */
-  readonly #sizes: Map<number, number> | undefined
+  #sizes: Map<number, number> | undefined
+  /** The sequence number from which `measure` continues, and whether it waits for a page. */
+  #measuredUpTo = 1
+  #isMeasuring = false
   #ready = 0
   #readyBytes = 0
   #unsettled = 0
@@ -89,6 +92,33 @@ export class Backlog {
   /** Sequence number of the next appended message. */
   get end(): number {
     return this.#end
+  }
+
+  /** Enables or disables `readyBytes`. The present messages count only once `measure` has read them. */
+  setMeasured(isMeasured: boolean): void {
+    if (isMeasured === (this.#sizes !== undefined)) return
+    this.#sizes = isMeasured ? new Map() : undefined
+    this.#readyBytes = 0
+    this.#measuredUpTo = 1
+  }
+
+  /**
+   * Reads the body sizes in one more page of the messages that are older than the byte limit, and then calls `loaded`. Like
+   * any read, it must not be called during log replay.
+   */
+  measure(): void {
+    const sizes = this.#sizes
+    if (sizes === undefined || sizes.size === this.#unsettled || this.#isMeasuring) return
+    const page = this.#pages.firstFrom(this.#measuredUpTo)
+    if (page === undefined) return
+
+    this.#isMeasuring = true
+    page.content.load(() => {
+      this.#isMeasuring = false
+      // The byte limit or the page may be gone by now.
+      if (sizes === this.#sizes && this.#pages.of(page.first) === page) this.#measurePage(page, sizes)
+      this.#loaded()
+    })
   }
 
   /** Appends the message in [start, end). `expiresMs` is its expiry time, or 0 for never. */
@@ -279,6 +309,17 @@ export class Backlog {
   markUndelivered(first: number): void {
     this.#recoveredUpTo = Math.min(this.#recoveredUpTo, Math.max(first, this.#cursor))
     this.#isPeeked = false
+  }
+
+  #measurePage(page: Page, sizes: Map<number, number>): void {
+    const requeued = new Set(page.first < this.#cursor ? this.#requeued.waiting : [])
+    for (let sequence = page.first; sequence < page.end; sequence++) {
+      if (page.isSettled(sequence) || sizes.has(sequence)) continue
+      const bytes = bodyBytes(page.content.bytes!, page.offsetOf(sequence))
+      sizes.set(sequence, bytes)
+      if (sequence >= this.#cursor || requeued.has(sequence)) this.#readyBytes += bytes
+    }
+    this.#measuredUpTo = page.end
   }
 
   #sizeOf(sequence: number): number {

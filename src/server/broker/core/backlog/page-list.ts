@@ -49,6 +49,11 @@ export class PageList {
     return -1
   }
 
+  /** Returns the first page that has this or a later message. */
+  firstFrom(sequence: number): Page | undefined {
+    return this.of(sequence) ?? this.#pages.find((page) => page.end > sequence)
+  }
+
   from(index: number): readonly Page[] {
     return this.#pages.slice(index)
   }

@@ -12,6 +12,11 @@ export class RequeuedMessages {
     return this.#waiting.at(-1)
   }
 
+  /** The ready sequence numbers, in any order. */
+  get waiting(): readonly number[] {
+    return this.#waiting
+  }
+
   add(sequence: number): void {
     const last = this.#waiting.at(-1)
     if (last !== undefined && last < sequence) this.#isSorted = false

@@ -18,6 +18,8 @@ export class BrokerState {
   /** Kept so that the broker's totals never fall. */
   deletedHostCounters: MessageCounters = new MessageCounters()
   nextQueueId = 1
+  /** True from the first policy on, even after its deletion: the log of some member may still have that entry. */
+  usesPolicies = false
   /** The first never-delivered message of each backlog, if the previous process shut down cleanly. */
   undelivered: readonly Undelivered[] = []
   /** The parts received so far of a message that is larger than a log entry, and their log epoch. */
@@ -35,6 +37,12 @@ export class BrokerState {
   }
 
   changeAccount(change: AccountChange): void {
+    if (change.type === 'put-policies') {
+      this.usesPolicies = true
+      this.host(change.host).setPolicies(change.policies)
+      return
+    }
+
     this.accounts.apply(change)
     if (change.type === 'put-host') this.host(change.host)
     else if (change.type === 'delete-host') {

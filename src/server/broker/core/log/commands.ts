@@ -19,7 +19,7 @@ import type { ExchangeDeclaration } from '../topology/exchange.ts'
 //   bind, unbind      virtual host, source, u8 is an exchange, destination, routing key, args
 //   undelivered       queue id, u8 level, first: at a clean shutdown, no message from `first` on was delivered
 //   started           the broker serves again, which invalidates earlier `undelivered` commands
-//   account           a change of users, permissions or virtual hosts; see `accounts.ts`
+//   account           a change of users, permissions, virtual hosts or policies; see `accounts.ts`
 //
 // Declaring an `x-delayed-message` exchange also assigns the next queue id to its delay store.
 

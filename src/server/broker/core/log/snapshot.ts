@@ -37,6 +37,7 @@ import {
 // Pages that share their content have the same share number, from 1; other pages have 0. Version 1 lacks expires and share.
 // Version 3 adds account, delays, and the exchange types beyond AMQP's.
 // Version 4 adds topic permissions and default queue types.
+// Version 5 adds policies. It is written only once the broker has had one, so that members which read up to version 4 can catch up.
 
 export const RECORD = {
   START: 1,
@@ -50,7 +51,8 @@ export const RECORD = {
   ACCOUNT: 9,
   DELAYS: 10,
 } as const
-export const SNAPSHOT_VERSION = 4
+export const SNAPSHOT_VERSION = 5
+const VERSION_WITHOUT_POLICIES = 4
 
 /** Serialises the durable state as of construction. Pages in memory are written by value, pages on disk by location. */
 export class SnapshotWriter implements SnapshotCursor {
@@ -62,7 +64,7 @@ export class SnapshotWriter implements SnapshotCursor {
 
   constructor(state: BrokerState) {
     const writer = this.#record(RECORD.START)
-    writer.uint8(SNAPSHOT_VERSION)
+    writer.uint8(state.usesPolicies ? SNAPSHOT_VERSION : VERSION_WITHOUT_POLICIES)
     writer.varint(state.nextQueueId)
     writer.varint(state.partsEpoch)
     for (const part of state.parts) {
@@ -96,6 +98,9 @@ export class SnapshotWriter implements SnapshotCursor {
   }
 
   #host(host: VirtualHost): void {
+    const policies = host.policies.all
+    if (policies.length > 0)
+      writeAccountChange(this.#record(RECORD.ACCOUNT), { type: 'put-policies', host: host.name, policies })
     for (const exchange of host.exchanges.values()) {
       if (!exchange.isDurable || VirtualHost.isPredeclared(exchange.name)) continue
       writeShortString(this.#record(RECORD.EXCHANGE), host.name)
@@ -211,6 +216,7 @@ export class SnapshotReader implements SnapshotLoader {
           `the broker snapshot has format ${version}; this version reads 1 to ${SNAPSHOT_VERSION}`,
         )
       this.#version = version
+      state.usesPolicies = version > VERSION_WITHOUT_POLICIES
       state.nextQueueId = reader.varint()
       state.partsEpoch = reader.varint()
     } else if (type === RECORD.EXCHANGE)

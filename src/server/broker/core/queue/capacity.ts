@@ -7,12 +7,22 @@ export class Capacity {
   /** Number of messages in flight, and their body size if the queue has a byte limit. */
   inFlight = 0
   #inFlightBytes = 0
-  readonly #settings: Readonly<QueueSettings>
+  /** Number of the oldest messages in flight that `#inFlightBytes` lacks, because the byte limit came or went after them. */
+  #unmeasured = 0
+  #settings: Readonly<QueueSettings>
   readonly #levels: Levels
 
   constructor(settings: Readonly<QueueSettings>, levels: Levels) {
     this.#settings = settings
     this.#levels = levels
+  }
+
+  setLimits(settings: Readonly<QueueSettings>): void {
+    if (settings.countsBytes !== this.#settings.countsBytes) {
+      this.#unmeasured = this.inFlight
+      this.#inFlightBytes = 0
+    }
+    this.#settings = settings
   }
 
   /** True if the ready messages exceed a limit. */
@@ -35,7 +45,8 @@ export class Capacity {
   arrived(message: Uint8Array, start: number): void {
     if (this.inFlight === 0) return
     this.inFlight--
-    this.#inFlightBytes -= this.#bytesOf(message, start)
+    if (this.#unmeasured > 0) this.#unmeasured--
+    else this.#inFlightBytes -= this.#bytesOf(message, start)
   }
 
   #wouldExceed(moreMessages: number, moreBytes: number): boolean {

@@ -4,7 +4,7 @@ import type { Backlog } from '../backlog/backlog.ts'
 type Limit = (messages: number, bodyBytes: number) => boolean
 
 /**
- * The combined effect of a queue's arguments. `Queue` reads only these settings and knows no argument names, so most
+ * The combined effect of a queue's arguments and policies. `Queue` reads only these settings and knows no argument names, so most
  * new arguments need only a row in `QUEUE_ARGUMENTS`.
  */
 export interface QueueSettings {

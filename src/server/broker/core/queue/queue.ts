@@ -4,6 +4,7 @@ import type { Sharing } from '../backlog/sharing.ts'
 import { priorityOf, timeOf } from '../message.ts'
 import { MessageCounters } from '../message-counters.ts'
 import type { IncomingBindings } from '../topology/binding.ts'
+import { type AppliedPolicies, effectiveArguments, NO_POLICIES } from '../topology/policies.ts'
 import { Capacity } from './capacity.ts'
 import type { Consumer } from './consumer.ts'
 import { ConsumerList } from './consumer-list.ts'
@@ -36,7 +37,9 @@ export class Queue implements QueueDeclaration {
   readonly isExclusive: boolean
   readonly isAutoDelete: boolean
   readonly args: FieldTable
-  readonly settings: Readonly<QueueSettings>
+  /** The effect of the arguments and the policies. Only `apply` changes these two. */
+  settings: Readonly<QueueSettings>
+  applied: AppliedPolicies = NO_POLICIES
   readonly levels: Levels
   readonly capacity: Capacity
   readonly consumers: ConsumerList
@@ -102,6 +105,21 @@ export class Queue implements QueueDeclaration {
     return this.#context.nowMs + this.#context.skippedMs
   }
 
+  /** Replaces the queue's policies. As in RabbitMQ, length limits apply at once, and a TTL only to later messages. */
+  apply(applied: AppliedPolicies): void {
+    if (applied === this.applied) return
+    const { type, expiresMs } = this.settings
+    const { name, isDurable, isExclusive, isAutoDelete } = this
+    const args = effectiveArguments(this.args, type, applied.definition)
+    this.applied = applied
+    this.settings = readQueueSettings({ name, isDurable, isExclusive, isAutoDelete, args })
+
+    this.capacity.setLimits(this.settings)
+    for (const backlog of this.levels.backlogs) backlog?.setMeasured(this.settings.countsBytes)
+    if (this.settings.expiresMs !== expiresMs) this.used()
+    if (this.levels.backlogs.length > 0) this.#context.wake(this)
+  }
+
   /** Calls `ready` once the next message is in memory. The queue must not be empty. */
   whenHeadLoaded(ready: () => void): void {
     this.levels.backlogs[this.levels.highest]!.whenLoaded(ready)
@@ -138,6 +156,7 @@ export class Queue implements QueueDeclaration {
   /** Delivers messages to ready consumers, and drops messages that have expired or exceed the length limit. */
   dispatch(): void {
     this.#work = WORK_PER_TICK
+    if (this.settings.countsBytes) for (const backlog of this.levels.backlogs) backlog?.measure()
     for (let level = this.#nextLevel(true); level >= 0 && this.#work > 0; level = this.#nextLevel(true)) {
       const backlog = this.levels.backlogs[level]!
       const consumer = this.consumers.next()

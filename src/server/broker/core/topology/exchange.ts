@@ -3,6 +3,7 @@ import type { ExchangeType, Matcher } from '../exchange-types/exchange-type.ts'
 import { exchangeTypeOf } from '../exchange-types/index.ts'
 import type { Queue } from '../queue/queue.ts'
 import type { Binding, IncomingBindings } from './binding.ts'
+import { type AppliedPolicies, NO_POLICIES } from './policies.ts'
 
 /** The properties of `exchange.declare`. */
 export interface ExchangeDeclaration {
@@ -38,6 +39,8 @@ export class Exchange implements ExchangeDeclaration {
   readonly matcher: Matcher
   /** The waiting messages of an `x-delayed-message` exchange. */
   delayStore: Queue | undefined
+  /** Set by its virtual host. */
+  applied: AppliedPolicies = NO_POLICIES
   /** Cached queues by routing key, valid for the topology version `#routesVersion`. Created on first use. */
   #routes: Map<string, readonly Queue[]> | undefined
   #routesVersion = 0
@@ -55,7 +58,7 @@ export class Exchange implements ExchangeDeclaration {
   }
 
   get alternate(): string | undefined {
-    const name = this.args.get('alternate-exchange')
+    const name = this.args.get('alternate-exchange') ?? this.applied.definition['alternate-exchange']
     return typeof name === 'string' ? name : undefined
   }
 

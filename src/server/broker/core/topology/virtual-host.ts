@@ -4,6 +4,7 @@ import { MessageCounters } from '../message-counters.ts'
 import type { Queue } from '../queue/queue.ts'
 import { type Binding, bindingName } from './binding.ts'
 import { Exchange, type ExchangeDeclaration } from './exchange.ts'
+import { Policies, type Policy } from './policies.ts'
 
 /** Exchanges that always exist. The default exchange ('') routes to the queue named by the routing key. */
 const PREDECLARED: Readonly<Record<string, string>> = {
@@ -15,6 +16,8 @@ const PREDECLARED: Readonly<Record<string, string>> = {
   'amq.match': 'headers',
 }
 
+const WITHOUT_POLICIES = new Policies([])
+
 /** A virtual host: an isolated namespace of exchanges, queues and bindings. */
 export class VirtualHost {
   readonly name: string
@@ -23,6 +26,7 @@ export class VirtualHost {
   readonly counters: MessageCounters = new MessageCounters()
   /** Incremented by every topology change, which invalidates cached routes. */
   version = 1
+  #policies = WITHOUT_POLICIES
   #bindings = 0
   /** Size of the arguments of all queues and exchanges, in whole KiB each. */
   #arguments = 0
@@ -45,6 +49,20 @@ export class VirtualHost {
     return this.queues.size + this.exchanges.size + this.#bindings + this.#arguments
   }
 
+  get policies(): Policies {
+    return this.#policies
+  }
+
+  /** Replaces the policies, and applies them to the existing queues and exchanges. */
+  setPolicies(policies: readonly Policy[]): void {
+    this.#policies = new Policies(policies)
+    for (const exchange of this.exchanges.values())
+      exchange.applied = this.#policies.match('exchange', exchange.name)
+    for (const queue of this.queues.values())
+      queue.apply(this.#policies.match(queue.settings.type, queue.name))
+    this.version++
+  }
+
   /** Returns the queues, and the delay stores of the exchanges. */
   allQueues(): Queue[] {
     return [...this.queues.values(), ...[...this.exchanges.values()].flatMap((one) => one.delayStore ?? [])]
@@ -56,6 +74,7 @@ export class VirtualHost {
 
   addExchange(declaration: ExchangeDeclaration): Exchange {
     const exchange = new Exchange(declaration)
+    exchange.applied = this.#policies.match('exchange', exchange.name)
     this.exchanges.set(exchange.name, exchange)
     this.#arguments += kibibytesOf(exchange.args)
     this.version++
@@ -74,6 +93,7 @@ export class VirtualHost {
   }
 
   addQueue(queue: Queue): void {
+    queue.apply(this.#policies.match(queue.settings.type, queue.name))
     this.queues.set(queue.name, queue)
     this.#arguments += kibibytesOf(queue.args)
     this.version++
