@@ -46,7 +46,7 @@ export interface CoordinationClient extends OperationMethods {
   readonly receivedAtMs: number
   /** The error for which the first connection or a login has failed, until there is a connection. */
   readonly problem?: Error | undefined
-  /** Calls the listener on every later state change. Returns a function that unsubscribes it. */
+  /** Calls the listener on every later state change; its error is an uncaught exception. Returns a function that unsubscribes it. */
   onState(listener: (state: ClientState) => void): () => void
   /** Resolves once a session is connected. */
   ready(options?: CallOptions): Promise<void>

@@ -1,6 +1,5 @@
-import { LossListener } from '../platform/telemetry/index.ts'
-
-export const ON_STATE: LossListener = new LossListener('a listener of onState')
+import { runDetached } from '../platform/async-context/index.ts'
+import { callOrThrowLater } from '../platform/telemetry/index.ts'
 
 /** A set of application listeners, called in the order of their registration. */
 export class Listeners<Event> {
@@ -14,6 +13,11 @@ export class Listeners<Event> {
   }
 
   notify(event: Event): void {
-    for (const listener of [...this.#listeners]) ON_STATE.notify(listener, event)
+    for (const listener of [...this.#listeners]) notifyListener(listener, event)
   }
+}
+
+/** The listener's error is an uncaught exception, so that no work continues after a lost session has gone unhandled. */
+export function notifyListener<Event>(listener: (event: Event) => void, event: Event): void {
+  callOrThrowLater(() => runDetached(() => listener(event)))
 }

@@ -12,7 +12,8 @@ export interface Lease extends AsyncClosable {
   readonly name: string
   /**
    * Aborts when the lease ends: with `LOCK_LOST` at the local deadline, which precedes the engine's, or with
-   * `LOCK_RELEASED` on `close()`. Pass it to all the work that the lock protects.
+   * `LOCK_RELEASED` on `close()`. Pass it to all the work that the lock protects. As with any signal of Node, the
+   * error of a listener is an uncaught exception.
    */
   readonly signal: AbortSignal
   /** Checks the clocks now, so it is correct even if a blocked event loop has delayed the signal. */

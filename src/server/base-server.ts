@@ -1,4 +1,5 @@
 import { getHeapStatistics } from 'node:v8'
+import { runDetached } from '../platform/async-context/index.ts'
 import { abortable, describeError, describeProblem, type FenbuError } from '../platform/base/index.ts'
 import {
   type Certificates,
@@ -14,7 +15,7 @@ import {
   type TlsOptions,
   validityProblem,
 } from '../platform/host/index.ts'
-import { isLogging, LossListener, log, warn, warnAtStart } from '../platform/telemetry/index.ts'
+import { callOrThrowLater, isLogging, log, warn, warnAtStart } from '../platform/telemetry/index.ts'
 import type { ManagementRequest, ManagementResponse } from './admin/index.ts'
 import { LastBackup } from './backup/last-backup.ts'
 import { type BackupSource, backupService, type ServerStatus } from './backup/service.ts'
@@ -30,8 +31,6 @@ import type { FeatureState, ServerState } from './server-state.ts'
 import { alarmsOf, ServerWatch } from './server-watch.ts'
 import type { WriteAheadLog } from './storage/index.ts'
 import { warnOfDefinedUsers } from './user-report.ts'
-
-const ON_DEATH = new LossListener('a listener of onDeath')
 
 /**
  * The life cycle that standalone servers and cluster members share: one data folder, one log, the ports, and shutdown.
@@ -152,7 +151,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
   }
 
   onDeath(listener: (error: FenbuError) => void): void {
-    if (this.#death) ON_DEATH.watch(listener(this.#death))
+    if (this.#death) listener(this.#death)
     else this.#listeners.push(listener)
   }
 
@@ -303,7 +302,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     this.#closing = this.#close(0).catch((failure: unknown) => {
       process.emitWarning(failure instanceof Error ? failure : describeError(failure))
     })
-    for (const listener of this.#listeners) ON_DEATH.notify(listener, error)
+    for (const listener of this.#listeners) callOrThrowLater(() => runDetached(() => listener(error)))
   }
 
   async #open(): Promise<void> {

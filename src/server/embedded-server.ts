@@ -1,12 +1,11 @@
 import type { Worker } from 'node:worker_threads'
+import { runDetached } from '../platform/async-context/index.ts'
 import { FenbuError, type Outcome } from '../platform/base/index.ts'
 import { startThread } from '../platform/installation/index.ts'
-import { LossListener } from '../platform/telemetry/shared.ts'
+import { callOrThrowLater } from '../platform/telemetry/shared.ts'
 import type { BrokerActivity } from './broker/internal.ts'
 import { serverError } from './errors.ts'
 import type { ServerOptions } from './options.ts'
-
-const ON_DEATH = new LossListener('a listener of onDeath')
 
 /** Messages from the server's thread. Errors are serialized as plain fields. */
 export type FromEmbedded =
@@ -35,7 +34,7 @@ export interface SerializedError {
 
 /** A fenbu server in a thread of this process. */
 export interface EmbeddedServer extends ServerEndpoint {
-  /** Registers a listener that is called once if the server stops unexpectedly. */
+  /** Registers a listener that is called once if the server stops unexpectedly. Its error is an uncaught exception. */
   onDeath(listener: (error: FenbuError) => void): void
   /** Drains the server and ends its thread. */
   close(): Promise<void>
@@ -103,7 +102,7 @@ class EmbeddedThread implements ObservedServer {
   }
 
   onDeath(listener: (error: FenbuError) => void): void {
-    if (this.#death) ON_DEATH.watch(listener(this.#death))
+    if (this.#death) listener(this.#death)
     else this.#listeners.push(listener)
   }
 
@@ -129,7 +128,7 @@ class EmbeddedThread implements ObservedServer {
   #die(error: FenbuError): void {
     if (this.#death) return
     this.#death = error
-    for (const listener of this.#listeners) ON_DEATH.notify(listener, error)
+    for (const listener of this.#listeners) callOrThrowLater(() => runDetached(() => listener(error)))
   }
 }
 

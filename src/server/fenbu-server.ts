@@ -21,8 +21,8 @@ export interface FenbuServer {
   readonly data: string
   readonly identity: ServerIdentity
   /**
-   * Registers a listener that is called once if the server stops unexpectedly. The server closes itself. Without a
-   * listener or a logger, the failure becomes a process warning.
+   * Registers a listener that is called once if the server stops unexpectedly; its error is an uncaught exception.
+   * The server closes itself. Without a listener or a logger, the failure becomes a process warning.
    */
   onDeath(listener: (error: FenbuError) => void): void
   /**

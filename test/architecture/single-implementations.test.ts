@@ -225,8 +225,10 @@ describe('the source', () => {
 
   it('lets only the documented listeners cause an uncaught exception', () => {
     expect(filesWith(/callOrThrowLater\(\(/)).toEqual([
-      'src/coordination/watch/one-shot-watches.ts',
+      'src/coordination/listeners.ts',
       'src/governance/guard/guard.ts',
+      'src/server/base-server.ts',
+      'src/server/embedded-server.ts',
     ])
   })
 

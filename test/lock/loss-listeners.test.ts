@@ -1,41 +1,33 @@
-import { expect, it, onTestFinished } from 'vitest'
-import { connect } from '../../src/index.ts'
-import { emittedWarnings } from '../mq/emitted-warnings.ts'
+import { execFile } from 'node:child_process'
+import { expect, it } from 'vitest'
 
-function fail() {
-  throw new Error('the lock is gone')
+const LISTEN = {
+  lock: `(await app.lock('a')).signal.addEventListener('abort', stop)`,
+  lockAll: `(await app.locks.lockAll(['a', 'b'])).signal.addEventListener('abort', stop)`,
+  lead: `await new Promise((elected) => app.locks.lead('job', ({ signal }) => {
+    elected(signal.addEventListener('abort', stop))
+    return new Promise(() => {})
+  }))`,
+  onState: `app.coordination.onState(stop)`,
 }
 
-const ADVICE = /failed: .*the lock is gone; the process keeps running, so call process\.exit/
+it.each(Object.keys(LISTEN))(
+  'a throw in the listener of %s ends a process that loses its server',
+  async (name) => {
+    const program = `const [{ connect }, { startServer }] = [await import('fenbu'), await import('fenbu/testing')]
+    const server = await startServer({ only: ['coordination'] })
+    const app = await connect({ coordination: server.url }, { sessionTimeoutMs: 2000 })
+    const stop = () => { throw new Error('the work must stop') }
+    process.on('uncaughtExceptionMonitor', ({ message }) => console.log(message))
+    process.on('warning', ({ message }) => message.includes('must stop') && process.exit(0))
+    ;${LISTEN[name]}
+    await server.close()`
 
-it.each(['lock', 'lockAll', 'lead'])(
-  'a failed listener of %s is told how to end the process',
-  async (method) => {
-    const app = await connect('embedded:')
-    onTestFinished(() => app.close())
-    const warnings = emittedWarnings()
-
-    if (method === 'lead')
-      await app.locks.lead('job', async ({ signal }) => signal.addEventListener('abort', fail))
-    else {
-      const lease = await app.locks[method](method === 'lock' ? 'a' : ['a', 'b'])
-      lease.signal.addEventListener('abort', fail)
-      await lease.close()
-    }
-    await expect
-      .poll(() => warnings)
-      .toEqual([{ type: 'FenbuHandlerFailure', problem: expect.stringMatching(ADVICE) }])
+    const ended = await new Promise((resolve) =>
+      execFile(process.execPath, ['--input-type=module', '-e', program], (error, stdout) =>
+        resolve({ status: error?.code, stdout }),
+      ),
+    )
+    expect(ended).toEqual({ status: 1, stdout: 'the work must stop\n' })
   },
 )
-
-it('a failed listener of a session is told how to end the process', async () => {
-  const app = await connect('embedded:')
-  const warnings = emittedWarnings()
-  await app.coordination.exists('/')
-  app.coordination.onState(fail)
-
-  await app.close()
-  await expect
-    .poll(() => warnings)
-    .toContainEqual({ type: 'FenbuHookFailure', problem: expect.stringMatching(ADVICE) })
-})

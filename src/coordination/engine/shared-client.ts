@@ -4,7 +4,7 @@ import {
   type CallContext,
   Changes,
   type CoordinationClient,
-  ON_STATE,
+  notifyListener,
   OPERATION_METHODS,
   type OperationMethods,
   type WatchListener,
@@ -112,7 +112,7 @@ class SharedClient implements Omit<CoordinationClient, keyof OperationMethods> {
     this.#listeners.clear()
     for (const [, unsubscribe] of listeners) unsubscribe()
     const released = this.#release()
-    for (const [listener] of listeners) ON_STATE.notify(listener, 'closed')
+    for (const [listener] of listeners) notifyListener(listener, 'closed')
     await Promise.all([released, changes])
   }
 

@@ -1,6 +1,5 @@
-import { runDetached } from '../../platform/async-context/index.ts'
-import { callOrThrowLater } from '../../platform/telemetry/index.ts'
 import type { Paths, WatchEvent, WatchListener } from '../../protocols/zookeeper/index.ts'
+import { notifyListener } from '../listeners.ts'
 import type { WatchedPath } from './watch-batches.ts'
 
 /**
@@ -58,7 +57,7 @@ export class OneShotWatches {
 
   #call({ type, path }: WatchEvent, listeners: ReadonlySet<WatchListener>): void {
     const event = { type, path: this.#paths.outside(path) }
-    for (const listener of listeners) callOrThrowLater(() => runDetached(() => listener(event)))
+    for (const listener of listeners) notifyListener(listener, event)
   }
 
   #take(type: WatchEvent['type'], path: string): ReadonlySet<WatchListener> {

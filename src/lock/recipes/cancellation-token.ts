@@ -1,5 +1,4 @@
 import { LinkedList } from '../../platform/base/index.ts'
-import { guardListeners } from '../../platform/telemetry/index.ts'
 
 /**
  * A one-time cancellation that creates its `AbortSignal` and its reason on demand. A signal, an event and a stack trace
@@ -17,7 +16,6 @@ export class CancellationToken {
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController()
-      guardListeners(this.#controller.signal, { isOfLease: true })
       if (this.#makeReason) this.#controller.abort(this.#makeReason())
     }
     return this.#controller.signal

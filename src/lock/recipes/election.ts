@@ -1,5 +1,5 @@
 import { describeError, isFenbuError, LinkedSignal, sleep, withTimeout } from '../../platform/base/index.ts'
-import { guardListeners, loggable, warn, warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
+import { loggable, warn, warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
 import type { FencedLease } from '../lease.ts'
 import type { LockWorld } from '../world.ts'
 import type { WaitLimit } from './wait-limit.ts'
@@ -121,7 +121,7 @@ function isConnectionFailure(cause: unknown): boolean {
  */
 function termUntil(stops: readonly AbortSignal[], lease: FencedLease): FencedLease {
   // The end of the lease unlinks it.
-  const signal = guardListeners(new LinkedSignal([lease.signal, ...stops]).signal, { isOfLease: true })
+  const { signal } = new LinkedSignal([lease.signal, ...stops])
   const term: FencedLease = {
     name: lease.name,
     token: lease.token,

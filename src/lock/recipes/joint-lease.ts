@@ -1,5 +1,4 @@
 import { LinkedSignal } from '../../platform/base/index.ts'
-import { guardListeners } from '../../platform/telemetry/index.ts'
 import type { Lease } from '../lease.ts'
 import type { JointLease } from '../locks.ts'
 
@@ -11,7 +10,7 @@ export function jointLease<Each extends Lease>(leases: readonly Each[]): JointLe
   return {
     name: leases.map(({ name }) => name).join(', '),
     leases,
-    signal: guardListeners(new LinkedSignal(leases.map(({ signal }) => signal)).signal, { isOfLease: true }),
+    signal: new LinkedSignal(leases.map(({ signal }) => signal)).signal,
     isHeld: () => leases.every((lease) => lease.isHeld()),
     remainingMs: () => Math.min(...leases.map((lease) => lease.remainingMs())),
     close,

@@ -1,11 +1,9 @@
-import { LossListener, UserHook } from './user-hook.ts'
+import { UserHook } from './user-hook.ts'
 
 type Listener = ((event: unknown) => unknown) | { handleEvent(event: unknown): unknown }
 type Guard = (event: unknown) => void
 
 interface GuardOptions {
-  /** True for the signal of a lease, which aborts when its lock is lost. */
-  readonly isOfLease?: boolean
   /** See `UserHook.call`. */
   readonly occasion?: () => string
   /** Wraps a listener at the time at which it is added. */
@@ -13,17 +11,13 @@ interface GuardOptions {
 }
 
 const ABORT_LISTENER = new UserHook('a listener of a signal', 'FenbuHandlerFailure')
-const LEASE_LISTENER = new LossListener('a listener of a signal', 'FenbuHandlerFailure')
 
 /**
  * Makes a signal for the application report the errors and rejections of its listeners, and returns it. Node would
- * treat them as uncaught exceptions, so one timeout would end the process with all its other work.
+ * treat them as uncaught exceptions, so one timeout would end the process with all its other work. The signal of a lease
+ * is not guarded, because work must not continue after a listener has failed to stop it.
  */
-export function guardListeners(
-  signal: AbortSignal,
-  { isOfLease, occasion, bind }: GuardOptions = {},
-): AbortSignal {
-  const hook = isOfLease ? LEASE_LISTENER : ABORT_LISTENER
+export function guardListeners(signal: AbortSignal, { occasion, bind }: GuardOptions = {}): AbortSignal {
   let guards: WeakMap<object, Guard> | undefined
   const guardOf = (listener: Listener): Guard => {
     guards ??= new WeakMap()
@@ -32,7 +26,7 @@ export function guardListeners(
 
     const run = (event: unknown): unknown =>
       typeof listener === 'function' ? listener.call(signal, event) : listener.handleEvent(event)
-    const guard: Guard = (event) => void hook.call(() => run(event), occasion)
+    const guard: Guard = (event) => void ABORT_LISTENER.call(() => run(event), occasion)
     const bound = bind?.(guard) ?? guard
     guards.set(listener, bound)
     return bound

@@ -27,5 +27,5 @@ export { isObservable, type Observable, warningOfObservables } from './observabl
 export { OverloadWarning } from './overload-warning.ts'
 export { expose, prometheusText } from './prometheus.ts'
 export { TaskLog } from './task-log.ts'
-export { callOrThrowLater, LossListener, ObserverHook, UserHook } from './user-hook.ts'
+export { callOrThrowLater, ObserverHook, UserHook } from './user-hook.ts'
 export type { WarningType } from './warning-types.ts'

@@ -1,2 +1,2 @@
 // For the storage and the handle of a server's thread, which must load few modules.
-export { LossListener, UserHook } from './user-hook.ts'
+export { callOrThrowLater, UserHook } from './user-hook.ts'

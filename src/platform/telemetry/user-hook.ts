@@ -11,8 +11,6 @@ import type { WarningType } from './warning-types.ts'
 export class UserHook {
   protected readonly name: string
   protected readonly type: WarningType
-  /** The end of the warning of a failure. */
-  protected readonly advice: string = ''
   /** The functions of which a promise has been reported. */
   readonly #asynchronous = new WeakSet<object>()
 
@@ -67,16 +65,10 @@ export class UserHook {
 
   report(error: unknown, occasion?: () => string): void {
     warnOfHook(this.name, this.type, () => ({
-      problem: `${this.name} failed${occasion ? ` ${occasion()}` : ''}: ${describeError(error)}${this.advice}`,
+      problem: `${this.name} failed${occasion ? ` ${occasion()}` : ''}: ${describeError(error)}`,
       error,
     }))
   }
-}
-
-/** A listener for the loss of a lock, a session or a server. An application may throw there to end its process. */
-export class LossListener extends UserHook {
-  protected override readonly advice: string =
-    '; the process keeps running, so call process.exit in the listener if it must end'
 }
 
 /**

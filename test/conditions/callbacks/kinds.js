@@ -32,19 +32,19 @@ export const uncaught = (covers, open) => ({
 
 /** A listener of a signal from fenbu. `abort(listen)` passes such a signal to `listen`, and makes it abort. */
 export const abortListener = (abort, more) =>
-  listener(
-    [],
-    'a listener of a signal',
-    (fn) => async () => {
-      const listen = (signal) =>
-        new Promise((resolve) => {
-          signal.addEventListener('abort', fn)
-          signal.addEventListener('abort', () => resolve())
-        })
-      await abort(listen)
-    },
-    { conditions: ['throws', 'rejects'], ...more },
-  )
+  listener([], 'a listener of a signal', listening(abort), { conditions: ['throws', 'rejects'], ...more })
+
+/** Like `abortListener`, for the signal of a lease. */
+export const leaseListener = (abort) => uncaught([], listening(abort))
+
+const listening = (abort) => (fn) => async () => {
+  const listen = (signal) =>
+    new Promise((resolve) => {
+      signal.addEventListener('abort', fn)
+      signal.addEventListener('abort', () => resolve())
+    })
+  await abort(listen)
+}
 
 export const schemaOf = (validate) => ({ '~standard': { version: 1, vendor: 'test', validate } })
 

@@ -24,7 +24,7 @@ export const rows = {
       return change
     },
   ),
-  onState: listener(['coordination CoordinationClient.onState(listener)'], 'onState', async (fn) => {
+  onState: uncaught(['coordination CoordinationClient.onState(listener)'], async (fn) => {
     const { server, tree } = await openTree()
     tree.onState(fn)
     return async () => {

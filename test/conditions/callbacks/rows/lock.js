@@ -1,7 +1,7 @@
 import { SqlFence } from 'fenbu/lock'
 import { forEach } from '../../cell.js'
 import { openApp } from '../../setups/app.js'
-import { abortListener, awaited } from '../kinds.js'
+import { awaited, leaseListener } from '../kinds.js'
 
 export const rows = {
   lead: awaited(['lock Locks.lead(work)'], async (fn) => {
@@ -19,13 +19,13 @@ export const rows = {
       ['lockAll', ['a', 'b']],
     ],
     ([method, names]) => ({
-      [`listener of the signal of ${method}`]: abortListener(async (listen) => {
+      [`listener of the signal of ${method}`]: leaseListener(async (listen) => {
         const lease = await (await openApp()).locks[method](names)
         await Promise.all([listen(lease.signal), lease.close()])
       }),
     }),
   ),
-  'listener of the signal of lead': abortListener(async (listen) =>
+  'listener of the signal of lead': leaseListener(async (listen) =>
     (await openApp()).locks.lead('job', async ({ signal }) => void listen(signal)),
   ),
 }

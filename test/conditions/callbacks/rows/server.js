@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createBackup, startEmbedded, startServer } from 'fenbu/server'
 import { openDiskLog } from 'fenbu/storage'
 import { closing, given, uniqueName } from '../../cell.js'
-import { listener } from '../kinds.js'
+import { listener, uncaught } from '../kinds.js'
 
 const start = async (options, hooks) =>
   closing(await startServer({ data: uniqueName(), port: 0, ...options }, hooks))
@@ -13,24 +13,20 @@ export const rows = {
     'onStarting',
     (onStarting) => async () => void (await start({}, { onStarting })),
   ),
-  onDeath: listener(['server FenbuServer.onDeath(listener)'], 'onDeath', (fn) => async () => {
+  onDeath: uncaught(['server FenbuServer.onDeath(listener)'], (fn) => async () => {
     const server = await start()
     server.onDeath(fn)
     // The protected method that a failure of the disk calls.
     server.die(new Error('the disk has failed'))
   }),
-  'onDeath of an embedded server': listener(
-    ['server EmbeddedServer.onDeath(listener)'],
-    'onDeath',
-    (fn) => async () => {
-      const [[thread], server] = await Promise.all([
-        once(process, 'worker'),
-        startEmbedded({ data: uniqueName(), port: 0 }),
-      ])
-      closing(server).onDeath(fn)
-      thread.emit('error', new Error('out of memory'))
-    },
-  ),
+  'onDeath of an embedded server': uncaught(['server EmbeddedServer.onDeath(listener)'], (fn) => async () => {
+    const [[thread], server] = await Promise.all([
+      once(process, 'worker'),
+      startEmbedded({ data: uniqueName(), port: 0 }),
+    ])
+    closing(server).onDeath(fn)
+    thread.emit('error', new Error('out of memory'))
+  }),
   onProblem: listener(
     ['server ClusterOptions.onProblem'],
     'onProblem',
