@@ -3,7 +3,6 @@ import {
   checkRedisClient,
   engineError,
   engineUrl,
-  type PostgresClient,
   parseEtcdUrl,
   type RedisClient,
   type Scheme,
@@ -18,22 +17,13 @@ import { type LocksOptions, resolveLocksOptions } from './options.ts'
 import { QueueLocks } from './recipes/queue-locks.ts'
 import type { LockEngine } from './session/lock-session.ts'
 
-/** The engine that stores the locks: a URL, or an existing client, which fenbu never closes. */
-export type LocksTarget =
-  | string
-  | URL
-  | { readonly redis: RedisClient }
-  | {
-      readonly postgres: PostgresClient
-      /** Schema of the lock tables. Needed only in a database that has them in several schemas. */
-      readonly schema?: string
-    }
+/** The engine that stores the locks: a URL, or an `ioredis` client, which fenbu never closes. */
+export type LocksTarget = string | URL | { readonly redis: RedisClient }
 
 /** Targets whose type shows that they issue fencing tokens. */
 type Fencing =
   | `${'zookeeper' | 'fenbu' | 'etcd' | 'postgres' | 'postgresql' | 'mysql' | 'mariadb'}://${string}`
   | `embedded:${string}`
-  | { readonly postgres: PostgresClient }
 
 /** Type of an exclusive lock on a target. A URL that is known only at run time gives a `Lease`; see `fenced`. */
 export type LeaseOf<To> = [To] extends [Fencing] ? FencedLease : Lease
@@ -76,8 +66,13 @@ export function openEngine(
     )
   if (typeof to === 'object' && to !== null && 'redis' in to)
     return redisEngine(checkRedisClient('lock', to.redis))
-  if (typeof to === 'object' && to !== null && 'postgres' in to)
-    return postgresEngine(to.postgres, to.schema, createTables)
+  if ('postgres' in Object(to))
+    throw invalidOption(
+      'lock',
+      'postgres',
+      Object(to).postgres,
+      'none, because a rollback on a pg client would free held locks; pass its URL instead, with ?fenbu_schema=NAME for a schema',
+    )
   const scheme: Scheme = schemeOf(to, 'lock')
   switch (scheme) {
     case 'zookeeper':
@@ -87,7 +82,7 @@ export function openEngine(
       return etcdEngine(engineUrl(to), tls)
     case 'postgres':
     case 'postgresql':
-      return postgresEngine(engineUrl(to), undefined, createTables)
+      return postgresEngine(engineUrl(to), createTables)
     case 'mysql':
     case 'mariadb':
       return mysqlEngine(engineUrl(to), createTables)
@@ -121,15 +116,11 @@ function etcdEngine(url: string, tls: TlsOptions | undefined): LockEngine {
 }
 
 /** A URL names its schema with the parameter `fenbu_schema`. */
-function postgresEngine(
-  to: string | PostgresClient,
-  givenSchema: string | undefined,
-  createTables: boolean,
-): LockEngine {
-  const schema = checkSchemaName('lock', givenSchema === undefined ? schemaParameterOf(to) : givenSchema)
-  return new LazyEngine(shownTarget('postgres', to), async () => {
+function postgresEngine(url: string, createTables: boolean): LockEngine {
+  const schema = checkSchemaName('lock', schemaParameterOf(url))
+  return new LazyEngine(withoutCredentials(url), async () => {
     const { PostgresLocks } = await import('./engines/postgres/postgres-locks.ts')
-    return new PostgresLocks(to, schema, createTables)
+    return new PostgresLocks(url, schema, createTables)
   })
 }
 
@@ -141,12 +132,9 @@ function mysqlEngine(url: string, createTables: boolean): LockEngine {
 }
 
 function redisEngine(to: string | RedisClient, tls?: TlsOptions): LockEngine {
-  return new LazyEngine(shownTarget('redis', to), async () => {
+  const shown = typeof to === 'string' ? withoutCredentials(to) : 'redis: a client that was handed in'
+  return new LazyEngine(shown, async () => {
     const { RedisLocks } = await import('./engines/redis/redis-locks.ts')
     return new RedisLocks(to, tls)
   })
-}
-
-function shownTarget(engine: string, to: string | object): string {
-  return typeof to === 'string' ? withoutCredentials(to) : `${engine}: a client that was handed in`
 }

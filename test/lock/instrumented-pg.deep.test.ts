@@ -1,5 +1,5 @@
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/lock/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
@@ -13,10 +13,10 @@ it("locks and counters work under OpenTelemetry's instrumentation of pg with SQL
     new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
   )
   onTestFinished(() => instrumentation.disable())
-  const client = new (await thirdPartyPackage('pg')).Client((await sharedPostgres()).url)
-  await client.connect()
-  const locks = connect({ postgres: client })
-  onTestFinished(() => locks.close().then(() => client.end()))
+  const { Client } = await thirdPartyPackage('pg')
+  vi.doMock('pg', () => ({ default: { Client }, Client }))
+  const locks = connect((await sharedPostgres()).url)
+  onTestFinished(() => locks.close())
   const [first, second] = [await locks.lock('sku'), locks.lock('sku')]
   expect(await failure(locks.lock('sku', { timeoutMs: 0 }))).toMatchObject({ code: 'LOCK_TIMEOUT' })
   await first.close()

@@ -1,5 +1,7 @@
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { connect as connectIds } from '../../src/id/index.ts'
+import { connect as connectApp } from '../../src/index.ts'
 import { connect, SqlFence } from '../../src/lock/index.ts'
 import { examine } from '../../src/tools/cli/diagnosis/diagnosis.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
@@ -42,17 +44,13 @@ describe('a connection for locks', () => {
     expect((await failure(open(url).lock('sku'))).message).toContain('role "nobody" does not exist')
   })
 
-  it('causes one warning if the application runs a transaction on it', async () => {
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    onTestFinished(() => warn.mockRestore())
-    const client = await clientOf((await sharedPostgres()).url)
-    const locks = open({ postgres: client })
-    await (await locks.lock('sku')).close()
-    expect(warn).not.toHaveBeenCalled()
-    await client.query('begin')
-    await (await locks.lock('sku')).close()
-    await client.query('commit')
-    expect(warn.mock.calls).toEqual([[expect.stringContaining('rollback'), 'FenbuSharedClient']])
+  it('cannot be a client of the application, whose rollback would free the locks', async () => {
+    const postgres = await clientOf((await sharedPostgres()).url)
+    const refusal = { code: 'OPTION_INVALID', message: expect.stringMatching(/rollback.*pass its URL/) }
+    expect(() => connect({ postgres })).toThrow(expect.objectContaining(refusal))
+    expect(() => connectIds({ postgres })).toThrow(expect.objectContaining(refusal))
+    for (const target of ['lock', 'ids'])
+      await expect(connectApp({ [target]: { postgres } })).rejects.toMatchObject(refusal)
   })
 })
 
@@ -85,9 +83,9 @@ describe('the lock tables of a database', () => {
   })
 
   it('are refused if there are several, unless the schema is named', async () => {
-    const { url, admin, roles } = await withRoles()
+    const { url, roles } = await withRoles()
     await open(`${url}?fenbu_schema=${roles[0]}`).lock('sku')
-    await open({ postgres: admin, schema: roles[1] }).lock('sku', NOW)
+    await open(`${url}?fenbu_schema=${roles[1]}`).lock('sku', NOW)
     expect(await failure(open(url).lock('sku'))).toMatchObject({
       code: 'LOCK_TABLE_UNUSABLE',
       message: expect.stringMatching(`${roles.join(', ')}.*fenbu_schema`),
@@ -97,13 +95,13 @@ describe('the lock tables of a database', () => {
     )
   })
 
-  it('stay where they are when the search_path changes, also in a schema whose name needs quotes', async () => {
+  it('are found with another search_path, also in a schema whose name needs quotes', async () => {
     const { url } = await sharedPostgres()
     const client = await clientOf(url)
-    await client.query(`create schema "My ""Shop"; set search_path = "My ""Shop"`)
-    const locks = open({ postgres: client })
+    await client.query(`create schema "My""Shop"`)
+    const locks = open(`${url}?options=${encodeURIComponent('--search_path="My""Shop"')}`)
     await locks.lock('sku')
-    await client.query(`set search_path = ''`)
+    expect((await client.query(`select from "My""Shop".fenbu_lock`)).rowCount).toBe(1)
     for (const each of [locks, open(url)])
       expect(await failure(each.lock('sku', NOW))).toMatchObject({ code: 'LOCK_TIMEOUT' })
   })
@@ -275,13 +273,12 @@ describe('locks and counters', () => {
       pg.types.setTypeParser(type, (text) => ({ text }))
     }
     expect((await examine(url)).findings).toEqual(expected.findings)
-    for (const locks of [open(url), open({ postgres: await clientOf(url) })]) {
+    const locks = open(url)
       const [first, second] = [await locks.lock('sku'), locks.lock('sku')]
       expect(await failure(locks.lock('sku', NOW))).toMatchObject({ code: 'LOCK_TIMEOUT' })
       await first.close()
       expect((await second).token.value).toBeGreaterThan(first.token.value)
       await (await second).close()
       expect(await locks.counter('orders').add(1)).not.toEqual(await locks.counter('orders').add(1))
-    }
   })
 })

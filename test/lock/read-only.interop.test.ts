@@ -1,4 +1,3 @@
-import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import { openEngine } from '../../src/lock/connect.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
@@ -15,18 +14,13 @@ async function waitsOutRefusal(target) {
   return engine.awaitsPrimary(error.cause)
 }
 
-it('an election waits for a read-only PostgreSQL, unless it cannot reconnect', async () => {
+it('an election waits for a read-only PostgreSQL', async () => {
   const { url } = await sharedPostgres()
   await using creator = new QueueLocks(openEngine(url, undefined), LOCK_DEFAULTS)
   await creator.ready()
 
   const readOnly = `${url}?options=--default_transaction_read_only%3Don`
   expect(await waitsOutRefusal(readOnly)).toBe(true)
-
-  const postgres = new pg.Client(readOnly)
-  await postgres.connect()
-  onTestFinished(() => postgres.end())
-  expect(await waitsOutRefusal({ postgres })).toBe(false)
 })
 
 it('an election waits for a Redis replica, but not for a full Redis', async () => {

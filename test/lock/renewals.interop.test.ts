@@ -8,6 +8,7 @@ import { openEngine } from '../../src/lock/connect.ts'
 import { connect } from '../../src/lock/index.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { sharedMariaDb, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
+import { intercepted } from './intercepted-pg.ts'
 
 const TTL_MS = 3_600_000
 const own = (queue, id = queue) => ({ queue, entry: { id, kind: 'exclusive' } })
@@ -63,11 +64,11 @@ it('the connection for renewals does not keep a process alive that has ended its
   expect(await once(child, 'exit')).toEqual([0, null])
 })
 
-describe.each(['a URL', 'the client of the application'])('a renewal on PostgreSQL by %s', (by) => {
+describe('a renewal on PostgreSQL', () => {
   it('waits neither for a locked row nor for the requests to it, and extends that row once it is free', async () => {
     const { url } = await sharedPostgres()
     const [admin, entries] = [await clientOf(url), [own('blocked'), own('free')]]
-    const session = await sessionWith(by === 'a URL' ? url : { postgres: await clientOf(url) }, entries)
+    const session = await sessionWith(url, entries)
     const ends = async () =>
       (
         await admin.query(`select (places->0->>'ends')::float8 as ends from fenbu_lock order by queue`)
@@ -132,13 +133,13 @@ it.each([
 
 it('a lock on PostgreSQL is not granted for an entry that expired while a statement waited for its commit', async () => {
   const { url } = await sharedPostgres()
-  const [admin, client, ttlMs] = [await clientOf(url), await clientOf(url), 1_000]
+  const [admin, ttlMs] = [await clientOf(url), 1_000]
   const other = await sessionWith(url, [])
   const [waiter, enqueues] = [own('lock:slow', 'waiter'), []]
   const isFirst = async () => (await other.list(waiter.queue))[0].id === 'waiter'
   // The reply to the first enqueue is late, and the next statement becomes visible only after that entry has expired.
   let isCommitSlow = false
-  const query = async (text, values) => {
+  const query = async (text, values, send) => {
     if (isCommitSlow && text !== 'select 1') {
       isCommitSlow = false
       await admin.query('begin')
@@ -147,7 +148,7 @@ it('a lock on PostgreSQL is not granted for an entry that expired while a statem
       await admin.query('commit')
       return result
     }
-    const result = await client.query(text, values)
+    const result = await send()
     if (text.startsWith('insert') && values?.[0][0] === waiter.queue && enqueues.push(text) === 1) {
       await other.enqueue(waiter.queue, waiter.entry)
       await sleep(ttlMs / 2)
@@ -155,7 +156,7 @@ it('a lock on PostgreSQL is not granted for an entry that expired while a statem
     }
     return result
   }
-  const locks = connect({ postgres: { query, on: client.on.bind(client) } })
+  const locks = connect(intercepted(url, query))
   onTestFinished(() => locks.close())
   const outcome = await locks.lock('slow', { ttlMs, timeoutMs: 0 }).then(
     () => 'granted',

@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { openEngine } from '../../src/lock/connect.ts'
 import { connect } from '../../src/lock/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
+import { intercepted } from './intercepted-pg.ts'
 
 const TTL_MS = 3_600_000
 const entry = (id) => ({ id, kind: 'exclusive' as const })
@@ -51,14 +52,14 @@ it('requests for a locked PostgreSQL row keep their order, and do not block othe
 
 it('no statement is sent to PostgreSQL for callers that left while their row was locked', async () => {
   const { url } = await sharedPostgres()
-  const [admin, client] = [await clientOf(url), await clientOf(url)]
+  const admin = await clientOf(url)
   const left = new AbortController()
   let onStatement = () => {}
-  const query = (text, values) => {
+  const query = (_, values, send) => {
     if (String(values?.[0]).includes('lock:hot')) onStatement()
-    return client.query(text, values)
+    return send()
   }
-  const locks = connect({ postgres: { query, on: client.on.bind(client) } }, { ttlMs: TTL_MS })
+  const locks = connect(intercepted(url, query), { ttlMs: TTL_MS })
   onTestFinished(() => locks.close())
   await (await locks.lock('hot')).close()
   await admin.query(`begin; select from fenbu_lock where queue = 'lock:hot' for update`)
@@ -71,11 +72,11 @@ it('no statement is sent to PostgreSQL for callers that left while their row was
   expect(onStatement).toHaveBeenCalledTimes(2)
 })
 
-/** Locks on a client whose statements are recorded. */
+/** Locks whose statements are recorded. */
 async function recordedLocks() {
-  const client = await clientOf((await sharedPostgres()).url)
-  const query = vi.fn((text, values) => client.query(text, values))
-  const locks = connect({ postgres: { query, on: client.on.bind(client) } }, { ttlMs: TTL_MS })
+  const { url } = await sharedPostgres()
+  const query = vi.fn((_text, _values, send) => send())
+  const locks = connect(intercepted(url, query), { ttlMs: TTL_MS })
   onTestFinished(() => locks.close())
   await (await locks.lock('first')).close()
   query.mockClear()
@@ -136,9 +137,9 @@ it('concurrent requests for one entry or one record take effect in their order',
 
 it('a statement for several rows skips the locked ones', async () => {
   const { url } = await sharedPostgres()
-  const [admin, client] = [await clientOf(url), await clientOf(url)]
-  const query = vi.fn((text, values) => client.query(text, values))
-  const session = await sessionOf({ postgres: { query, on: client.on.bind(client) } })
+  const admin = await clientOf(url)
+  const query = vi.fn((_text, _values, send) => send())
+  const session = await sessionOf(intercepted(url, query))
   await session.enqueue('blocked', entry('holder'))
   await admin.query('begin; select from fenbu_lock for update')
 

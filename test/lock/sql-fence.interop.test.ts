@@ -29,7 +29,7 @@ describe('a fence in a PostgreSQL database', () => {
       await client.query('update sku set stock = stock - 1 where id = 42')
     }
 
-    const locks = connect({ postgres: await open() })
+    const locks = connect(url)
     onTestFinished(() => locks.close())
     const first = await locks.lock('sku/42')
     await late.query('begin')

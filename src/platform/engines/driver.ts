@@ -7,7 +7,7 @@ export async function loadPg(): Promise<typeof import('pg').default> {
   try {
     return (await import('pg')).default
   } catch (cause) {
-    throw driverFailure(cause, 'postgres', 'pg', 'postgres')
+    throw driverFailure(cause, 'postgres', 'pg')
   }
 }
 

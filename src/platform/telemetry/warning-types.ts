@@ -208,10 +208,6 @@ export const WARNING_TYPES = {
     meaning: 'The sources of a sharded database differ in a setting, or could not be compared.',
     remedy: 'Give all sources the same setting.',
   },
-  FenbuSharedClient: {
-    meaning: 'The `pg` client that holds locks is in a transaction, whose rollback would undo them.',
-    remedy: 'Pass a URL, or a client that runs no transactions.',
-  },
   FenbuSkippedEnhancers: {
     meaning:
       'NestJS pipes, interceptors, filters or parameter decorators do not run for a served or scheduled method.',

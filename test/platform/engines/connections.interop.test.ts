@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { Redis } from 'ioredis'
+import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { openCoordinationEngine } from '../../../src/coordination/shared.ts'
 import { connect as connectIds } from '../../../src/id/index.ts'
@@ -172,6 +173,21 @@ describe('Redis', () => {
 })
 
 describe('PostgreSQL', () => {
+  it("confirms no statement that has joined a transaction on the application's client", async () => {
+    const client = new pg.Client((await sharedPostgres()).url)
+    await client.connect()
+    onTestFinished(() => client.end())
+    const engine = closing(await openPostgres(client))
+
+    await client.query('begin')
+    await expect(engine.query('create table written (n int)')).rejects.toMatchObject({
+      outcome: 'unknown',
+      message: expect.stringContaining('rollback'),
+    })
+    await client.query('rollback')
+    await engine.query('create table written (n int)')
+  })
+
   it('replaces a connection that has become read-only', async () => {
     const engine = closing(await openPostgres((await sharedPostgres()).url))
     await engine.query('set default_transaction_read_only = on')

@@ -374,7 +374,7 @@ describe('run', () => {
       await openShop('driver', 'postgres'),
     ]
     const transactions = await closing(connect({ log: other.url, databases: { other: other.client } }))
-    const locks = connectLocks({ postgres: other.client })
+    const locks = connectLocks(other.url)
     onTestFinished(() => locks.close())
     const step = transactions.step('add', {
       action: async (id) => void (await insert(other.client, id)),

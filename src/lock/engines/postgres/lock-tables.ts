@@ -61,7 +61,7 @@ export async function lockSchemaOf(
       'LOCK_TABLE_UNUSABLE',
       `${engine.url} has lock tables in the schemas ${found.map(({ schema }) => schema).join(', ')}, whose users do not exclude each other; ` +
         'if they are one deployment, stop it and merge them as docs/reference/lock.md describes; if they are separate, name the schema: ' +
-        '?fenbu_schema=NAME in the URL, or { postgres: client, schema }',
+        '?fenbu_schema=NAME in the URL',
     )
   const { schema, role, usable } = found[0]!
   if (usable !== 'true')

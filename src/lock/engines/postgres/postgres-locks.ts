@@ -1,5 +1,5 @@
 import { propertyOf } from '../../../platform/base/index.ts'
-import { classifySqlError, type PostgresClient } from '../../../platform/engines/index.ts'
+import { classifySqlError } from '../../../platform/engines/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { SqlQueues } from '../sql/sql-queues.ts'
 import { SqlLockSession } from '../sql/sql-session.ts'
@@ -11,7 +11,7 @@ import { lockStatements } from './statements.ts'
 
 /** Lock driver for one PostgreSQL database. */
 export class PostgresLocks implements LockDriver {
-  readonly #to: string | PostgresClient
+  readonly #url: string
   readonly #schema: string | undefined
   readonly #createsTables: boolean
   /** Each session looks for the tables again, because they may have been dropped or moved. */
@@ -20,10 +20,10 @@ export class PostgresLocks implements LockDriver {
   #opened: LockConnections | undefined
 
   /** `schema` is for a database with several deployments. */
-  constructor(to: string | PostgresClient, schema: string | undefined, createsTables: boolean) {
+  constructor(url: string, schema: string | undefined, createsTables: boolean) {
     this.#schema = schema
     this.#createsTables = createsTables
-    this.#to = to
+    this.#url = url
   }
 
   get problem(): Error | undefined {
@@ -31,7 +31,7 @@ export class PostgresLocks implements LockDriver {
   }
 
   async open(ttlMs: number): Promise<LockSession> {
-    this.#connections ??= openLockConnections(this.#to)
+    this.#connections ??= openLockConnections(this.#url)
     const connections = await this.#connections
     this.#opened = connections
     const engine = connections.commands
@@ -48,11 +48,8 @@ export class PostgresLocks implements LockDriver {
     return new SqlLockSession(access.queues, access.records, ttlMs)
   }
 
-  /** The application's client stays with a demoted primary, so the application must get that error. */
   awaitsPrimary(error: unknown): boolean {
-    return (
-      typeof this.#to === 'string' && classifySqlError('postgres', propertyOf(error, 'cause')) === 'read-only'
-    )
+    return classifySqlError('postgres', propertyOf(error, 'cause')) === 'read-only'
   }
 
   async close(): Promise<void> {

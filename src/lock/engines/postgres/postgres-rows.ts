@@ -84,7 +84,7 @@ export class PostgresRows implements LockRows {
 
   async ready(limit: EngineCallOptions): Promise<void> {
     const { commands, renewals } = this.#connections
-    await Promise.all([...new Set([renewals, commands])].map((engine) => engine.ready(limit)))
+    await Promise.all([renewals.ready(limit), commands.ready(limit)])
   }
 
   /** The first sweep reads a random sample, and the later ones walk the primary key. */

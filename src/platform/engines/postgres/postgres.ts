@@ -114,22 +114,16 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
   )
 }
 
-/** Wraps the application's client, without `end`. Warns once if a statement runs in a transaction of the application. */
+/** Wraps the application's client, without `end`. A statement that has joined a transaction fails with an unknown outcome. */
 function borrow(client: PostgresClient): PostgresClient {
-  let hasWarned = false
   return {
     on: client.on.bind(client),
     async query(...args) {
       const result = await asOwnWork(() => client.query(...args))
-      if (!hasWarned && client.getTransactionStatus?.() === 'T') {
-        hasWarned = true
-        process.emitWarning(
-          'the pg client that was passed to fenbu is in a transaction: a rollback would undo locks that are still held, ' +
-            'and let another process acquire them; pass a URL, or a client that runs no transactions',
-          'FenbuSharedClient',
-        )
-      }
-      return result
+      if (client.getTransactionStatus?.() !== 'T') return result
+      throw new Error(
+        "the pg client is in a transaction, whose rollback would undo fenbu's statement; pass a URL, or a client that runs no transactions",
+      )
     },
   }
 }

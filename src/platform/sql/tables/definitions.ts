@@ -1,6 +1,6 @@
 import { invalidOption } from '../../base/index.ts'
 import { commandHint } from '../../base/internal.ts'
-import type { PostgresClient, SqlDialect } from '../../engines/index.ts'
+import type { SqlDialect } from '../../engines/index.ts'
 import { engineError } from '../../engines/index.ts'
 
 /** One of fenbu's tables, as `fenbu schema` prints, checks and creates it. Each string is one statement. */
@@ -74,7 +74,7 @@ export function checkSchemaName(where: string, schema: string | undefined): stri
   return schema
 }
 
-export function schemaParameterOf(to: string | PostgresClient): string | undefined {
-  const query = typeof to === 'string' ? /\?([^#]*)/.exec(to)?.[1] : undefined
+export function schemaParameterOf(url: string): string | undefined {
+  const query = /\?([^#]*)/.exec(url)?.[1]
   return new URLSearchParams(query).get('fenbu_schema') ?? undefined
 }
