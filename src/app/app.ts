@@ -44,7 +44,7 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   readonly locks: Locks<Exclusive>
   /** Acquires a distributed mutex, with a fencing token. */
   readonly lock: Locks<Exclusive>['lock']
-  /** Generators of unique ids, on the engine of `ids`, or else that of the locks. They close with the application. */
+  /** Generators of unique ids, on the engine of `ids`. They close with the application. */
   readonly idSources: IdSources
   /** Returns a snowflake generator: its ids grow with time and need no round trip. */
   readonly ids: IdSources['snowflakes']

@@ -55,8 +55,7 @@ export interface Engines {
   readonly hasRegistry: boolean
   readonly limitStore: LimitStore | undefined
   readonly locks: Locks<FencedLease> | undefined
-  /** Undefined if the application has no engine for ids or locks. */
-  readonly createIdSources: (() => IdSources) | undefined
+  readonly createIdSources: () => IdSources
   readonly mq: BrokerEngine | undefined
   readonly dataSets: DataSets | undefined
   readonly sessions: AppSessions
@@ -166,11 +165,6 @@ export class ConnectedApp implements App {
   }
 
   get idSources(): IdSources {
-    if (this.#parts.createIdSources === undefined)
-      throw appError(
-        'APP_NOT_CONNECTED',
-        'this application has no locks or ids: name their engine in connect({ lock: URL }) or connect({ ids: URL })',
-      )
     this.#idSources ??= this.#parts.createIdSources()
     return this.#idSources
   }

@@ -4,7 +4,7 @@ import type { ConnectTargets } from './targets.ts'
 
 /** The capabilities that `FENBU_URL` serves directly. The others default to the engine of one of these. */
 const PRIMARY = ['coordination', 'registry', 'mq'] as const
-const CAPABILITIES = [...PRIMARY, 'lock', 'limits', 'kv', 'session'] as const
+const CAPABILITIES = [...PRIMARY, 'lock', 'ids', 'limits', 'kv', 'session'] as const
 
 /**
  * The first argument of `connect`, from `FENBU_URL` and `FENBU_<CAPABILITY>_URL`. An empty variable counts as unset.

@@ -36,7 +36,8 @@ export interface ConnectTargets {
   readonly lock?: LocksTarget
   /**
    * The store of `app.ids` and `app.idSources`: any engine of `lock`, or `sqlite:./ids.db`. It is first contacted when a generator
-   * is created. Changing it restarts all sequences. Default: the engine of `lock`.
+   * is created. Changing it restarts all sequences. Default: the engine of `coordination`, or else a registry on Redis, etcd,
+   * PostgreSQL or MySQL. There is no default if the application has both, or if `lock` names another engine.
    */
   readonly ids?: LocksTarget
   /** A message broker: `amqp://user:password@rabbit/shop`, `amqps://…`, `fenbu://host`, `embedded:`. */
@@ -79,7 +80,10 @@ export interface ResolvedTargets extends RegistryTargets {
   /** False if no URL names a registry, so that `registry` is an empty one. */
   readonly hasRegistry: boolean
   readonly lock: LocksTarget | undefined
+  /** Undefined if none is named, and `idCandidates` does not decide it. */
   readonly ids: LocksTarget | undefined
+  /** The engines that may hold the application's ids, that of the locks first. */
+  readonly idCandidates: readonly LocksTarget[]
   /** True if the registry and coordination use the same engine, and so one connection and session. */
   readonly shared: boolean
   readonly mq: string | undefined
@@ -93,7 +97,7 @@ export interface ResolvedTargets extends RegistryTargets {
 
 /** Capabilities that are configured elsewhere, each with its advice. */
 const MISPLACED: readonly (readonly [name: RegExp, where: string])[] = [
-  [/^id$/, 'write connect({ ids: URL }), or leave it out, so that app.ids uses the engine of lock'],
+  [/^id$/, 'write connect({ ids: URL })'],
   [/^transactions?$/, 'write connect(URL, { transactions: { log, databases } })'],
   [
     /^(?:name|logger|createTables)$/,
@@ -137,13 +141,15 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
   if (coordination !== undefined) schemeOf(coordination, 'coordination')
   const registries = registryUrls(named)
   const registry = registries[0]!
-  const lock =
-    given.lock === undefined
-      ? (coordination ?? lockOfRegistry(registries))
-      : normalizeUrl<LocksTarget>(given.lock)
+  const mainEngines = [coordination, lockOfRegistry(registries)].filter((url) => url !== undefined)
+  const lock = given.lock === undefined ? mainEngines[0] : normalizeUrl<LocksTarget>(given.lock)
   if (typeof lock === 'string') schemeOf(lock, 'lock')
-  const ids = given.ids === undefined ? lock : normalizeUrl<LocksTarget>(given.ids)
-  if (ids !== lock) checkIdsTarget(ids)
+
+  // The ids must not follow locks that may have been moved, because a new engine would issue them again.
+  const idCandidates = lock === undefined ? [] : [...new Set([lock, ...mainEngines])]
+  const defaultIds = idCandidates.length === 1 ? mainEngines[0] : undefined
+  const ids = given.ids === undefined ? defaultIds : normalizeUrl<LocksTarget>(given.ids)
+  if (given.ids !== undefined) checkIdsTarget(ids)
   if (mq !== undefined) schemeOf(mq, 'mq')
   return {
     coordination,
@@ -152,6 +158,7 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
     ...registryTargets(registries, coordination, given.limits),
     lock,
     ids,
+    idCandidates,
     shared: registry === coordination,
     mq,
     awaitsMq: mq !== undefined,
@@ -191,6 +198,7 @@ function targetsOfSingleUrl(url: string): ResolvedTargets {
     ...registryTargets([url], isCoordinator ? url : undefined, undefined),
     lock,
     ids: lock,
+    idCandidates: lock === undefined ? [] : [lock],
     shared: isCoordinator,
     mq: canServeAs(scheme, 'mq') ? url : undefined,
     awaitsMq: false,

@@ -1,10 +1,11 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { resolveTargets } from '../../src/app/targets.ts'
 import { rulesFromUrl } from '../../src/governance/index.ts'
 import { connect } from '../../src/index.ts'
+import { startServer } from '../../src/testing/index.ts'
 
 const MYSQL = 'mysql://127.0.0.1:1/shop'
 
@@ -14,12 +15,46 @@ async function open(to) {
   return app
 }
 
-it('accepts lock alone, whose engine also gives the ids', async () => {
+it('accepts lock alone, and gives ids on that engine only if ids names it too', async () => {
   const app = await open({ lock: 'embedded:' })
   const lease = await app.lock('report')
   await expect(app.lock('report', { timeoutMs: 0 })).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
   await lease.close()
-  expect(await app.idSources.strict('invoice').take()).toBe(1n)
+  expect(() => app.ids('order')).toThrow(/FENBU_IDS_URL.*are in embedded:/)
+
+  const both = await open({ lock: 'embedded:', ids: 'embedded:' })
+  expect(await both.idSources.strict('invoice').take()).toBe(1n)
+})
+
+it('continues the ids after the locks have moved, once the variable that the error names is set', async () => {
+  const [main, other] = [await startServer(), await startServer()]
+  onTestFinished(() => Promise.all([main.close(), other.close()]))
+  const nextInvoice = async () => {
+    await using app = await connect()
+    return await app.idSources.strict('invoice').take()
+  }
+
+  vi.stubEnv('FENBU_URL', main.url)
+  expect(await nextInvoice()).toBe(1n)
+  vi.stubEnv('FENBU_LOCK_URL', other.url)
+  await expect(nextInvoice()).rejects.toMatchObject({
+    code: 'APP_NOT_CONNECTED',
+    message: expect.stringMatching(`FENBU_IDS_URL.*in ${other.url} if .* in ${main.url} if`),
+  })
+  vi.stubEnv('FENBU_IDS_URL', main.url)
+  expect(await nextInvoice()).toBe(2n)
+})
+
+it.each([
+  [{ coordination: 'fenbu://a' }, 'fenbu://a'],
+  [{ coordination: 'fenbu://a', lock: new URL('fenbu://a') }, 'fenbu://a'],
+  [{ coordination: 'fenbu://a', registry: 'consul://b' }, 'fenbu://a'],
+  [{ registry: MYSQL, lock: MYSQL }, MYSQL],
+  [{ registry: MYSQL, lock: 'fenbu://a' }, undefined],
+  [{ registry: MYSQL, coordination: 'fenbu://a' }, undefined],
+  [{ registry: 'consul://b', lock: MYSQL }, undefined],
+])('keeps the ids of %j in %s', (to, ids) => {
+  expect(resolveTargets(to).ids).toBe(ids)
 })
 
 it('accepts ids alone, and keeps them in that store after the application has closed', async () => {
@@ -59,7 +94,7 @@ it('gives a MySQL registry the defaults of a PostgreSQL one, and changes no othe
     limits: redis,
   })
   expect(resolveTargets({ lock: MYSQL })).toMatchObject({
-    ids: MYSQL,
+    ids: undefined,
     session: undefined,
     hasRegistry: false,
   })

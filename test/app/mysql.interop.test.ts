@@ -67,13 +67,13 @@ it.each([
   expect([shop.status.notes, warehouse.status.notes]).toEqual([[], []])
 })
 
-it('continues a sequence of fenbu/id, whether the URL is given as ids, as lock or alone', async () => {
+it('continues a sequence of fenbu/id, whether the URL is given as ids, also as lock, or alone', async () => {
   const { url } = await sharedMariaDb()
   const sources = connectIds(url)
   const taken = [await sources.strict('invoice').take()]
   await sources.close()
 
-  for (const to of [{ ids: url }, { lock: url }, url, { lock: 'embedded:', ids: new URL(url) }])
+  for (const to of [{ ids: url }, { lock: url, ids: url }, url, { lock: 'embedded:', ids: new URL(url) }])
     taken.push(await (await open(to)).idSources.strict('invoice').take())
   expect(taken).toEqual([1n, 2n, 3n, 4n, 5n])
 })

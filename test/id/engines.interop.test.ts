@@ -63,7 +63,7 @@ describe('Redis', () => {
   itAddsAtomically(engine)
 
   test('gives an application that has its locks there ids for 30 minutes after it has gone', async () => {
-    const app = await connect({ registry: 'static:order=127.0.0.1:1', lock: engine().url })
+    const app = await connect({ registry: 'static:order=127.0.0.1:1', lock: engine().url, ids: engine().url })
     onTestFinished(() => app.close())
     const ids = await app.ids('order')
     const first = ids.next()

@@ -1,5 +1,5 @@
 import pg from 'pg'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect as connectIds } from '../../src/id/index.ts'
 import { connect as connectApp } from '../../src/index.ts'
 import { connect, SqlFence } from '../../src/lock/index.ts'
@@ -274,11 +274,11 @@ describe('locks and counters', () => {
     }
     expect((await examine(url)).findings).toEqual(expected.findings)
     const locks = open(url)
-      const [first, second] = [await locks.lock('sku'), locks.lock('sku')]
-      expect(await failure(locks.lock('sku', NOW))).toMatchObject({ code: 'LOCK_TIMEOUT' })
-      await first.close()
-      expect((await second).token.value).toBeGreaterThan(first.token.value)
-      await (await second).close()
-      expect(await locks.counter('orders').add(1)).not.toEqual(await locks.counter('orders').add(1))
+    const [first, second] = [await locks.lock('sku'), locks.lock('sku')]
+    expect(await failure(locks.lock('sku', NOW))).toMatchObject({ code: 'LOCK_TIMEOUT' })
+    await first.close()
+    expect((await second).token.value).toBeGreaterThan(first.token.value)
+    await (await second).close()
+    expect(await locks.counter('orders').add(1)).not.toEqual(await locks.counter('orders').add(1))
   })
 })

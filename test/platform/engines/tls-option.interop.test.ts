@@ -35,7 +35,7 @@ function collectWarnings() {
 it("the application's tls reaches a Redis that holds only locks, ids and sessions", async () => {
   const warnings = collectWarnings()
   await using app = await connect(
-    { registry: NO_REGISTRY, lock: secureUrl, session: secureUrl },
+    { registry: NO_REGISTRY, lock: secureUrl, ids: secureUrl, session: secureUrl },
     { tls: CLIENT_TLS },
   )
 

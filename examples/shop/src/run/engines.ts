@@ -89,7 +89,7 @@ export function targetsOf({ coordination, registry, mq }: Engines): string | Con
   // A fenbu server is a broker, too.
   const broker = mq ?? coordination
   return {
-    ...(coordination && { coordination }),
+    ...(coordination && { coordination, ids: coordination }),
     ...(registry && { registry }),
     ...(broker && { mq: broker }),
   }

@@ -12,7 +12,16 @@ async function openEveryModule(url, reach, topics = []) {
   const [fenbu, postgres, amqp] = await Promise.all([given.fenbu, given.postgres, given.amqp].map(reach))
   const log = url.startsWith('mysql') ? url : postgres
   const app = await connect(
-    { registry: url, lock: url, session: url, coordination: fenbu, kv: fenbu, limits: fenbu, mq: amqp },
+    {
+      registry: url,
+      lock: url,
+      ids: url,
+      session: url,
+      coordination: fenbu,
+      kv: fenbu,
+      limits: fenbu,
+      mq: amqp,
+    },
     {
       registry: { cacheFolder: false },
       transactions: { log, databases: { [NAME]: await applicationPool(postgres) }, topics },
