@@ -13,7 +13,7 @@ const { connect } = await (name === 'release'
 const store =
   name === 'connectRedis'
     ? new RedisStore({ client: await createClient({ url }).connect() })
-    : (await connect(url)).store()
+    : (await connect(url, { namespace: 'shop' })).store()
 
 const web = express().set('etag', false)
 web.use(

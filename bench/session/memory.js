@@ -10,7 +10,7 @@ const CHECK_EVERY = 1_000
 export async function measureMemory(count, log) {
   const server = new Child(fileURLToPath(new URL('./server.js', import.meta.url)), [])
   try {
-    const sessions = await connect(await server.answer(), { timeoutMs: 60_000 })
+    const sessions = await connect(await server.answer(), { namespace: 'shop', timeoutMs: 60_000 })
     try {
       return await fill(server, sessions, count, log)
     } finally {

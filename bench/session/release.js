@@ -48,7 +48,7 @@ export async function compareCalls(release, { rounds, roundMs }, log) {
 
 async function open(directory, port) {
   const { connect } = await importFrom(directory, 'fenbu/session')
-  const sessions = await connect(`redis://127.0.0.1:${port}`)
+  const sessions = await connect(`redis://127.0.0.1:${port}`, { namespace: 'shop' })
   const ids = []
   while (ids.length < USERS) ids.push((await sessions.create(sessionData(ids.length))).id)
   return { sessions, store: sessions.store(), ids }

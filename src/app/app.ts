@@ -64,10 +64,10 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   readonly kv: DataSets['open']
   /**
    * Connects a client for HTTP sessions, which closes with the application. Fails with `APP_NOT_CONNECTED` if connect() was
-   * given neither `session`, nor a fenbu server, Redis or PostgreSQL.
+   * given neither `session`, nor a fenbu server, Redis, PostgreSQL or MySQL.
    */
   readonly sessions: <Data extends object = SessionData>(
-    options?: SessionsOptions<Data>,
+    options: SessionsOptions<Data>,
   ) => Promise<Sessions<Data>>
   readonly registry: OpenedRegistry
   /**

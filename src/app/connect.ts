@@ -178,6 +178,17 @@ async function waitForAll(
     waits.push(waitForEngine('limits', limitStore.url, waitForLimitStore(limitStore, options), options))
   if (mq && targets.awaitsMq) waits.push(waitForEngine('mq', mq.url, mqUsable(mq, options), options))
   await Promise.all(waits)
+
+  // A Redis that evicts keys is refused now, unless the application may only use it as its registry.
+  const isRedis = /^(?:redis|valkey)/i.test(targets.registry)
+  if (
+    locks &&
+    targets.namesLock &&
+    locksInRegistry(targets) &&
+    isRedis &&
+    registry.status().state === 'connected'
+  )
+    await waitForEngine('lock', urlOf(targets.registry), locks.ready(limits), options)
 }
 
 /** Resolves when the registry has answered, or when `cacheTimeoutMs` has passed and cached lists are available. */
@@ -207,6 +218,7 @@ async function waitForEngine(
     signal?.throwIfAborted()
     const missingTable = causesOf(cause).find((error) => isFenbuError(error, 'ENGINE_TABLE_MISSING'))
     if (missingTable) throw missingTable
+    if (isFenbuError(cause, 'ENGINE_EVICTS')) throw cause
     throw appError('APP_ENGINE_UNREACHABLE', `connect: ${engine} ${whyUnreachable(url, cause)}`, { cause })
   }
 }

@@ -21,13 +21,14 @@ export async function openLocksAndIds(
   tlsFor: EngineTls,
 ): Promise<LocksAndIds> {
   const { lock, ids } = targets
+  const { createTables, allowEviction } = options
   const resolve = async (
     name: 'lock' | 'ids',
     target: LocksTarget,
   ): Promise<readonly [LocksTarget, LocksOptions]> => [
     typeof target === 'string' ? await embedded.resolve(target) : target,
     // With the coordination session's timeout, the locks share that session.
-    { ttlMs: options.sessionTimeoutMs, createTables: options.createTables, ...tlsFor(name, target) },
+    { ttlMs: options.sessionTimeoutMs, createTables, allowEviction, ...tlsFor(name, target) },
   ]
 
   const ofLocks = lock === undefined ? undefined : await resolve('lock', lock)
@@ -45,7 +46,7 @@ export async function openLocksAndIds(
   if (locks && ids === lock)
     return {
       locks,
-      createIdSources: () => IdSources.on(ids, () => locks, options.createTables, tlsFor('ids', ids).tls),
+      createIdSources: () => IdSources.on(ids, () => locks, createTables, tlsFor('ids', ids).tls),
     }
 
   // Created at once, so that an invalid target fails `connect`. Sources that were never used hold nothing open.

@@ -75,6 +75,11 @@ export interface ConnectOptions {
    * they are reported with `ENGINE_TABLE_MISSING`; `fenbu schema` creates them.
    */
   readonly createTables?: boolean
+  /**
+   * True to accept a Redis that evicts keys when it is full, and can then drop held locks and sessions. Default false: locks and
+   * sessions refuse such a Redis with `ENGINE_EVICTS`.
+   */
+  readonly allowEviction?: boolean
   /** Options of the store of cluster-wide rate limits. */
   readonly limits?: LimitStoreOptions
   /** Options of the registry: cache file and timeouts. */
@@ -100,6 +105,7 @@ export interface ResolvedConnectOptions {
   readonly requireMq: boolean
   readonly transactions: AppTransactionsOptions | undefined
   readonly createTables: boolean
+  readonly allowEviction: boolean
   readonly registry: Omit<RegistryOptions, 'app' | 'coordination' | 'sessionTimeoutMs'>
 }
 
@@ -119,6 +125,7 @@ export const CONNECT_DEFAULTS: ResolvedConnectOptions = {
   requireMq: true,
   transactions: undefined,
   createTables: true,
+  allowEviction: false,
   registry: {},
 }
 
@@ -147,6 +154,7 @@ export function resolveConnectOptions(options: ConnectOptions = {}): ResolvedCon
     transactions:
       options.transactions === undefined ? undefined : objectOption('transactions', options.transactions),
     createTables: booleanOption(where, 'createTables', options.createTables, d.createTables),
+    allowEviction: booleanOption(where, 'allowEviction', options.allowEviction, d.allowEviction),
     registry: objectOption('registry', options.registry),
   }
 }

@@ -41,7 +41,7 @@ export class AppSessions {
     this.#tls = tls
   }
 
-  open<Data extends object>(options: SessionsOptions<Data> = {}): Promise<Sessions<Data>> {
+  open<Data extends object>(options: SessionsOptions<Data>): Promise<Sessions<Data>> {
     const opening = this.#connect(options)
     this.#clients.add(opening)
     const forget = (): void => void this.#clients.delete(opening)
@@ -62,7 +62,8 @@ export class AppSessions {
   }
 
   async #connect<Data extends object>(options: SessionsOptions<Data>): Promise<Sessions<Data>> {
-    checkRecord('app.sessions', 'options', options, 'an object')
+    // Without options, the session module explains the required one.
+    if (options !== undefined) checkRecord('app.sessions', 'options', options, 'an object')
     const target = this.#target
     if (this.#isClosed) throw appError('APP_CLOSED', 'this application was closed and cannot open sessions')
     if (target === undefined)
@@ -71,9 +72,9 @@ export class AppSessions {
         'this application has no session store: name it in connect({ session: URL, … })',
       )
     const to = typeof target === 'string' ? await this.#embedded.resolve(target) : target
-    const { createTables } = this.#options
+    const { createTables, allowEviction } = this.#options
     const { connect } = await import('../session/index.ts')
     const tls = this.#tls
-    return connect(to, { createTables, ...(tls && { tls }), ...options })
+    return connect(to, { createTables, allowEviction, ...(tls && { tls }), ...options })
   }
 }

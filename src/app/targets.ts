@@ -80,6 +80,8 @@ export interface ResolvedTargets extends RegistryTargets {
   /** False if no URL names a registry, so that `registry` is an empty one. */
   readonly hasRegistry: boolean
   readonly lock: LocksTarget | undefined
+  /** True if `lock` was given, so that the application is known to use locks. */
+  readonly namesLock: boolean
   /** Undefined if none is named, and `idCandidates` does not decide it. */
   readonly ids: LocksTarget | undefined
   /** The engines that may hold the application's ids, that of the locks first. */
@@ -157,6 +159,7 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
     hasRegistry: given !== NO_ENGINES && (given.registry ?? coordination) !== undefined,
     ...registryTargets(registries, coordination, given.limits),
     lock,
+    namesLock: given.lock !== undefined,
     ids,
     idCandidates,
     shared: registry === coordination,
@@ -197,6 +200,7 @@ function targetsOfSingleUrl(url: string): ResolvedTargets {
     hasRegistry: true,
     ...registryTargets([url], isCoordinator ? url : undefined, undefined),
     lock,
+    namesLock: false,
     ids: lock,
     idCandidates: lock === undefined ? [] : [lock],
     shared: isCoordinator,

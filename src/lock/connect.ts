@@ -13,7 +13,7 @@ import { checkSchemaName, schemaParameterOf } from '../platform/sql/index.ts'
 import { LazyEngine } from './engines/lazy-engine.ts'
 import type { FencedLease, Lease } from './lease.ts'
 import type { Locks } from './locks.ts'
-import { type LocksOptions, resolveLocksOptions } from './options.ts'
+import { type LocksOptions, type ResolvedLocksOptions, resolveLocksOptions } from './options.ts'
 import { QueueLocks } from './recipes/queue-locks.ts'
 import type { LockEngine } from './session/lock-session.ts'
 
@@ -46,7 +46,7 @@ export function connect<const To extends LocksTarget>(
   const resolved = resolveLocksOptions(options)
   // The cast hides `token` for engines that issue none.
   return new QueueLocks(
-    openEngine(normalizeUrl<LocksTarget>(to), resolved.tls, resolved.createTables),
+    openEngine(normalizeUrl<LocksTarget>(to), resolved),
     resolved,
   ) as Locks<Lease> as Locks<LeaseOf<To>>
 }
@@ -54,8 +54,7 @@ export function connect<const To extends LocksTarget>(
 /** Checks the target at once. The driver and the engine's client are loaded for the first session. */
 export function openEngine(
   to: Exclude<LocksTarget, URL>,
-  tls: TlsOptions | undefined,
-  createTables = true,
+  { tls, createTables = true, allowEviction = false }: Partial<ResolvedLocksOptions> = {},
 ): LockEngine {
   if (tls !== undefined && !/^(?:zookeeper|fenbu|etcd|rediss|valkeys):/i.test(String(to)))
     throw invalidOption(
@@ -65,7 +64,7 @@ export function openEngine(
       'with zookeeper:, fenbu:, etcd: and rediss:; other engines enable TLS in the URL',
     )
   if (typeof to === 'object' && to !== null && 'redis' in to)
-    return redisEngine(checkRedisClient('lock', to.redis))
+    return redisEngine(checkRedisClient('lock', to.redis), undefined, allowEviction)
   if ('postgres' in Object(to))
     throw invalidOption(
       'lock',
@@ -90,7 +89,7 @@ export function openEngine(
     case 'rediss':
     case 'valkey':
     case 'valkeys':
-      return redisEngine(engineUrl(to), tls)
+      return redisEngine(engineUrl(to), tls, allowEviction)
     default:
       throw engineError(
         'ENGINE_WRONG_ROLE',
@@ -131,10 +130,14 @@ function mysqlEngine(url: string, createTables: boolean): LockEngine {
   })
 }
 
-function redisEngine(to: string | RedisClient, tls?: TlsOptions): LockEngine {
+function redisEngine(
+  to: string | RedisClient,
+  tls: TlsOptions | undefined,
+  allowEviction: boolean,
+): LockEngine {
   const shown = typeof to === 'string' ? withoutCredentials(to) : 'redis: a client that was handed in'
   return new LazyEngine(shown, async () => {
     const { RedisLocks } = await import('./engines/redis/redis-locks.ts')
-    return new RedisLocks(to, tls)
+    return new RedisLocks(to, tls, allowEviction)
   })
 }

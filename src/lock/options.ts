@@ -11,6 +11,11 @@ export interface LocksOptions {
   readonly tls?: TlsOptions
   /** Whether missing SQL tables are created. Default true. If false, they are reported with `ENGINE_TABLE_MISSING`. */
   readonly createTables?: boolean
+  /**
+   * True to accept a Redis that evicts keys when it is full, and can then grant a held lock to a second holder. Default false:
+   * such a Redis is refused with `ENGINE_EVICTS`.
+   */
+  readonly allowEviction?: boolean
 }
 
 /** Options of one lock request. */
@@ -44,15 +49,17 @@ export interface ResolvedLocksOptions {
   readonly timeoutMs: number
   readonly tls: TlsOptions | undefined
   readonly createTables?: boolean
+  readonly allowEviction?: boolean
 }
 
 export const LOCK_DEFAULTS: ResolvedLocksOptions = { ttlMs: 10_000, timeoutMs: 10_000, tls: undefined }
 
 export function resolveLocksOptions(options: LocksOptions = {}): ResolvedLocksOptions {
-  checkKnownOptions('lock', options, [...Object.keys(LOCK_DEFAULTS), 'createTables'])
+  checkKnownOptions('lock', options, [...Object.keys(LOCK_DEFAULTS), 'createTables', 'allowEviction'])
   if (options.tls) checkClientTls(options.tls)
   const createTables = booleanOption('lock', 'createTables', options.createTables, true)
-  return { ...durations('lock', options, LOCK_DEFAULTS), tls: options.tls, createTables }
+  const allowEviction = booleanOption('lock', 'allowEviction', options.allowEviction, false)
+  return { ...durations('lock', options, LOCK_DEFAULTS), tls: options.tls, createTables, allowEviction }
 }
 
 export function resolveLockOptions(

@@ -9,16 +9,16 @@ import type { LegacyStore } from './take-over.ts'
 const PROBE = 'fenbu-probe'
 
 /**
- * Connects to a session store. Fails with `SESSION_STORE_UNAVAILABLE` if it does not answer.
+ * Connects to a session store. Fails with `SESSION_STORE_UNAVAILABLE` if it does not answer, or is a replica.
  *
  * ```ts
- * const sessions = await connect('redis://cache')
+ * const sessions = await connect('redis://cache', { namespace: 'shop' })
  * web.use(session({ store: sessions.store(), secret }))
  * ```
  */
 export async function connect<Data extends object = SessionData>(
   target: SessionsTarget,
-  options: SessionsOptions<Data> = {},
+  options: SessionsOptions<Data>,
 ): Promise<Sessions<Data>> {
   const resolved = resolveSessionsOptions(options as SessionsOptions)
   if (resolved.tls) checkTakesTls('sessions', target)
@@ -32,7 +32,7 @@ export async function connect<Data extends object = SessionData>(
       await legacy.probe(PROBE)
     }
     await (backend.probe?.(PROBE) ?? backend.read(PROBE)).catch((cause) => {
-      throw isFenbuError(cause, 'ENGINE_TABLE_MISSING')
+      throw isFenbuError(cause, 'ENGINE_TABLE_MISSING') || isFenbuError(cause, 'ENGINE_EVICTS')
         ? cause
         : unavailable(backend.name, cause, 'not-executed')
     })

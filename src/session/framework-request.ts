@@ -1,6 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 
-/** Key of the session object with which a Fastify request began its handler, or which it has saved last. */
+/** Key of the session object that a Fastify request has loaded or saved last. */
 export const EARLIER_SESSION: unique symbol = Symbol('fenbu.earlierSession')
 
 /** Fastify publishes each request here before its handler runs (Fastify's reference, "Diagnostics Channel Hooks"). */
@@ -40,8 +40,25 @@ export function opensSocket(request: Request | undefined): boolean {
 }
 
 /**
+ * Returns a prototype for loaded data, which passes the session that @fastify/session makes of that data to `onSession`. Fastify shows
+ * a request only when its handler starts, and a hook may have replaced the session by then. The plugin's constructor copies inherited
+ * properties too, and then serializes the new session to detect later changes, which calls this `toJSON` once.
+ */
+export function announcing(onSession: (session: object, request: Request) => void): object {
+  return {
+    toJSON(this: object): object {
+      Reflect.deleteProperty(this, 'toJSON')
+      const request = isFastifySession(this) ? requestOf(this) : undefined
+      if (request) onSession(this, request)
+      return this
+    },
+  }
+}
+
+/**
  * Lets Fastify's requests keep the session that they have loaded. `reload` and `destroy` of @fastify/session replace
- * `request.session` and pass the store only an id, so the store could not connect a later login with a revoked one.
+ * `request.session` and pass the store only an id, so the store could not connect a later login with a revoked one. This covers
+ * the handler of a route, also if a wrapper of the store has copied the data of `announcing`.
  */
 export function keepFastifySessions(): void {
   // All stores share one subscription, which refers to none of them.

@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events'
-import { checkRecord, invalidOption, propertyOf } from '../platform/base/index.ts'
+import { checkRecord, invalidOption, optionError, propertyOf } from '../platform/base/index.ts'
 import { UserHook } from '../platform/telemetry/index.ts'
 import { assignedIn, watchAssignments } from './assignments.ts'
 import {
@@ -14,6 +14,7 @@ import {
 } from './core/index.ts'
 import { restoreCookie, withCookie } from './framework-cookie.ts'
 import {
+  announcing,
   EARLIER_SESSION,
   isFastifySession,
   keepFastifySessions,
@@ -82,6 +83,12 @@ export class SessionStore extends Emitter {
   readonly #saved = Symbol('fenbu.saved')
   /** Key of the version that a request of express-session has loaded. Its `destroy` deletes the session from the request. */
   readonly #loaded = Symbol('fenbu.loaded')
+  /** The prototype of loaded data. Each session that a Fastify request loads continues the logins of the one before. */
+  readonly #announcing = announcing((session: Foreign, request) => {
+    const view = this.#loadedView(session)
+    if (view) session[LOADED] = new Loaded(view)
+    request[EARLIER_SESSION] = session
+  })
   /** The classes of the express-session that uses this store. */
   #express:
     | { readonly Session: new (request: object, data: object) => Foreign; readonly cookie: object }
@@ -109,7 +116,8 @@ export class SessionStore extends Emitter {
         for (const value of Object.values(data))
           if (typeof value === 'object' && value !== null) this.#loadedValues.set(value, id)
       data[LOADED] = new Loaded(view)
-      return data
+      // express-session has assigned `generate`, and names its requests itself.
+      return 'generate' in this ? data : Object.setPrototypeOf(data, this.#announcing)
     })
     return settle(loading, callback)
   }
@@ -331,7 +339,11 @@ export class SessionStore extends Emitter {
    */
   #earlierLogins(id: string, session: Foreign): readonly EarlierLogin[] {
     const request = requestOf(session)
-    if (request === undefined && isFastifySession(session)) this.#problems.report('request')
+    if (request === undefined && isFastifySession(session))
+      throw optionError(
+        'OPTION_INVALID',
+        'store: this version of @fastify/session hides its request, so a revoked user could be logged in again; use version 11.1 or 11.2',
+      )
 
     const ownId = isFastifySession(session)
       ? (session.sessionStoreId ?? session.sessionId)

@@ -2,6 +2,7 @@ import {
   booleanOption,
   checkFunction,
   checkKnownOptions,
+  optionError,
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
@@ -9,7 +10,7 @@ import {
 import type { TlsOptions } from '../platform/engines/index.ts'
 import type { BackendOptions } from './backends/backend.ts'
 import type { RedisTarget } from './backends/open-backend.ts'
-import type { Patch, SessionRecord, Timeouts } from './core/index.ts'
+import { type Patch, parseBody, type SessionRecord, type Timeouts } from './core/index.ts'
 
 /** Fields of a session whose type the application has not declared. */
 // biome-ignore lint/suspicious/noExplicitAny: like the result of JSON.parse.
@@ -32,6 +33,11 @@ export interface TakeOverOptions {
 
 export interface SessionsOptions<Data extends object = SessionData> {
   /**
+   * The name of the application, the same in all its instances. Applications that share a store must have different ones, or
+   * each accepts the sessions of the other. Changing it hides all existing sessions; those that were stored without one are in `default`.
+   */
+  readonly namespace: string
+  /**
    * A session ends after this long without a request, in ms. Default: 24 hours if its cookie has no expiry date, and
    * otherwise no limit but that date.
    */
@@ -45,15 +51,13 @@ export interface SessionsOptions<Data extends object = SessionData> {
   readonly touchIntervalMs?: number
   /**
    * Returns the user of a session from its data, as read back from JSON. Default: the first of `userId`, `passport.user`,
-   * `user` and `passport` that is an id, or an object with an `id` or `_id`.
+   * `user` and `passport` that is an id, or an object with an `id` or `_id`; or else the first that has a `sub`.
    */
   readonly userOf?: (data: Partial<Data>) => UserId | null | undefined
   /** A login beyond this number destroys the user's oldest sessions. Default: no limit. */
   readonly maxSessionsPerUser?: number
   /** Largest session, in bytes of JSON. Default 524,288; at most 4,194,304. */
   readonly maxBytes?: number
-  /** Separates applications that share a store. Changing it hides all existing sessions. Default `default`. */
-  readonly namespace?: string
   /** Time limit of each call to the store, in ms. Default 3,000, which allows for the election of a new leader. */
   readonly timeoutMs?: number
   /**
@@ -66,10 +70,10 @@ export interface SessionsOptions<Data extends object = SessionData> {
   /** Creates the SQL table if it is missing. With false, that is an error: see `fenbu schema`. Default true. */
   readonly createTables?: boolean
   /**
-   * With true, a read from a replica fails, because the replica may lack a logout. Set it on MySQL and MariaDB, where it is
-   * off by default. PostgreSQL and fenbu servers always behave so, and refuse false. Redis cannot, and refuses true.
+   * True to accept a Redis that evicts keys when it is full, so that `destroyAllOf` can miss sessions. Default false: such a
+   * Redis is refused with `ENGINE_EVICTS`.
    */
-  readonly requirePrimary?: boolean | undefined
+  readonly allowEviction?: boolean
   /** Enables TLS for `fenbu:`, and configures it for `rediss:`. SQL stores take their TLS settings from the URL. */
   readonly tls?: TlsOptions
   /** Takes over the sessions of connect-redis on first use. Default: off. */
@@ -85,21 +89,18 @@ export interface ResolvedSessionsOptions extends Timeouts, BackendOptions {
   readonly takeOver: TakeOverOptions | undefined
 }
 
-export const SESSIONS_DEFAULTS: ResolvedSessionsOptions = {
+export const SESSIONS_DEFAULTS: Omit<ResolvedSessionsOptions, 'namespace'> = {
   idleTimeoutMs: undefined,
   absoluteTimeoutMs: undefined,
   touchIntervalMs: 60_000,
-  // Passport keeps the user in `passport.user`, and @fastify/passport in `passport` itself.
-  userOf: (data) =>
-    idOf(data['userId']) ?? idOf(data['passport']?.user) ?? idOf(data['user']) ?? idOf(data['passport']),
+  userOf: defaultUserOf,
   maxSessionsPerUser: undefined,
   maxBytes: 512 * 1024,
-  namespace: 'default',
   timeoutMs: 3_000,
   poolSize: 10,
   sweepIntervalMs: 60_000,
   createTables: true,
-  requirePrimary: undefined,
+  allowEviction: false,
   tls: undefined,
   takeOver: undefined,
 }
@@ -111,10 +112,10 @@ export const LIFETIME_MS_MAX: number = 100 * 365 * 86_400_000
 /** As a hexadecimal literal it still fits into MariaDB's default `max_allowed_packet`. */
 const BYTES_MAX = 4 * 1024 * 1024
 
-export function resolveSessionsOptions(options: SessionsOptions = {}): ResolvedSessionsOptions {
+export function resolveSessionsOptions(options: Partial<SessionsOptions> = {}): ResolvedSessionsOptions {
   const where = 'sessions'
   const d = SESSIONS_DEFAULTS
-  checkKnownOptions(where, options, Object.keys(d))
+  checkKnownOptions(where, options, ['namespace', ...Object.keys(d)])
   const number = (
     name: 'touchIntervalMs' | 'maxBytes' | 'timeoutMs' | 'sweepIntervalMs',
     min: number,
@@ -134,15 +135,12 @@ export function resolveSessionsOptions(options: SessionsOptions = {}): ResolvedS
     userOf,
     maxSessionsPerUser: limit('maxSessionsPerUser'),
     maxBytes: number('maxBytes', 2, BYTES_MAX),
-    namespace: stringOption(where, 'namespace', options.namespace, d.namespace),
+    namespace: namespaceOf(options),
     timeoutMs: number('timeoutMs', 1, TIMER_MS_MAX),
     poolSize: wholeNumberOption(where, 'poolSize', options.poolSize, d.poolSize, 1),
     sweepIntervalMs: number('sweepIntervalMs', 0, TIMER_MS_MAX),
     createTables: booleanOption(where, 'createTables', options.createTables, d.createTables),
-    requirePrimary:
-      options.requirePrimary === undefined
-        ? undefined
-        : booleanOption(where, 'requirePrimary', options.requirePrimary, false),
+    allowEviction: booleanOption(where, 'allowEviction', options.allowEviction, d.allowEviction),
     tls: options.tls,
     takeOver,
   }
@@ -160,25 +158,23 @@ export function affectsUser(patch: Patch, { userOf }: ResolvedSessionsOptions): 
 
 /**
  * True if the data of a record may name a user who is not its owner. It may have been written with another `userOf`, or
- * hold a user of @fastify/passport and no owner.
+ * hold a user of @fastify/passport or OpenID claims, and no owner.
  */
 export function mayLackOwner({ owner, body }: SessionRecord, { userOf }: ResolvedSessionsOptions): boolean {
   return userOf !== SESSIONS_DEFAULTS.userOf || (owner === undefined && DEFAULT_USER_FIELD.test(body))
 }
 
-/** Returns the field in which the default `userOf` finds a user object, for data in which it has found no id. */
-export function fieldOfUserObject(data: SessionData): string | undefined {
+/** True if the data of a record holds a user object, in which the default `userOf` finds no id. */
+export function hasUserWithoutId({ owner, body }: SessionRecord): boolean {
+  if (owner !== undefined || !DEFAULT_USER_FIELD.test(body)) return false
+
+  const data: SessionData = parseBody(body)
   // After a logout, Passport leaves `passport` empty, or with an empty `user`.
   const { userId, passport, user } = data
-  const candidates = {
-    userId,
-    'passport.user': passport?.user,
-    user,
-    passport: passport?.user === undefined ? passport : undefined,
-  }
+  const candidates = [userId, passport?.user === undefined ? passport : passport.user, user]
   const isFilled = (value: unknown): boolean =>
     typeof value === 'object' && value !== null && Object.keys(value).length > 0
-  return Object.entries(candidates).find(([, value]) => isFilled(value))?.[0]
+  return candidates.some(isFilled) && defaultUserOf(data) === undefined
 }
 
 export function isUserId(value: unknown): value is UserId {
@@ -190,6 +186,22 @@ function checkTakeOver(options: TakeOverOptions): void {
   checkKnownOptions(where, options, ['from', 'tls', 'prefix', 'parse'])
   if (options.prefix !== '') stringOption(where, 'prefix', options.prefix, '')
   if (options.parse !== undefined) checkFunction(where, 'parse', options.parse)
+}
+
+function namespaceOf({ namespace }: Partial<SessionsOptions>): string {
+  if (namespace !== undefined) return stringOption('sessions', 'namespace', namespace, '')
+  throw optionError(
+    'OPTION_INVALID',
+    "sessions: the option namespace is required, so that no other application on the store accepts these sessions. Pass the name of the application, as in { namespace: 'shop' }. " +
+      "namespace: 'default' keeps the sessions that were stored without the option, but only one application of a store may use it",
+  )
+}
+
+/** An `id` in any field precedes the `sub` of OpenID claims, which may only be the identity provider's name for that user. */
+function defaultUserOf({ userId, passport, user }: SessionData): UserId | undefined {
+  // Passport keeps the user in `passport.user`, and @fastify/passport in `passport` itself.
+  const users = [userId, passport?.user, user, passport]
+  return users.map(idOf).find(isUserId) ?? users.map((each) => each?.sub).find(isUserId)
 }
 
 function idOf(user: unknown): UserId | undefined {

@@ -15,38 +15,17 @@ const MESSAGES = {
   userOf: 'userOf failed on a stored session, which is served without a new entry in the index of its user',
   revoked:
     'a login was discarded, because its request had loaded a session of the same user that has since been revoked or logged out; to keep the current device logged in, pass its id to destroyAllOf as `except`',
-  request:
-    'this version of @fastify/session hides its request from the store, so a request that has loaded a revoked session can log its user in again; use version 11.1 or 11.2',
   value: 'a session was saved without the content of a value',
 } as const
 
 /** Warns of problems that the application may never see as an error. Each kind is reported at most once a minute. */
 export class Problems {
   readonly #reportedAtMs = new Map<string, number>()
-  /** The field of the first user object without an id that this process has seen. */
-  #fieldWithoutId: string | undefined
 
   report(problem: keyof typeof MESSAGES, error?: unknown): void {
     if (!this.#isDue(`${problem} ${String(propertyOf(error, 'code'))}`)) return
     const cause = error === undefined ? '' : `: ${describeError(error)}`
     warn(MESSAGES[problem] + cause, { type: 'FenbuSessionWarning' })
-  }
-
-  /** Warns only once, because an application that never lists or revokes the sessions of a user is not affected. */
-  foundUserWithoutId(field: string): void {
-    if (this.#fieldWithoutId !== undefined) return
-    this.#fieldWithoutId = field
-    this.repeatUserWithoutId()
-  }
-
-  /** Repeats that warning, if there was one, for a revocation that may miss sessions. */
-  repeatUserWithoutId(): void {
-    const field = this.#fieldWithoutId
-    if (field === undefined || !this.#isDue('userWithoutId')) return
-    warn(
-      `the object in the session field ${field} has no id or _id that is a string or a number, so such sessions belong to no user, and destroyAllOf, listOf and maxSessionsPerUser miss them; set the option userOf to a function that returns the user's id`,
-      { type: 'FenbuSessionWarning' },
-    )
   }
 
   /** Returns `loaded` after a failed touch: a store that refuses writes still serves the requests that change nothing. */

@@ -30,6 +30,7 @@ import { LEGACY_LIFETIME_MS_MAX, type Records, UNREADABLE, type Versioned } from
 import { rulesOf } from './rules.ts'
 import type { LegacyStore } from './take-over.ts'
 import { Touches } from './touches.ts'
+import { UnidentifiedUsers } from './unidentified.ts'
 import { UnindexedSessions } from './unindexed.ts'
 import { Users } from './users.ts'
 import { type EarlierLogin, loginsOf, NO_LOGINS, seenBy, type View, withLogin } from './view.ts'
@@ -40,6 +41,7 @@ export class Repository {
   readonly rules: Rules
   readonly users: Users
   readonly unindexed: UnindexedSessions
+  readonly unidentified: UnidentifiedUsers
   readonly #records: Records
   readonly #devices: Devices
   readonly #writer: Writer
@@ -59,8 +61,9 @@ export class Repository {
     this.#devices = new Devices(records, options.namespace)
     this.users = new Users(records, this.#devices, options)
     this.unindexed = new UnindexedSessions(records, this.users, this.rules, problems)
+    this.unidentified = new UnidentifiedUsers(records, options)
     this.#records = records
-    this.#writer = new Writer(records, this.users, this.#devices, problems)
+    this.#writer = new Writer(records, this.users, this.#devices, this.unidentified, problems)
     this.#touches = new Touches(options.timeoutMs, problems)
     this.#legacy = legacy
     this.#options = options
@@ -101,6 +104,7 @@ export class Repository {
       )
       if (!this.#isLive(stored)) return undefined
     }
+    if (this.unidentified.needsMarker(stored.record)) await this.#markUnidentified(stored)
     return { id, key, openedAtMs, stored, seen: undefined, logins: NO_LOGINS }
   }
 
@@ -231,8 +235,17 @@ export class Repository {
       this.#legacy?.read(id).catch((error) => void this.#problems.report('except', error))
     // A session that is in no index yet would be refused after the revocation.
     if (exceptId !== undefined) await this.load(exceptId, { read })
-    this.#problems.repeatUserWithoutId()
-    return this.users.revokeAll(this.users.keyOf(user), exceptId && this.keyOf(exceptId))
+    const count = await this.users.revokeAll(this.users.keyOf(user), exceptId && this.keyOf(exceptId))
+    await this.unidentified.throwIfAny(`destroyAllOf has ended ${count} of the user's sessions`)
+    return count
+  }
+
+  /** Like a touch, it does not fail or hold up a request that changes nothing. */
+  #markUnidentified(loaded: Versioned): Promise<unknown> {
+    const { unidentified } = this
+    return this.#touches.run(unidentified.key, loaded, () =>
+      unidentified.mark(loaded.record).then(() => loaded),
+    )
   }
 
   #put(view: View, after: Snapshot): Promise<Versioned | undefined> {

@@ -2,13 +2,7 @@ import { invalidOption } from '../platform/base/index.ts'
 import { UserHook } from '../platform/telemetry/index.ts'
 import { parseBody, type Rules, sessionError } from './core/index.ts'
 import { storeKey } from './keys.ts'
-import {
-  affectsUser,
-  fieldOfUserObject,
-  isUserId,
-  type ResolvedSessionsOptions,
-  SESSIONS_DEFAULTS,
-} from './options.ts'
+import { affectsUser, isUserId, type ResolvedSessionsOptions } from './options.ts'
 import type { Problems } from './problems.ts'
 
 const USER_OF = new UserHook('userOf')
@@ -18,15 +12,8 @@ export function rulesOf(options: ResolvedSessionsOptions, problems: Problems): R
   const { idleTimeoutMs, absoluteTimeoutMs, touchIntervalMs, maxBytes } = options
 
   function userKeyIn(body: string): string | undefined {
-    const data = parseBody(body)
-    const user = USER_OF.value(options.userOf, options.userOf(data))
-    if (user === undefined || user === null) {
-      // An application's own function decides for itself which sessions have no user.
-      const field = options.userOf === SESSIONS_DEFAULTS.userOf ? fieldOfUserObject(data) : undefined
-      if (field !== undefined) problems.foundUserWithoutId(field)
-      return undefined
-    }
-
+    const user = USER_OF.value(options.userOf, options.userOf(parseBody(body)))
+    if (user === undefined || user === null) return undefined
     if (isUserId(user)) return storeKey(options.namespace, 'user', `${user}`)
     throw invalidOption('sessions', 'the result of userOf', user, 'a non-empty string, a number or undefined')
   }

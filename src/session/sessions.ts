@@ -131,11 +131,13 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     })
   }
 
-  /** Lists the live sessions of a user, the latest login first. */
+  /** Lists the live sessions of a user, the latest login first. Fails with `SESSION_USER_UNKNOWN` if `userOf` may hide some. */
   listOf(user: UserId): Promise<SessionInfo<Data>[]> {
-    return this.#run(async ({ users }) => {
+    return this.#run(async ({ users, unidentified }) => {
       checkUser('listOf', user)
-      return (await users.list(users.keyOf(user))).map(({ key, record }) => {
+      const listed = await users.list(users.keyOf(user))
+      await unidentified.throwIfAny(`listOf has found ${listed.length} of the user's sessions`)
+      return listed.map(({ key, record }) => {
         const { [GENERATION_PROPERTY]: _, ...data } = parseBody(record.body)
         return {
           handle: users.handleOf(key, record),
@@ -148,7 +150,10 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     })
   }
 
-  /** Logs a user out everywhere, except in the session with the id `except`. Resolves with the number of sessions ended. */
+  /**
+   * Logs a user out everywhere, except in the session with the id `except`. Resolves with the number of sessions ended. If `userOf`
+   * may hide some, it ends the others and fails with `SESSION_USER_UNKNOWN`.
+   */
   destroyAllOf(
     user: UserId,
     options: {

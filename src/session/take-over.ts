@@ -10,6 +10,7 @@ import {
 import { warn } from '../platform/telemetry/index.ts'
 import type { BackendOptions } from './backends/backend.ts'
 import { redisOf, type SessionsTarget } from './backends/open-backend.ts'
+import { failOnReplica } from './backends/redis-replica.ts'
 import {
   GENERATION_PROPERTY,
   generationOf,
@@ -27,8 +28,10 @@ const ROLLOUT_MS = 7 * DAY_MS
 
 const ACL_DENIED = /\bNOPERM\b/
 
-const READ = redisScript(`local text = redis.call('get', KEYS[1])
+const READ_ON_CLUSTER = redisScript(`local text = redis.call('get', KEYS[1])
 return text and {text, redis.call('pttl', KEYS[1])}`)
+const READ = redisScript(`${failOnReplica("'del', KEYS[1] .. ':fenbu-probe'")}
+${READ_ON_CLUSTER.text}`)
 const DELETE = redisScript(`redis.call('del', KEYS[1])`)
 
 /** A session of connect-redis. */
@@ -78,7 +81,7 @@ export class LegacyStore {
   /** Checks the connections. If an ACL confines the user to the URL's key prefix, only the keys under it are read. */
   async probe(id: string): Promise<void> {
     const [given, unprefixed] = this.#clients
-    const read = (redis: RedisEngine) => onAnyShard(redis, id, (each) => this.#run(redis, READ, each))
+    const read = (redis: RedisEngine) => onAnyShard(redis, id, (each) => this.#read(redis, each))
     await read(given!)
     if (unprefixed === undefined) return
     await read(unprefixed).catch(async (error: Error) => {
@@ -92,7 +95,7 @@ export class LegacyStore {
 
   async read(id: string): Promise<LegacySession | undefined> {
     for (const redis of this.#clients) {
-      const reply = (await this.#run(redis, READ, id)) as [text: string, ttlMs: number | string] | null
+      const reply = (await this.#read(redis, id)) as [text: string, ttlMs: number | string] | null
       if (!reply) continue
       const ttlMs = Number(reply[1])
       return {
@@ -129,9 +132,13 @@ export class LegacyStore {
     }
   }
 
+  #read(redis: RedisEngine, id: string): Promise<unknown> {
+    return this.#run(redis, redis.isCluster ? READ_ON_CLUSTER : READ, id)
+  }
+
   #run(redis: RedisEngine, script: RedisScript, id: string): Promise<unknown> {
     return redis.run(script, [this.#prefix + id], [], { timeoutMs: this.#timeoutMs }).catch((cause) => {
-      throw unavailable(redis.url, cause, script === READ ? 'not-executed' : 'unknown')
+      throw unavailable(redis.url, cause, script === DELETE ? 'unknown' : 'not-executed')
     })
   }
 }

@@ -11,6 +11,7 @@ import {
 import type { Devices } from './devices.ts'
 import type { Problems } from './problems.ts'
 import { type Records, UNREADABLE, type Versioned } from './records.ts'
+import type { UnidentifiedUsers } from './unidentified.ts'
 import type { Users } from './users.ts'
 import { type EarlierLogin, type View, withLogin } from './view.ts'
 
@@ -40,9 +41,17 @@ export class Writer {
   readonly #records: Records
   readonly #users: Users
   readonly #devices: Devices
+  readonly #unidentified: UnidentifiedUsers
   readonly #problems: Problems
 
-  constructor(records: Records, users: Users, devices: Devices, problems: Problems) {
+  constructor(
+    records: Records,
+    users: Users,
+    devices: Devices,
+    unidentified: UnidentifiedUsers,
+    problems: Problems,
+  ) {
+    this.#unidentified = unidentified
     this.#records = records
     this.#users = users
     this.#devices = devices
@@ -55,14 +64,14 @@ export class Writer {
     expected: Versioned | undefined,
     transition: PureTransition,
   ): Promise<Versioned | undefined> {
-    return this.#records.update(view.key, expected, (current, nowMs) => {
+    return this.#records.update(view.key, expected, async (current, nowMs) => {
       const next = transition(current, nowMs)
+      if (next && this.#unidentified.needsMarker(next)) await this.#unidentified.mark(next)
       if (next === undefined || hasSameLogin(current, next)) return next
 
-      return this.#leave(view.key, current, next.owner ? 'regeneration' : 'logout').then((left) => {
-        if (left) view.logins = withLogin(view.logins, left)
-        return this.#enter(view, current, next, nowMs)
-      })
+      const left = await this.#leave(view.key, current, next.owner ? 'regeneration' : 'logout')
+      if (left) view.logins = withLogin(view.logins, left)
+      return await this.#enter(view, current, next, nowMs)
     })
   }
 

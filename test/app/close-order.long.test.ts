@@ -45,7 +45,7 @@ it('strict ids wait for a take beyond the deadline', async () => {
 it('an application keeps its locks until a slow write of a session has ended', async () => {
   await using server = await startServer()
   const app = await connect(server.url)
-  const [sessions, lease] = [await app.sessions(), await app.lock('cart')]
+  const [sessions, lease] = [await app.sessions({ namespace: 'shop' }), await app.lock('cart')]
 
   const { call } = DataClient.prototype
   const held = []

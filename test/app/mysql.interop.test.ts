@@ -46,9 +46,10 @@ it.each([
   const [one, other] = [await shop.ids('order'), await warehouse.ids('order')]
   expect(one.inspect(one.next()).worker).not.toBe(other.inspect(other.next()).worker)
 
-  const onPrimary = { requirePrimary: true }
-  const session = await (await shop.sessions(onPrimary)).create({ userId: 'ada' })
-  expect((await (await warehouse.sessions(onPrimary)).load(session.id)).data).toEqual({ userId: 'ada' })
+  const session = await (await shop.sessions({ namespace: 'shop' })).create({ userId: 'ada' })
+  expect((await (await warehouse.sessions({ namespace: 'shop' })).load(session.id)).data).toEqual({
+    userId: 'ada',
+  })
 
   const takeOne = shop.transactions.step('take one', {
     action: () => stock.change(-1),

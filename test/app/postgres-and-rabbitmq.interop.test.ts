@@ -51,8 +51,10 @@ it('has RPC, locks, leaders, ids, sessions, sagas and an outbox', async () => {
   const numbers = await Promise.all([shop, warehouse].map((app) => app.idSources.segment('invoice').take()))
   expect(numbers[0]).not.toBe(numbers[1])
 
-  const session = await (await shop.sessions()).create({ userId: 'ada' })
-  expect((await (await warehouse.sessions()).load(session.id)).data).toEqual({ userId: 'ada' })
+  const session = await (await shop.sessions({ namespace: 'shop' })).create({ userId: 'ada' })
+  expect((await (await warehouse.sessions({ namespace: 'shop' })).load(session.id)).data).toEqual({
+    userId: 'ada',
+  })
 
   const delivered = []
   await warehouse.topic(topic).subscribe('delivery', (event) => void delivered.push(event))

@@ -88,7 +88,7 @@ const USES = {
   'fenbu/id': "await entry.connect(url).snowflakes('order')",
   'fenbu/lock': 'await entry.connect(url).ready()',
   'fenbu/registry': 'await (await entry.openRegistry(url, { cacheFolder: false })).ready()',
-  'fenbu/session': 'await entry.connect(url)',
+  'fenbu/session': "await entry.connect(url, { namespace: 'shop' })",
 }
 
 describe('using the URL of an engine', () => {

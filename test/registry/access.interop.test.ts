@@ -73,7 +73,7 @@ it.concurrent.for(Object.keys(SECURED))(
     expect((await app.registry.watch('order').ready()).instances).toEqual([instance])
     await until(() => app.status.governance.rules?.version === 0)
     if (name !== 'consul') await (await app.lock('sku')).close()
-    if (name === 'redis') await (await app.sessions()).create({})
+    if (name === 'redis') await (await app.sessions({ namespace: 'shop' })).create({})
     expect((await examine(url, options)).version).toMatch(new RegExp(name, 'i'))
     const untrusting = await openRegistry(url, {
       tls: { ca: readFileSync(file('untrusted-ca.crt'), 'utf8') },

@@ -29,7 +29,7 @@ export async function writeEtcd(release, etcdUrl) {
 /** A regenerated session of user 6, a revoked one of user 8, and two logins of user 9 through `@fastify/passport`. */
 export async function writeSessions(release, url) {
   const clock = mock.method(Date, 'now', () => FAR_FUTURE_MS)
-  const sessions = await (await importFrom(release, 'fenbu/session')).connect(url)
+  const sessions = await (await importFrom(release, 'fenbu/session')).connect(url, { namespace: 'default' })
   const { id: formerId } = await sessions.create({ userId: 6, cart: ['键盘'] })
   const regenerated = await sessions.load(formerId)
   await regenerated.regenerate()

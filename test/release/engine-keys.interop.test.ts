@@ -19,7 +19,7 @@ describe.each(releasesSince('cb9c403'))('the keys that %s has written', (release
     const redis = new Redis(url)
     onTestFinished(() => redis.disconnect())
     for (const command of commands) await redis.call(...command)
-    await using sessions = await connect(url, { timeoutMs })
+    await using sessions = await connect(url, { namespace: 'default', timeoutMs })
     expect(await sessions.listOf(7)).toMatchObject([{ handle: sessions.handleOf(sessionId) }])
     expect((await sessions.load(sessionId))?.data).toEqual({ userId: 7, cart: ['键盘'] })
   })

@@ -113,7 +113,7 @@ it.each(dumpsOf('sessions'))(
     const url = await engineWith(engine, dump)
     const clock = vi.spyOn(Date, 'now').mockReturnValue(FAR_FUTURE_MS + 1_000)
     onTestFinished(() => clock.mockRestore())
-    await using sessions = await connectSessions(url, { timeoutMs })
+    await using sessions = await connectSessions(url, { namespace: 'default', timeoutMs })
     expect((await sessions.load(regeneratedId)).data).toEqual({ userId: 6, cart: ['键盘'] })
     expect(await sessions.listOf(6)).toMatchObject([{ handle: sessions.handleOf(regeneratedId) }])
 

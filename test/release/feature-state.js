@@ -17,7 +17,7 @@ export const ORDER_KEYS = ['order-1', 'order-2', 'order-3', '订单-4']
 export const LARGE_MESSAGES = Array.from({ length: 40 }, (_, number) => `${number}`.padEnd(20_000, '.'))
 
 /** A session of a fixture must not expire. */
-export const SESSION_OPTIONS = { idleTimeoutMs: 99 * 365 * 86_400_000 }
+export const SESSION_OPTIONS = { namespace: 'default', idleTimeoutMs: 99 * 365 * 86_400_000 }
 
 export function dataSetsOf(app) {
   const ap = (name, type) => app.kv(name, { consistency: 'ap', type })

@@ -79,7 +79,7 @@ async function expectDataSets(app, expected, expect) {
 }
 
 async function expectSessions(app, expected, expect) {
-  const sessions = await app.sessions({ timeoutMs })
+  const sessions = await app.sessions({ namespace: 'default', timeoutMs })
   expect(await sessions.listOf(7)).toHaveLength(ROUNDS.length)
   for (const [at, round] of ROUNDS.entries())
     expect((await sessions.load(expected.sessionIds[at]))?.data).toEqual({ userId: 7, round })

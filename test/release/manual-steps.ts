@@ -10,6 +10,11 @@ interface Step {
 }
 
 const KAFKA = 'docs/guide/transaction/kafka.md'
+const SESSIONS = 'docs/guide/session.md'
+
+function withNamespace(from: string, to: string): Step {
+  return { page: SESSIONS, changelog: 'add the option `namespace`', from, to }
+}
 
 function withoutReserve(page: string, ...texts: string[]): Step[] {
   return texts.map((from) => ({ page, changelog: 'drop `declarePoolReserve`', from, to: '' }))
@@ -21,6 +26,23 @@ function withSubscription(from: string, to: string): Step {
 
 /** A release empties this list. */
 export const STEPS: readonly Step[] = [
+  withNamespace(
+    "connect('redis://127.0.0.1:6379')",
+    "connect('redis://127.0.0.1:6379', { namespace: 'shop' })",
+  ),
+  withNamespace(
+    "connect('postgres://shop@127.0.0.1/shop')",
+    "connect('postgres://shop@127.0.0.1/shop', {\n  namespace: 'shop',\n})",
+  ),
+  withNamespace("connect('sqlite:sessions.db')", "connect('sqlite:sessions.db', { namespace: 'shop' })"),
+  withNamespace(' string }>()\n', " string }>({\n  namespace: 'shop',\n})\n"),
+  withNamespace('{\n  takeOver: {', "{\n  namespace: 'shop',\n  takeOver: {"),
+  {
+    page: SESSIONS,
+    changelog: 'drop `requirePrimary`',
+    from: 'requirePrimary: true',
+    to: "namespace: 'shop'",
+  },
   {
     page: KAFKA,
     changelog: 'add the option `service`',

@@ -42,23 +42,25 @@ describe('app.sessions', () => {
   test('uses the embedded server, closes with the application, and keeps sessions and logouts over a restart', async () => {
     const url = `embedded:${temporaryFolder()}`
     const app = await connect(url)
-    const sessions = await app.sessions()
+    const sessions = await app.sessions({ namespace: 'shop' })
     const [kept, ended] = [await sessions.create({ userId: 7 }), await sessions.create({ userId: 7 })]
     await ended.destroy()
     await app.close()
     await expect(kept.save()).rejects.toMatchObject({ code: 'SESSION_CLOSED' })
-    await expect(app.sessions()).rejects.toMatchObject({ code: 'APP_CLOSED' })
+    await expect(app.sessions({ namespace: 'shop' })).rejects.toMatchObject({ code: 'APP_CLOSED' })
     await using restarted = await connect({ session: url })
-    expect(await (await restarted.sessions()).listOf(7)).toMatchObject([
+    expect(await (await restarted.sessions({ namespace: 'shop' })).listOf(7)).toMatchObject([
       { handle: sessions.handleOf(kept.id) },
     ])
   })
 
   test("uses the store that connect names, with the application's createTables", async () => {
     await using app = await connect({ session: `sqlite:${temporaryFolder()}/s.db` }, { createTables: false })
-    await expect(app.sessions()).rejects.toMatchObject({ code: 'ENGINE_TABLE_MISSING' })
-    expect(await (await app.sessions({ createTables: true })).load('unknown')).toBeUndefined()
+    await expect(app.sessions({ namespace: 'shop' })).rejects.toMatchObject({ code: 'ENGINE_TABLE_MISSING' })
+    expect(
+      await (await app.sessions({ namespace: 'shop', createTables: true })).load('unknown'),
+    ).toBeUndefined()
     await using without = await connect('static:')
-    await expect(without.sessions()).rejects.toMatchObject({ code: 'APP_NOT_CONNECTED' })
+    await expect(without.sessions({ namespace: 'shop' })).rejects.toMatchObject({ code: 'APP_NOT_CONNECTED' })
   })
 })

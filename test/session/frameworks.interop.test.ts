@@ -231,18 +231,25 @@ test.each([
 ])('with @fastify/session %s, a login after %s works unless it is revoked', async (_, steps, start) => {
   warnings()
   const sessions = await clientsOf(url)()
+  const store = sessions.store()
+  const copying = { get: (id, done) => store.get(id, (error, data) => done(error, data && { ...data })) }
+  for (const method of ['set', 'compareAndSet', 'destroy']) copying[method] = store[method].bind(store)
+
   for (const [between, expected] of [
     [() => {}, 'ada'],
     [() => sessions.destroyAllOf('ada'), undefined],
   ]) {
-    const web = await start(sessions.store(), { between })
-    const user = browser()
-    await user.get(web, '/login')
-    await user.get(web, `/login-after?steps=${steps}`)
-    expect((await user.get(web)).user).toBe(expected)
+    const [direct, wrapped] = [await start(store, { between }), await start(copying, { between })]
+    const places = ['', '/onRequest', '/preHandler', '/not-found'].map((place) => [direct, place])
+    for (const [web, place] of [...places, [wrapped, '']]) {
+      const user = browser()
+      await user.get(web, '/login')
+      await user.get(web, `${place}/login-after?steps=${steps}`)
+      expect((await user.get(web)).user, place).toBe(expected)
 
-    await user.get(web, '/login')
-    expect((await user.get(web)).user).toBe('ada')
+      await user.get(web, '/login')
+      expect((await user.get(web)).user).toBe('ada')
+    }
   }
 })
 
@@ -310,7 +317,11 @@ describe.each([
     warnings()
     const advance = stopClock()
     const backend = inMemory()
-    const sessions = new Sessions(backend, undefined, resolveSessionsOptions({ absoluteTimeoutMs: MINUTE }))
+    const sessions = new Sessions(
+      backend,
+      undefined,
+      resolveSessionsOptions({ namespace: 'shop', absoluteTimeoutMs: MINUTE }),
+    )
     const [web, user] = [await start(sessions.store()), browser()]
     const { id } = await user.get(web, '/login')
     const finish = await web.hold(() => user.get(web, '/login?hold'))

@@ -13,7 +13,7 @@ test("the guide's programs compile against the types of express-session, @fastif
   onTestFinished(() => rmSync(folder, { recursive: true }))
   symlinkSync(resolve('test/interop/node_modules'), `${folder}/node_modules`)
   const programs = codeBlocks('docs/guide/session.md').filter(({ language }) => language === 'typescript')
-  expect(programs).toHaveLength(5)
+  expect(programs).toHaveLength(4)
   for (const [at, { code }] of programs.entries()) writeFileSync(`${folder}/block-${at}.mts`, code)
   const { code } = programs.find(({ code }) => code.includes("'@fastify/session'"))
   writeFileSync(`${folder}/fastify-11.2.mts`, code.replace('@fastify/session', 'fastify-session-11.2'))

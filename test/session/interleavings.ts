@@ -44,7 +44,7 @@ export function describeInterleavings(target) {
 
 /** Visits the tree of schedules and counts its leaves. A schedule lists which actor makes each call for the session's record. */
 async function explore(target, actors, check) {
-  const options = resolveSessionsOptions({ sweepIntervalMs: 0, timeoutMs: 60_000 })
+  const options = resolveSessionsOptions({ namespace: 'shop', sweepIntervalMs: 0, timeoutMs: 60_000 })
   const backend = await openBackend(target, options)
   onTestFinished(() => backend.close())
   const observer = new Sessions(backend, undefined, options)

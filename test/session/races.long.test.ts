@@ -12,7 +12,7 @@ import { RELOGINS } from './relogins.ts'
 const SEEDS = Math.ceil(400 * effort)
 const STALL_MS = 1_000
 // A few stalls in a row exceed the default timeout, and the race would then end with an error instead of a result.
-const OPTIONS = resolveSessionsOptions({ sweepIntervalMs: 0, timeoutMs: 60 * STALL_MS })
+const OPTIONS = resolveSessionsOptions({ namespace: 'shop', sweepIntervalMs: 0, timeoutMs: 60 * STALL_MS })
 
 function simulation(seed) {
   const random = seededRandom(seed)

@@ -5,7 +5,8 @@ import { warnings } from './clients.ts'
 import { inMemory } from './memory-backend.ts'
 import { fastifySession } from './relogins.ts'
 
-const clientOn = (backend, options = {}) => new Sessions(backend, undefined, resolveSessionsOptions(options))
+const clientOn = (backend, options = {}) =>
+  new Sessions(backend, undefined, resolveSessionsOptions({ namespace: 'shop', ...options }))
 
 test.each([0, 1, 2, 3])(
   'a regeneration whose call %d loses its reply is completed by the next save',
@@ -127,13 +128,15 @@ test('two requests that log out and in again, as after a double click, both succ
   }
 })
 
-test('a version of @fastify/session that hides its request causes a warning', async () => {
-  const messages = warnings()
+test('a version of @fastify/session that hides its request is refused', async () => {
+  warnings()
   const store = clientOn(inMemory()).store()
   await store.set('known', fastifySession({}))
-  expect(messages).toEqual([])
-  await store.set('unknown', fastifySession({}, Symbol('renamed')))
-  expect(messages).toEqual([expect.stringContaining('hides its request')])
+  await expect(store.set('unknown', fastifySession({}, Symbol('renamed')))).rejects.toMatchObject({
+    code: 'OPTION_INVALID',
+    message: expect.stringContaining('hides its request'),
+  })
+  expect([await store.get('unknown'), await store.get('known')]).toEqual([null, expect.anything()])
 })
 
 /** Each way to regenerate the session of user 7 returns the new id. */

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { connect as connectApp } from '../../src/index.ts'
 import { sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
 import { connect } from '../../src/session/index.ts'
 import { clientsOf, cookie, DAY, HOUR, MINUTE, plain, stopClock, warnings } from './clients.ts'
@@ -42,7 +43,7 @@ describe('on SQLite', () => {
   test('format 1 opens', async () => {
     const to = `sqlite:${folder}/format-1.db`
     ;(await connection(to)).exec(readFileSync(`${import.meta.dirname}/fixtures/format-1.sql`, 'utf8'))
-    await using sessions = await connect(to)
+    await using sessions = await connect(to, { namespace: 'default' })
     const cart = { cookie: { path: '/', expires: '2100-01-01T00:00:00.000Z' }, userId: 7, cart: ['键盘'] }
     expect(await sessions.listOf(7)).toHaveLength(1)
     expect(plain(await sessions.store().get('live'))).toEqual(cart)
@@ -57,7 +58,7 @@ describe('on SQLite', () => {
       ;(await connection(to)).exec(
         readFileSync(`${import.meta.dirname}/fixtures/format-1-${name}.sql`, 'utf8'),
       )
-      await using sessions = await connect(to)
+      await using sessions = await connect(to, { namespace: 'default' })
       expect(await sessions.destroyByHandle(7, sessions.handleOf('destroyed'))).toBe(true)
       expect(await sessions.load('live')).toBeUndefined()
     },
@@ -287,6 +288,15 @@ describe('the store of a framework', () => {
 })
 
 describe('connecting', () => {
+  test('needs a namespace, and the error says which one keeps the stored sessions', async () => {
+    await using app = await connectApp({ session: url }, { name: 'shop' })
+    for (const connecting of [() => connect(url), () => connect(url, {}), () => app.sessions()])
+      await expect(connecting()).rejects.toMatchObject({
+        code: 'OPTION_INVALID',
+        message: expect.stringMatching(/namespace is required.*'default' keeps.*only one application/),
+      })
+  })
+
   test.each([
     ['cache:6379', {}, 'ENGINE_WRONG_ROLE'],
     ['sessions.db', {}, 'ENGINE_URL_INVALID'],
@@ -294,18 +304,20 @@ describe('connecting', () => {
     [undefined, {}, 'OPTION_INVALID'],
     [{ redis: { evalSha() {} } }, {}, 'OPTION_INVALID'],
     [url, { ttl: 60 }, 'OPTION_UNKNOWN'],
+    [url, { requirePrimary: true }, 'OPTION_UNKNOWN'],
+    [url, { namespace: '' }, 'OPTION_INVALID'],
     [url, { idleTimeoutMs: 0 }, 'OPTION_INVALID'],
     [url, { maxSessionsPerUser: '3' }, 'OPTION_INVALID'],
     [`sqlite:${folder}/empty.db`, { createTables: false }, 'ENGINE_TABLE_MISSING'],
     [url, { takeOver: {} }, 'OPTION_INVALID'],
   ])('%# is refused', async (target, options, code) => {
-    await expect(connect(target, options)).rejects.toMatchObject({ code })
+    await expect(connect(target, { namespace: 'default', ...options })).rejects.toMatchObject({ code })
   })
 
   test('a missing socket file is no ENOENT, which frameworks would take for a missing session', async () => {
-    const error = await connect(`postgres://user:hunter2@localhost/shop?host=${folder}`).catch(
-      (failure) => failure,
-    )
+    const error = await connect(`postgres://user:hunter2@localhost/shop?host=${folder}`, {
+      namespace: 'default',
+    }).catch((failure) => failure)
     expect(error).toMatchObject({ code: 'SESSION_STORE_UNAVAILABLE', cause: { code: 'ENOENT' } })
     expect(error.message).not.toContain('hunter2')
   })

@@ -22,7 +22,11 @@ test('a failed sweep is in the status until a batch succeeds, and close waits fo
     },
     close: async () => void events.push('closed'),
   }
-  const sessions = new Sessions(backend, undefined, resolveSessionsOptions({ sweepIntervalMs: 1 }))
+  const sessions = new Sessions(
+    backend,
+    undefined,
+    resolveSessionsOptions({ namespace: 'shop', sweepIntervalMs: 1 }),
+  )
   await isLastStarted.promise
   const closing = sessions.close()
   last.resolve(1_000)

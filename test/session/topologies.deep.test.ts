@@ -7,15 +7,15 @@ import { clientsOf } from './clients.ts'
 import { describeContract } from './contract.ts'
 import { describeEngine, describeMysql } from './engine-suites.ts'
 import { describeInterleavings } from './interleavings.ts'
+import { describeMysqlPrimary } from './mysql-primary.ts'
 import { describeRedis } from './redis-contract.ts'
-import { describeRequirePrimary } from './require-primary.ts'
 
 describe('on Valkey', () => {
   describeEngine(() => sharedRedis('conda'))
   describeRedis('conda')
 })
 describe('on MySQL', () => describeMysql(() => sharedMariaDb('conda')))
-describe('requirePrimary on MySQL', () => describeRequirePrimary('conda'))
+describe('a demoted MySQL', () => describeMysqlPrimary('conda'))
 
 describe('on a cluster of fenbu servers', () => {
   let cluster: BrokerCluster

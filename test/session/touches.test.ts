@@ -19,7 +19,11 @@ async function start() {
     vi.useRealTimers()
   })
   const backend = inMemory()
-  const sessions = new Sessions(backend, undefined, resolveSessionsOptions({ idleTimeoutMs: IDLE_MS }))
+  const sessions = new Sessions(
+    backend,
+    undefined,
+    resolveSessionsOptions({ namespace: 'shop', idleTimeoutMs: IDLE_MS }),
+  )
   const loaded = [await sessions.create({ n: 1 }), await sessions.create({ n: 2 })]
   await vi.advanceTimersByTimeAsync(IDLE_MS / 2)
   const { write } = backend

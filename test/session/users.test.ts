@@ -1,11 +1,12 @@
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { serializeFields } from '../../src/session/core/index.ts'
 import { resolveSessionsOptions } from '../../src/session/options.ts'
 import { Sessions } from '../../src/session/sessions.ts'
-import { stopClock, warnings } from './clients.ts'
+import { HOUR, stopClock, warnings } from './clients.ts'
 import { inMemory } from './memory-backend.ts'
 
-const clientOn = (backend, options = {}) => new Sessions(backend, undefined, resolveSessionsOptions(options))
+const clientOn = (backend, options = {}) =>
+  new Sessions(backend, undefined, resolveSessionsOptions({ namespace: 'shop', ...options }))
 
 test.each([
   ['save', false],
@@ -83,7 +84,11 @@ describe.each([
 })
 
 const withOldRedis = (backend, read, options = {}) =>
-  new Sessions(backend, { read, delete: async () => {} }, resolveSessionsOptions(options))
+  new Sessions(
+    backend,
+    { read, delete: async () => {} },
+    resolveSessionsOptions({ namespace: 'shop', ...options }),
+  )
 
 describe.each([
   ['returns no id', (data) => data.account],
@@ -127,41 +132,83 @@ test('destroyAllOf keeps a later generation and ends the other sessions while th
   expect(messages).toEqual([expect.stringContaining('`except`')])
 })
 
-describe('a user object without an id', () => {
-  test.each([
-    ['user', { user: { username: 'ada' } }],
-    ['passport.user', { passport: { user: { sub: 'ada' } } }],
-    ['passport', { passport: { sub: 'ada' } }],
-    ['userId', { userId: { value: 'ada' } }],
-  ])('in the field %s causes one warning that names userOf', async (field, data) => {
-    const messages = warnings()
+describe('a user with OpenID claims', () => {
+  test.each([{ user: { sub: 'ada' } }, { passport: { user: { sub: 'ada' } } }, { passport: { sub: 'ada' } }])(
+    'in %j is listed and logged out',
+    async (data) => {
+      const sessions = clientOn(inMemory())
+      const { id } = await sessions.create(data)
+      expect(await sessions.listOf('ada')).toMatchObject([{ data }])
+      expect([await sessions.destroyAllOf('ada'), await sessions.load(id)]).toEqual([1, undefined])
+    },
+  )
+
+  test('keeps the id that another field has', async () => {
     const sessions = clientOn(inMemory())
-    await sessions.create(data)
-    await sessions.create(data)
-    expect(messages).toEqual([expect.stringMatching(`field ${field} has no id.*destroyAllOf.*option userOf`)])
-    expect(messages[0]).not.toContain('ada')
+    await sessions.create({ passport: { user: { sub: 'ada' } }, user: { id: 7 } })
+    expect([(await sessions.listOf(7)).length, await sessions.listOf('ada')]).toEqual([1, []])
   })
 
-  test('is reported again by a later destroyAllOf, and not by a later login', async () => {
-    const messages = warnings()
-    const sessions = clientOn(inMemory())
-    await sessions.create({ user: { username: 'ada' } })
-    const now = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 120_000)
-    onTestFinished(() => now.mockRestore())
-
-    await sessions.create({ user: { username: 'bob' } })
-    expect(messages).toHaveLength(1)
-    expect(await sessions.destroyAllOf('ada')).toBe(0)
-    expect(messages).toHaveLength(2)
-  })
-
-  test('is reported by a process that only loads the session', async () => {
-    const messages = warnings()
+  test('stays logged in if no index lists the session yet, unless revoked', async () => {
     const backend = inMemory()
-    const { id } = await clientOn(backend, { userOf: () => undefined }).create({ user: { username: 'ada' } })
-    expect(messages).toEqual([])
+    const [earlier, sessions] = [clientOn(backend, { userOf: () => undefined }), clientOn(backend)]
+    const [ada, bob] = [
+      await earlier.create({ user: { sub: 'ada' } }),
+      await earlier.create({ user: { sub: 'bob' } }),
+    ]
+    await sessions.destroyAllOf('bob')
+    expect([(await sessions.load(ada.id)).data, await sessions.load(bob.id)]).toEqual([ada.data, undefined])
+    expect(await sessions.listOf('ada')).toHaveLength(1)
+  })
+})
+
+describe('a user object without an id', () => {
+  const UNKNOWN = { code: 'SESSION_USER_UNKNOWN', message: expect.stringContaining('option userOf') }
+  const ada = { user: { username: 'ada' } }
+
+  test.each([ada, { passport: ada }, { passport: { name: 'ada' } }, { userId: { value: 'ada' } }])(
+    'in %j fails listOf and destroyAllOf in every process, after their work',
+    async (data) => {
+      const backend = inMemory()
+      const [sessions, other] = [clientOn(backend), clientOn(backend)]
+      const [unlisted, listed] = [await sessions.create(data), await sessions.create({ userId: 'ada' })]
+
+      await expect(other.listOf('ada')).rejects.toMatchObject(UNKNOWN)
+      await expect(other.destroyAllOf('ada')).rejects.toMatchObject({ ...UNKNOWN, outcome: 'executed' })
+      expect([await other.load(listed.id), (await other.load(unlisted.id)).data]).toEqual([undefined, data])
+      expect(await clientOn(backend, { namespace: 'other' }).listOf('ada')).toEqual([])
+    },
+  )
+
+  test('is logged out by that call once userOf is set', async () => {
+    const backend = inMemory()
+    const { id } = await clientOn(backend).create(ada)
+    await expect(clientOn(backend).destroyAllOf('ada')).rejects.toMatchObject(UNKNOWN)
+
+    const sessions = clientOn(backend, { userOf: (data) => data.user?.username })
+    expect([await sessions.load(id), await sessions.listOf('ada')]).toEqual([undefined, []])
+  })
+
+  test('is noticed by a process that only loads the session', async () => {
+    const backend = inMemory()
+    const { id } = await clientOn(backend, { userOf: () => undefined }).create(ada)
     await clientOn(backend).load(id)
-    expect(messages).toHaveLength(1)
+    await expect(clientOn(backend).listOf('ada')).rejects.toMatchObject(UNKNOWN)
+  })
+
+  test('fails those calls for as long as such a session can live, at one write an hour', async () => {
+    const advance = stopClock()
+    const backend = inMemory()
+    const sessions = clientOn(backend, { idleTimeoutMs: 3 * HOUR })
+    const [{ id }] = await Promise.all([1, 2, 3].map(() => sessions.create(ada)))
+    expect(sessions.status.writes).toBe(4)
+
+    advance(2 * HOUR)
+    await sessions.load(id)
+    advance(3 * HOUR - 1)
+    await expect(clientOn(backend).listOf('ada')).rejects.toMatchObject(UNKNOWN)
+    advance(HOUR + 1)
+    expect(await sessions.listOf('ada')).toEqual([])
   })
 
   test.each([
@@ -171,11 +218,9 @@ describe('a user object without an id', () => {
     { passport: {} },
     { passport: { user: null } },
     { userId: 7, user: { name: 'Ada' } },
-  ])('is not reported for %j', async (data) => {
-    const messages = warnings()
+  ])('is not seen in %j', async (data) => {
     const sessions = clientOn(inMemory())
     await sessions.create(data)
-    await sessions.destroyAllOf(7)
-    expect(messages).toEqual([])
+    expect([await sessions.destroyAllOf(8), await sessions.listOf(8)]).toEqual([0, []])
   })
 })

@@ -148,7 +148,7 @@ export async function startFastify(
     await between(request.session.sessionId)
     request.session.userId = 'ada'
   })
-  route('/login-after', async (request) => {
+  const loginAfter = async (request) => {
     const loaded = request.session
     const steps = {
       between,
@@ -157,7 +157,11 @@ export async function startFastify(
     for (const step of request.query.steps.split(','))
       await (step in steps ? steps[step]() : (request.session ?? loaded)[step]())
     request.session.userId = 'ada'
-  })
+  }
+  route('/login-after', loginAfter)
+  for (const hook of ['onRequest', 'preHandler'])
+    web.get(`/${hook}/login-after`, { [hook]: loginAfter }, () => ({}))
+  web.setNotFoundHandler(async (request) => loginAfter(request).then(() => ({})))
   route('/reset', ({ session }) => session.regenerate())
   route('/remember', ({ session, query }) => {
     session.options({ maxAge: Number(query.ms) })

@@ -50,7 +50,9 @@ it.each([
 
 it('a sweep of sessions does not wait for a locked row of another partition', async () => {
   const { url, query } = await open()
-  const sessions = await closing(connectSessions(url, { sweepIntervalMs: 0, timeoutMs: 30_000 }))
+  const sessions = await closing(
+    connectSessions(url, { namespace: 'shop', sweepIntervalMs: 0, timeoutMs: 30_000 }),
+  )
   await sessions.sweep()
   await partition(query, 'fenbu_session', 'id')
   await query(`insert into fenbu_session values ('a', 'v', 'r', null, 1), ('b', 'v', 'r', null, 1)`)

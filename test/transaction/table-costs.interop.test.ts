@@ -169,7 +169,7 @@ describe.each(STATISTICS)('with statistics: %s', (statistics) => {
     })
     const sweep = async (sessions) => expect(await sessions.sweep()).toBe(ROWS / 2)
     const read = await rowsRead(
-      (url) => connectSessions(url, { sweepIntervalMs: 0, timeoutMs: 60_000 }),
+      (url) => connectSessions(url, { namespace: 'shop', sweepIntervalMs: 0, timeoutMs: 60_000 }),
       sweep,
     )
     expect(read / (ROWS / 2)).toBeLessThan(2.5)

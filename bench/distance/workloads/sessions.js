@@ -22,7 +22,7 @@ function sides(handler) {
     await peers(['express-session'], console.error)
     const { default: expressSession } = await import('express-session')
     const url = await environment.distant(await environment.database())
-    const sessions = await connect(url)
+    const sessions = await connect(url, { namespace: 'shop' })
     const pool = new pg.Pool({ connectionString: url })
     environment.defer(() => Promise.all([pool.end(), sessions.close()]))
     await pool.query('create table sessions (id text primary key, data json)')

@@ -12,6 +12,8 @@ const TTLS_MAX = 16
 const OPEN_ATTEMPTS_MAX = 3
 /** The errors with which a shared ZooKeeper connection reports that it has ended, or that its session has. */
 const INTERRUPTIONS = ['COORDINATION_CONNECTION_LOSS', 'COORDINATION_SESSION_EXPIRED', 'LOCK_LOST']
+/** Errors that no retry cures, and whose message names the remedy. */
+const MISCONFIGURATIONS = ['LOCK_TABLE_UNUSABLE', 'ENGINE_TABLE_MISSING', 'ENGINE_EVICTS']
 
 /** The sessions of one process with an engine: one per `ttlMs`, replaced when it expires. */
 export class SessionPool {
@@ -78,8 +80,7 @@ export class SessionPool {
       try {
         return await this.#openOnce(ttlMs)
       } catch (cause) {
-        if (isFenbuError(cause, 'LOCK_TABLE_UNUSABLE') || isFenbuError(cause, 'ENGINE_TABLE_MISSING'))
-          throw cause
+        if (isFenbuError(cause) && MISCONFIGURATIONS.includes(cause.code)) throw cause
 
         const wasInterrupted =
           isFenbuError(cause) &&

@@ -6,6 +6,7 @@ export type EngineErrorCode =
   | 'ENGINE_WRONG_ROLE'
   | 'ENGINE_DRIVER_MISSING'
   | 'ENGINE_REFUSED'
+  | 'ENGINE_EVICTS'
   | 'ENGINE_TABLE_MISSING'
   | 'ENGINE_UNREACHABLE'
   | 'ENGINE_CLOSED'
@@ -36,6 +37,13 @@ export const ENGINE_ERRORS: ErrorTable<EngineErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The engine rejected the request.',
     remedy: "The message quotes the engine's error; check permissions and the engine's version.",
+  },
+  ENGINE_EVICTS: {
+    outcome: 'not-executed',
+    meaning:
+      'Redis evicts keys when it is full, so it could drop held locks or the index of the sessions of a user.',
+    remedy:
+      'Set maxmemory-policy to noeviction, use another engine, or accept the risk with the option allowEviction.',
   },
   ENGINE_TABLE_MISSING: {
     outcome: 'not-executed',

@@ -35,7 +35,7 @@ export {
 export { openMssql } from './mssql.ts'
 export type { MysqlEngine } from './mysql/engine.ts'
 export { mysqlDiskFindings, mysqlFindings, mysqlReplicationFindings } from './mysql/findings.ts'
-export { mysqlGrants, mysqlPrivilegesIn } from './mysql/grants.ts'
+export { ignoresReadOnly, mysqlGrants, mysqlPrivilegesIn } from './mysql/grants.ts'
 export { MYSQL_FAILS_IF_READ_ONLY, MYSQL_IS_READ_ONLY } from './mysql/read-only.ts'
 export { mysqlRows, mysqlStatement, mysqlTableOf } from './mysql/statements.ts'
 export { OwnedSockets } from './owned-sockets.ts'

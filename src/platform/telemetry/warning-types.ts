@@ -165,10 +165,6 @@ export const WARNING_TYPES = {
       'A subquery in raw SQL may aggregate a column of the outer query, which gives one result for each shard.',
     remedy: 'Move the aggregate into the outer query, or qualify the column.',
   },
-  FenbuRedisEviction: {
-    meaning: 'Redis evicts keys when it is full, so it can lose locks or sessions.',
-    remedy: 'Set `maxmemory-policy` to `noeviction`.',
-  },
   FenbuRegistry: {
     meaning: 'The registry refuses a listing or a change, or has a record that cannot be used.',
     remedy: 'Correct the permission or the record that the message names.',
@@ -201,7 +197,7 @@ export const WARNING_TYPES = {
     remedy: 'Use the results of those statements.',
   },
   FenbuSessionWarning: {
-    meaning: 'A session could not be saved, extended or destroyed, or cannot be assigned to its user.',
+    meaning: 'A session could not be saved, extended or destroyed, or `userOf` has failed on it.',
     remedy: 'Check the store, or set the option that the message names.',
   },
   FenbuShardSettings: {

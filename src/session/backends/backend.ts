@@ -5,7 +5,7 @@ export interface BackendOptions {
   readonly createTables: boolean
   readonly poolSize: number
   readonly tls: TlsOptions | undefined
-  readonly requirePrimary?: boolean | undefined
+  readonly allowEviction: boolean
 }
 
 /** Identifies one write of a key. A back end never issues the same version twice for a key, even after a failover. */
@@ -42,7 +42,7 @@ export interface Write {
 export interface Backend {
   /** The URL without credentials, for messages. */
   readonly name: string
-  /** Checks the connection in place of a read of this key, which on a Redis Cluster would depend on one shard. */
+  /** Checks the connection and the server's settings before the first use, in place of a read of this key. */
   probe?(key: string): Promise<void>
   /** Returns the latest acknowledged write, possibly after its `ttlMs`. */
   read(key: string): Promise<Row | undefined>

@@ -20,18 +20,13 @@ const EXAMPLES =
 /** Creates the back end of a target and loads its driver, without contacting it. */
 export async function openBackend(target: SessionsTarget, options: BackendOptions): Promise<Backend> {
   const redis = redisOf(target)
-  if (redis !== undefined) {
-    checkRequirePrimary(options, false, 'a replica of Redis also answers the scripts that read sessions')
-    return (await import('./redis.ts')).openRedisBackend(redis, options)
-  }
+  if (redis !== undefined) return (await import('./redis.ts')).openRedisBackend(redis, options)
   const url = engineUrl(target as string | URL)
   switch (/^[a-z][a-z0-9+.-]*(?=:)/i.exec(url)?.[0].toLowerCase()) {
     case 'fenbu':
-      checkRequirePrimary(options, true, 'reads of sessions from fenbu servers are always linearizable')
       return (await import('./fenbu.ts')).openFenbuBackend(url, options)
     case 'postgres':
     case 'postgresql':
-      checkRequirePrimary(options, true, 'sessions are never read from a PostgreSQL standby')
       return (await import('./postgres.ts')).openPostgresBackend(url, options)
     case 'mysql':
     case 'mariadb':
@@ -75,12 +70,6 @@ export function checkTakesTls(where: string, target: SessionsTarget | undefined)
     'OPTION_INVALID',
     `${where}: tls applies only to fenbu: and rediss: URLs; a database takes its TLS parameters from its URL, and a client has its own settings`,
   )
-}
-
-/** Refuses the value of `requirePrimary` that a store cannot follow. SQLite has no replicas, so both values hold there. */
-function checkRequirePrimary({ requirePrimary }: BackendOptions, allowed: boolean, reason: string): void {
-  if (requirePrimary === !allowed)
-    throw invalidOption('sessions', 'requirePrimary', requirePrimary, `${allowed}, because ${reason}`)
 }
 
 function shownUrl(url: string): string {

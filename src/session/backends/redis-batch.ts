@@ -1,4 +1,5 @@
 import { isFenbuError } from '../../platform/base/index.ts'
+import { isNotPrimary } from '../../platform/engines/redis/index.ts'
 
 const CALLS_MAX = 128
 
@@ -13,7 +14,7 @@ interface Call<Input, Result> {
  *
  * A batch is only a shortcut. A sharding proxy may run it on the shard of its first key, so a call that finds nothing there
  * (undefined) is repeated alone. After a refusal, such as the CROSSSLOT of a proxy, all calls run alone; after
- * one for lack of memory, only those of that batch.
+ * one for lack of memory, only those of that batch. That of a replica fails the batch.
  */
 export function batched<Input, Result>(
   runMany: (inputs: readonly Input[]) => Promise<readonly (Result | undefined)[]>,
@@ -27,7 +28,7 @@ export function batched<Input, Result>(
       const results = await runMany(calls.map(({ input }) => input))
       for (const [at, { input, resolve }] of calls.entries()) resolve(results[at] ?? runAlone(input))
     } catch (error) {
-      isRefused ||= isFenbuError(error, 'ENGINE_REFUSED') && !isFull(error)
+      isRefused ||= isFenbuError(error, 'ENGINE_REFUSED') && !isFull(error) && !isNotPrimary(error.cause)
       for (const { input, resolve, reject } of calls)
         if (isRefused || isFull(error)) resolve(runAlone(input))
         else reject(error)

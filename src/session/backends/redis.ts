@@ -5,10 +5,11 @@ import {
   onAnyShard,
   openRedis,
   redisScript,
-  warnOfEviction,
+  refuseEviction,
 } from '../../platform/engines/redis/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { batched, isFull, unbatched } from './redis-batch.ts'
+import { FAIL_IF_ROLE_IS_REPLICA, failOnReplica } from './redis-replica.ts'
 
 const SESSION_PREFIX = 'fenbu:session:1:'
 const USER_PREFIX = 'fenbu:session:1:user:'
@@ -22,15 +23,17 @@ const EVICTION_EFFECT =
 
 type Swap = readonly [key: string, ifVersion: string, value: string, ttlMs: string]
 
-// A script runs on the primary, even if the application's Cluster client sends plain reads to replicas.
-const READ = redisScript(`return redis.call('mget', unpack(KEYS))`)
+const CHECK_ROLE = redisScript(FAIL_IF_ROLE_IS_REPLICA)
+/** On a Cluster a script runs on the primary, even if the application's client sends plain reads to replicas. */
+const READ_ON_CLUSTER = redisScript(`return redis.call('mget', unpack(KEYS))`)
 /**
- * Like `READ`, and also accesses the index of each session's user. Otherwise an LRU or LFU policy would evict the
+ * Fails on a replica, and also accesses the index of each session's user. Otherwise an LRU or LFU policy would evict the
  * index long before the sessions that it lists. The user's key is the first string in a record's header. A server
  * may refuse a key that the script has not declared, which `pcall` ignores.
  */
-const READ_AND_ACCESS_INDEX = redisScript(`local values = redis.call('mget', unpack(KEYS))
+const READ = redisScript(`local values = redis.call('mget', unpack(KEYS))
 local prefix = string.match(KEYS[1], '^(.*)${SESSION_PREFIX}') .. '${USER_PREFIX}'
+${failOnReplica("'zrem', prefix, ''")}
 for _, value in ipairs(values) do
   local user = value and string.match(value, '^[^"{]*"([^"]*)', ${VERSION_LENGTH + 1})
   if user then redis.pcall('zscore', prefix .. user, '') end
@@ -70,7 +73,8 @@ const UNINDEX =
   redisScript(`if not ARGV[2] or tonumber(redis.call('zscore', KEYS[1], ARGV[1]) or 0) == tonumber(ARGV[2]) then
   redis.call('zrem', KEYS[1], ARGV[1])
 end`)
-const LIST = redisScript(`return redis.call('zrange', KEYS[1], 0, -1)`)
+const LIST = redisScript(`${failOnReplica("'zrem', KEYS[1], ''")}
+return redis.call('zrange', KEYS[1], 0, -1)`)
 
 /**
  * Sessions on Redis or Valkey. No script changes both a session and its user's index, because they are in different slots of
@@ -80,13 +84,13 @@ const LIST = redisScript(`return redis.call('zrange', KEYS[1], 0, -1)`)
  */
 export async function openRedisBackend(
   to: string | RedisClient,
-  { timeoutMs, tls }: BackendOptions,
+  { timeoutMs, tls, allowEviction }: BackendOptions,
 ): Promise<Backend> {
   const redis = await openRedis(to, tls)
   const options = { timeoutMs }
   // The keys of a batch, or a session and its index, would be in different slots of a Cluster.
   const join = redis.isCluster ? unbatched : batched
-  const read = redis.isCluster ? READ : READ_AND_ACCESS_INDEX
+  const read = redis.isCluster ? READ_ON_CLUSTER : READ
   const readOne = join(async (keys: readonly string[]) => {
     const values = (await redis.run(read, keys, [], options)) as unknown[]
     return values.map((value) => (typeof value === 'string' ? value : undefined))
@@ -107,7 +111,9 @@ export async function openRedisBackend(
     name: redis.url,
     async probe(key) {
       await onAnyShard(redis, SESSION_PREFIX + key, readOne)
-      await warnOfEviction(redis, { key: SESSION_PREFIX + key, effect: EVICTION_EFFECT, timeoutMs })
+      if (!redis.isCluster) await redis.run(CHECK_ROLE, [SESSION_PREFIX + key], [], options)
+      if (!allowEviction)
+        await refuseEviction(redis, { key: SESSION_PREFIX + key, effect: EVICTION_EFFECT, timeoutMs })
     },
     async read(key) {
       const value = await readOne(SESSION_PREFIX + key)

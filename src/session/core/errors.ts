@@ -10,6 +10,7 @@ export type SessionErrorCode =
   | 'SESSION_VALUE_INVALID'
   | 'SESSION_TOO_LARGE'
   | 'SESSION_RECORD_INVALID'
+  | 'SESSION_USER_UNKNOWN'
   | 'SESSION_CLOSED'
 
 /** Errors of `fenbu/session`. */
@@ -35,6 +36,12 @@ export const SESSION_ERRORS: ErrorTable<SessionErrorCode> = {
     outcome: 'not-executed',
     meaning: 'A stored session is damaged, or has a format that this version cannot read.',
     remedy: 'Upgrade fenbu if a later version wrote it; otherwise destroy the session.',
+  },
+  SESSION_USER_UNKNOWN: {
+    outcome: 'executed',
+    meaning:
+      'destroyAllOf or listOf may have missed sessions, because the default userOf finds no id in their user object. destroyAllOf has ended the others.',
+    remedy: "Set the option userOf to a function that returns the user's id, and repeat the call.",
   },
   SESSION_CLOSED: {
     outcome: 'not-executed',

@@ -414,11 +414,11 @@ const IN_THE_CALLERS_CONTEXT: Record<string, Place> = {
     saga(name, { confirm: probe }, [left, right]),
   'cancel of a step': async (probe, name) => saga(name, { cancel: probe }, [], fail),
   "session store's userOf": async (probe) => {
-    const sessions = kept(await app.sessions({ userOf: () => void probe() }))
+    const sessions = kept(await app.sessions({ namespace: 'shop', userOf: () => void probe() }))
     return (who) => sessions.create({ who })
   },
   "session store's callback": async (probe) => {
-    const store = kept(await app.sessions()).store()
+    const store = kept(await app.sessions({ namespace: 'shop' })).store()
     return () => store.get('a'.repeat(32), probe)
   },
   'loop over the watch of a data set': async (probe, name) => {

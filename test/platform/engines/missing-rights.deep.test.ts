@@ -19,7 +19,7 @@ import { eventually } from './conditions/waiting.ts'
 import { adviceFor, failureOf, PATIENT } from './missing-rights.ts'
 
 async function logIn(url, options = PATIENT) {
-  await using sessions = await connectSessions(url, options)
+  await using sessions = await connectSessions(url, { namespace: 'shop', ...options })
   await sessions.create({ userId: 'ada' })
 }
 

@@ -11,7 +11,7 @@ import { command } from '../../interop/real-redis-topologies.ts'
 import { adviceFor, failureOf, PATIENT } from './missing-rights.ts'
 
 async function logIn(url, options = {}) {
-  await using sessions = await connectSessions(url, { ...PATIENT, ...options })
+  await using sessions = await connectSessions(url, { namespace: 'shop', ...PATIENT, ...options })
   await sessions.create({ userId: 'ada' })
 }
 

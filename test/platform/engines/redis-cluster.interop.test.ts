@@ -56,7 +56,7 @@ it('computes the slots that the server computes', async () => {
 
 it("works with an application's client that has auto-pipelining and a key prefix", async () => {
   const redis = new Cluster(cluster.client.nodes, { enableAutoPipelining: true, keyPrefix: 'shop:' })
-  const [sessions, locks] = [await connectSessions({ redis }), connectLocks({ redis })]
+  const [sessions, locks] = [await connectSessions({ redis }, { namespace: 'shop' }), connectLocks({ redis })]
   onTestFinished(() => Promise.all([sessions.close(), locks.close()]).then(() => redis.disconnect()))
   const pipelined = vi.spyOn(redis, 'pipeline')
 
@@ -74,7 +74,7 @@ it("works with an application's client that has auto-pipelining and a key prefix
 })
 
 it('sends no script with the keys of several sessions', async () => {
-  await using sessions = await connectSessions(url)
+  await using sessions = await connectSessions(url, { namespace: 'shop' })
   await Promise.all(NAMES.map((id) => sessions.load(id)))
   for (const port of cluster.ports)
     expect(await command(port, 'info', 'errorstats')).not.toContain('CROSSSLOT')
@@ -103,7 +103,10 @@ describe('while one shard hangs', { concurrent: true }, () => {
   beforeAll(async () => {
     // The only node that this client is given is the one that will hang.
     open.client = new Cluster([cluster.client.nodes[0]])
-    open.sessions = await connectSessions({ redis: open.client }, { timeoutMs: TIMEOUT_MS })
+    open.sessions = await connectSessions(
+      { redis: open.client },
+      { namespace: 'shop', timeoutMs: TIMEOUT_MS },
+    )
     open.ids = await Promise.all(NAMES.map(async () => (await open.sessions.create({})).id))
     open.engine = await openRedis(url)
     await open.engine.ready()
@@ -146,6 +149,7 @@ describe('while one shard hangs', { concurrent: true }, () => {
     // In this namespace, the key that `connect` reads on other stores is on the hung shard.
     const namespace = NAMES.find((name) => isOnFirstShard(`${name}:fenbu:session:1:fenbu-probe`))
     await using sessions = await connectSessions(`${url}&namespace=${namespace}`, {
+      namespace: 'shop',
       timeoutMs: 30_000,
     })
     const { healthy } = byShard(NAMES, (id) => `${namespace}:fenbu:session:1:${sessions.handleOf(id)}`)

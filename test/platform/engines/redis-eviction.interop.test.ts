@@ -1,9 +1,10 @@
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../../src/index.ts'
 import { connect as connectLocks } from '../../../src/lock/index.ts'
+import { examine } from '../../../src/tools/cli/diagnosis/diagnosis.ts'
 import { startRealRedis } from '../../interop/real-redis.ts'
-import { command } from '../../interop/real-redis-topologies.ts'
-import { emittedWarnings } from '../../mq/emitted-warnings.ts'
+import { command, startRealRedisCluster } from '../../interop/real-redis-topologies.ts'
 import { clientsOf } from '../../session/clients.ts'
 
 let server: Awaited<ReturnType<typeof startRealRedis>>
@@ -23,37 +24,83 @@ function clientWith(options) {
   return redis
 }
 
-async function warningsOn(target) {
-  const warnings = emittedWarnings()
-  const sessions = await clientsOf(target)()
-  await using locks = connectLocks(target)
-  for (const ttlMs of [30_000, 40_000]) {
-    await sessions.load((await sessions.create({ userId: 7 })).id)
-    await (await locks.lock('job', { ttlMs })).close()
-  }
-  return warnings
+async function useBoth(target, options = {}) {
+  const sessions = await clientsOf(target)(options)
+  await using locks = connectLocks(target, options)
+  await using lease = await locks.lock('job')
+  return [(await sessions.load((await sessions.create({ userId: 7 })).id)).data.userId, lease.isHeld()]
 }
 
-it('sessions and locks each warn once of a Redis that may evict keys', async () => {
+const refusal = (effect) => ({
+  code: 'ENGINE_EVICTS',
+  message: expect.stringMatching(`volatile-lru.*${effect}.*noeviction.*allowEviction`),
+})
+
+it('sessions and locks refuse a Redis that may evict keys, until its policy is corrected', async () => {
   await configure('1gb', 'volatile-lru')
-  expect(await warningsOn(server.url)).toEqual([
-    { type: 'FenbuRedisEviction', problem: expect.stringMatching(/volatile-lru.*destroyAllOf.*noeviction/) },
-    { type: 'FenbuRedisEviction', problem: expect.stringMatching(/volatile-lru.*second holder/) },
-  ])
+  for (const target of [server.url, { redis: clientWith({}) }])
+    await expect(clientsOf(target)()).rejects.toMatchObject(refusal('destroyAllOf'))
+
+  await using locks = connectLocks(server.url)
+  for (const call of [() => locks.ready(), () => locks.lock('job'), () => locks.lead('job', async () => {})])
+    await expect(call()).rejects.toMatchObject(refusal('second holder'))
+  await configure('1gb', 'noeviction')
+  expect((await locks.lock('job')).isHeld()).toBe(true)
+})
+
+it('a later change of the policy does not stop locks that are in use', async () => {
+  await configure('1gb', 'noeviction')
+  await using locks = connectLocks(server.url)
+  await locks.ready()
+  await configure('1gb', 'volatile-lru')
+  expect((await locks.lock('job', { ttlMs: 40_000 })).isHeld()).toBe(true)
 })
 
 it.each([
-  ['0', 'allkeys-lru'],
-  ['1gb', 'noeviction'],
-])('they do not warn with maxmemory %s and %s', async (memory, policy) => {
+  ['0', 'allkeys-lru', {}],
+  ['1gb', 'noeviction', {}],
+  ['1gb', 'volatile-lru', { allowEviction: true }],
+])('they accept maxmemory %s and %s with %j', async (memory, policy, options) => {
   await configure(memory, policy)
-  expect(await warningsOn(server.url)).toEqual([])
+  expect(await useBoth(server.url, options)).toEqual([7, true])
 })
 
 it('they work with an account that may not read the policy', async () => {
   await configure('1gb', 'volatile-lru')
   const redis = clientWith({ username: 'shop', password: 'secret', enableReadyCheck: false })
-  expect(await warningsOn({ redis })).toEqual([])
+  expect(await useBoth({ redis })).toEqual([7, true])
+})
+
+it('an application is refused at its start if it names that Redis for locks, and may use it as a registry', async () => {
+  await configure('1gb', 'volatile-lru')
+  const { url } = server
+  for (const to of [{ lock: url }, { registry: url, lock: url }])
+    await expect(connect(to)).rejects.toMatchObject(refusal('second holder'))
+
+  await using app = await connect(url)
+  await expect(app.lock('job')).rejects.toMatchObject(refusal('second holder'))
+  await expect(app.sessions({ namespace: 'shop' })).rejects.toMatchObject(refusal('destroyAllOf'))
+
+  await using accepting = await connect({ lock: url, session: url }, { allowEviction: true })
+  expect((await accepting.lock('job')).isHeld()).toBe(true)
+  expect(await (await accepting.sessions({ namespace: 'shop' })).load('unknown')).toBeUndefined()
+})
+
+it('one evicting shard of a Cluster is refused, and fenbu doctor reports it', async () => {
+  const { ports, stop } = await startRealRedisCluster()
+  onTestFinished(stop)
+  const url = `redis://127.0.0.1:${ports[0]}?cluster=true`
+  expect(await useBoth(url)).toEqual([7, true])
+
+  await command(ports.at(-1), 'config', 'set', 'maxmemory', '1gb', 'maxmemory-policy', 'volatile-lru')
+  await using locks = connectLocks(url)
+  await expect(locks.ready()).rejects.toMatchObject(refusal('second holder'))
+  await expect(clientsOf(url)()).rejects.toMatchObject(refusal('destroyAllOf'))
+  expect((await examine(url)).findings).toContainEqual({
+    severity: 'unsafe',
+    what: expect.stringMatching(/volatile-lru.*refuse/),
+    todo: expect.stringContaining('allowEviction'),
+  })
 })
 
 it("each load of a session is also an access to its user's index", async () => {

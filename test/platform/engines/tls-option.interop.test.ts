@@ -42,7 +42,7 @@ it("the application's tls reaches a Redis that holds only locks, ids and session
   await using lease = await app.lock('job')
   expect(lease.isHeld()).toBe(true)
   expect(await (await app.ids('order')).take()).toBeGreaterThan(0n)
-  const sessions = await app.sessions()
+  const sessions = await app.sessions({ namespace: 'shop' })
   const { id } = await sessions.create({ userId: 'ada' })
   expect((await sessions.load(id)).data).toEqual({ userId: 'ada' })
   expect(warnings).toEqual([])
@@ -83,7 +83,9 @@ it('the Redis of a takeover has its own tls, or else that of the sessions', asyn
 
 it('the error for an untrusted certificate says to pass a client, which works', async () => {
   collectWarnings()
-  await expect(connectSessions(secureUrl)).rejects.toThrow(/tls\.ca.*\{ redis: client \}/)
+  await expect(connectSessions(secureUrl, { namespace: 'shop' })).rejects.toThrow(
+    /tls\.ca.*\{ redis: client \}/,
+  )
 
   const client = new Redis(secureUrl, { tls: { rejectUnauthorized: false } })
   onTestFinished(() => client.disconnect())

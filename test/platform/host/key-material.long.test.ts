@@ -22,10 +22,12 @@ import { checkClientTls } from '../../../src/platform/host/index.ts'
 import { openRegistry } from '../../../src/registry/index.ts'
 import { bearerTokens, createRpcClient, createRpcServer, sharedSecrets } from '../../../src/rpc/index.ts'
 import { createBackup, startServer } from '../../../src/server/index.ts'
-import { connect as connectSessions } from '../../../src/session/index.ts'
+import { connect as connectStore } from '../../../src/session/index.ts'
 import { openSpringRegistry } from '../../../src/spring-cloud/index.ts'
 import { VERBS } from '../../../src/tools/cli/verbs.ts'
 import { fenbu } from '../../tools/cli/command-line.ts'
+
+const connectSessions = (url, options) => connectStore(url, { namespace: 'shop', ...options })
 
 const pem = (name) => readFileSync(`test/platform/host/certificates/${name}`, 'utf8')
 const GOOD = { ca: pem('ca.crt'), cert: pem('server.crt'), key: pem('server.key') }

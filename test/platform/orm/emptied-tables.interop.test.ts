@@ -64,7 +64,7 @@ const MODULES = {
     return [sources, async (name) => expect(Number(await sources.strict(name).take())).toBe(1)]
   },
   async session([{ url }]) {
-    const sessions = await closing(connectSessions(url))
+    const sessions = await closing(connectSessions(url, { namespace: 'shop' }))
     return [sessions, async (user) => expect(await sessions.destroyAllOf(user)).toBe(0)]
   },
   async transaction([first, second, log]) {

@@ -65,7 +65,7 @@ function usesOf(dialect: string, url: string, logUrl: string, options: { createT
       await db.selectNoFrom((eb) => eb.lit(1).as('one')).execute()
     },
     async session() {
-      await (await closing(connectSessions(url, options))).destroyAllOf('user')
+      await (await closing(connectSessions(url, { namespace: 'shop', ...options }))).destroyAllOf('user')
     },
   }
 }

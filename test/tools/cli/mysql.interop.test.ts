@@ -84,7 +84,7 @@ it('each module works with createTables on and only its listed privileges, and a
   expect(Number(await ids.strict('order').take())).toBe(1)
   expect(String(await (await ids.snowflakes('event')).take())).toMatch(/^\d+$/)
 
-  const sessions = await closing(connectSessions(await urlFor('sessions')))
+  const sessions = await closing(connectSessions(await urlFor('sessions'), { namespace: 'shop' }))
   await sessions.create({ userId: 'ada' })
   expect(await sessions.destroyAllOf('ada')).toBe(1)
 

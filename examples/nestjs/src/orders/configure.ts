@@ -6,7 +6,7 @@ import { FenbuErrorsFilter } from './fenbu-errors.filter'
 
 /** Sets up HTTP, for `main.ts` and for the test. All instances share the login sessions. */
 export async function configure(app: INestApplication): Promise<void> {
-  const sessions = await app.get<App>(FENBU_APP).sessions()
+  const sessions = await app.get<App>(FENBU_APP).sessions({ namespace: 'orders' })
   const secret = process.env.SESSION_SECRET!
   app.use(session({ store: sessions.store(), secret, resave: false, saveUninitialized: false }))
   app.useGlobalPipes(new ValidationPipe())

@@ -4,13 +4,13 @@ import {
   isNotPrimary,
   openRedis,
   type RedisEngine,
-  warnOfEviction,
+  refuseEviction,
 } from '../../../platform/engines/redis/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { RedisLockSession } from './redis-session.ts'
 
 const EVICTION = {
-  key: 'fenbu:{lock:fenbu-probe}:places',
+  key: 'fenbu:probe',
   effect: 'It can then drop a lock that is held, and grant it to a second holder.',
 }
 
@@ -20,9 +20,11 @@ export class RedisLocks implements LockDriver {
   readonly #tls: TlsOptions | undefined
   #engine: Promise<RedisEngine> | undefined
   #opened: RedisEngine | undefined
-  #evictionCheck: Promise<void> | undefined
+  /** Once true, it stays so: a later change of the policy must not stop a running process at its next session. */
+  #isPolicyAccepted: boolean
 
-  constructor(to: string | RedisClient, tls?: TlsOptions) {
+  constructor(to: string | RedisClient, tls: TlsOptions | undefined, allowsEviction: boolean) {
+    this.#isPolicyAccepted = allowsEviction
     this.#to = to
     this.#tls = tls
   }
@@ -36,8 +38,8 @@ export class RedisLocks implements LockDriver {
     const engine = await this.#engine
     this.#opened = engine
     await engine.ready()
-    // No lock waits for the check.
-    this.#evictionCheck ??= warnOfEviction(engine, EVICTION)
+    if (!this.#isPolicyAccepted) await refuseEviction(engine, EVICTION)
+    this.#isPolicyAccepted = true
     return new RedisLockSession(engine, ttlMs)
   }
 

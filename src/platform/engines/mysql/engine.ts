@@ -25,7 +25,7 @@ export interface MysqlTransport extends Pick<TimedPool, 'end' | 'problem'> {
   query(
     text: string,
     values: readonly unknown[],
-    limits: Required<Omit<QueryLimits, 'onAbandoned'>>,
+    limits: Required<Omit<QueryLimits, 'guardSql' | 'onAbandoned'>>,
   ): Promise<unknown>
 }
 

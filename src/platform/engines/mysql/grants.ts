@@ -10,6 +10,8 @@ export interface MysqlGrant {
 }
 
 const GRANT = /^GRANT (.+?) ON (?:\*|[`"](.+?)[`"])\.(?:\*|[`"](.+?)[`"]) TO /
+/** The global privileges that override `read_only` in some version of MySQL or MariaDB. */
+const OVERRIDING = ['ALL PRIVILEGES', 'SUPER', 'CONNECTION_ADMIN', 'READ_ONLY ADMIN']
 
 /** Reads the grants of the current account. `show grants` includes the active roles, which `information_schema` does not. */
 export async function mysqlGrants(ask: RunQuery): Promise<readonly MysqlGrant[]> {
@@ -19,6 +21,14 @@ export async function mysqlGrants(ask: RunQuery): Promise<readonly MysqlGrant[]>
     // MySQL writes no space between dynamic privileges.
     return list === undefined ? [] : [{ privileges: list.split(/, ?/), database, table }]
   })
+}
+
+/** Whether the current account can write to a read-only server. */
+export async function ignoresReadOnly(ask: RunQuery): Promise<boolean> {
+  return (await mysqlGrants(ask)).some(
+    ({ privileges, database }) =>
+      database === undefined && privileges.some((each) => OVERRIDING.includes(each)),
+  )
 }
 
 /** The privileges that a grant gives on the database or on one of its tables. */

@@ -24,6 +24,8 @@ export interface QueryLimits {
   readonly waitsAtLimit?: boolean
   /** Called once there is a connection. If it throws, the statement is not sent. */
   beforeSend?(): void
+  /** A statement that runs on the same connection before and after this one. Its failure fails the call. */
+  readonly guardSql?: string | undefined
   /** Called if the statement gets no answer, with a promise of its end on the server. */
   onAbandoned?: ((ended: Promise<void>) => void) | undefined
 }
@@ -143,7 +145,7 @@ export async function openTimedMysqlPool(
       return log.problem
     },
     async query(text, values = [], limits = {}) {
-      const { timeoutMs: limitMs = timeoutMs, waitsAtLimit, beforeSend, onAbandoned } = limits
+      const { timeoutMs: limitMs = timeoutMs, waitsAtLimit, beforeSend, guardSql, onAbandoned } = limits
       const connecting = (waitsAtLimit ? connectAtLimit : connect)(Math.min(limitMs, timeoutMs))
       const pooled = await connecting.catch((error: unknown) => {
         log.failed(error)
@@ -172,7 +174,9 @@ export async function openTimedMysqlPool(
       running++
       try {
         if (setup === 'statement') await run(setupSql)
+        if (guardSql) await run(guardSql)
         const [result] = await run(mysqlStatement(text, values))
+        if (guardSql) await run(guardSql)
         pooled.release()
         return result
       } catch (error) {

@@ -6,6 +6,8 @@ import type { RedisClient } from './client.ts'
 const SLOTS = 16_384
 /** A hash tag from each third of the slots. */
 const SPREAD_TAGS = ['a', 'b', 'c']
+/** Hash tags among which a key for each shard is looked for. */
+const SAMPLED_TAGS = 1_000
 
 /** The driver's connection to one node of a Cluster. */
 interface ClusterNode extends RedisClient {
@@ -80,6 +82,16 @@ export async function onAnyShard(
   await firstSuccess(keys.map((each) => probe(each)))
 }
 
+/** Keys that begin with `key`, one for each shard that the engine knows. A shard with very few slots may get none. */
+export function keyOfEachShard(
+  engine: { readonly isCluster: boolean; shardOf(key: string): string },
+  key: string,
+): readonly string[] {
+  if (!engine.isCluster) return [key]
+  const keys = Array.from({ length: SAMPLED_TAGS }, (_, tag) => `${key}:{${tag}}`)
+  return [...new Map(keys.map((each) => [engine.shardOf(each), each])).values()]
+}
+
 /** The `host:port` of the key's primary, by the last slot map that the client has loaded. The key includes its prefix. */
 export function primaryOf(client: RedisClient, key: string): string | undefined {
   return asCluster(client).slots[slotOf(key)]?.[0]
@@ -105,7 +117,7 @@ export function slotOf(key: string): number {
 }
 
 /** Like `Promise.any`, but rejects with the first error. */
-function firstSuccess<Value>(attempts: readonly Promise<Value>[]): Promise<Value> {
+export function firstSuccess<Value>(attempts: readonly Promise<Value>[]): Promise<Value> {
   return Promise.any(attempts).catch(({ errors }: AggregateError) =>
     Promise.reject(errors[0] ?? new Error('no primary is connected')),
   )

@@ -7,22 +7,24 @@ export const REDIS_INFO_DENIED: Finding = {
   todo: 'run "acl setuser USER +info"',
 }
 
-/** Checks, from its `info` output, whether a Redis server is suitable for locks. */
-export function redisFindings(info: string): readonly Finding[] {
+/** Checks, from its `info` output, whether a Redis server is suitable for locks and sessions. `policy` may be that of another shard. */
+export function redisFindings(
+  info: string,
+  policy: string | undefined = evictionPolicyOf(info),
+): readonly Finding[] {
   const settingOf = (name: string): string => redisSetting(info, name)
-  const policy = evictionPolicyOf(info)
   return found([
     {
       is: settingOf('role') === 'slave',
       severity: 'unfit',
-      what: 'it is a replica, which takes no writes',
+      what: 'it is a replica, which takes no writes and serves no sessions',
       todo: 'name the primary server',
     },
     {
       is: policy !== undefined,
       severity: 'unsafe',
-      what: `maxmemory_policy is ${policy}: when memory is full it drops locks that are held`,
-      todo: 'run "config set maxmemory-policy noeviction", or give the locks a Redis of their own',
+      what: `maxmemory_policy is ${policy}: when memory is full it drops held locks and sessions, so both refuse it`,
+      todo: 'run "config set maxmemory-policy noeviction", give them a Redis of their own, or accept the risk with the option allowEviction',
     },
     {
       is: settingOf('aof_enabled') === '0',

@@ -1,5 +1,5 @@
 export { onAnyShard } from './cluster.ts'
-export { warnOfEviction } from './eviction.ts'
+export { refuseEviction } from './eviction.ts'
 export { redisSetting } from './findings.ts'
 export { isNotPrimary, openRedis, type RedisEngine } from './redis.ts'
 export { allowWhenFull, type RedisScript, redisScript, slotScript } from './scripts.ts'

@@ -33,6 +33,7 @@ import {
   postgresRightsFindings,
   REDIS_INFO_DENIED,
   type RunQuery,
+  readEvictionPolicy,
   redisFindings,
   redisRightsFindings,
   sqliteFindings,
@@ -223,7 +224,8 @@ async function examineRedis(url: string, options: DiagnosisOptions, tls?: TlsOpt
     const rights = await redisRightsFindings(engine, options)
     if (info === undefined)
       return { version: 'Redis of unknown version', findings: [REDIS_INFO_DENIED, ...rights] }
-    return { version: await engine.version(options), findings: [...redisFindings(info), ...rights] }
+    const policy = engine.isCluster ? await readEvictionPolicy(engine, 'fenbu:doctor', options) : undefined
+    return { version: await engine.version(options), findings: [...redisFindings(info, policy), ...rights] }
   } finally {
     await engine.close()
   }

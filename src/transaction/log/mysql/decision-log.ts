@@ -1,4 +1,9 @@
-import { classifySqlError, type MysqlEngine, mysqlTableOf } from '../../../platform/engines/index.ts'
+import {
+  classifySqlError,
+  ignoresReadOnly,
+  type MysqlEngine,
+  mysqlTableOf,
+} from '../../../platform/engines/index.ts'
 import { ensureMysqlTables, NOW_MS } from '../../../platform/sql/index.ts'
 import type { MysqlClient } from '../../resource/handle.ts'
 import type { CommitRecord, CoordinatorInfo, CoordinatorLease, DecisionLog } from '../decision-log.ts'
@@ -6,7 +11,7 @@ import { isReusable, newCoordinatorId, nextEpoch } from '../epochs.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { type LeaseRows, SqlLease } from '../sql-lease.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
-import { confirmOnPrimary, ignoresReadOnly } from './demoted-primary.ts'
+import { confirmOnPrimary } from './demoted-primary.ts'
 import { checkMayDelete, checkSinglePrimary, openLogEngine } from './engine.ts'
 import { MysqlLogView, type StoredCoordinator } from './log-view.ts'
 import { ReplicationWarning } from './replication-warning.ts'
@@ -94,7 +99,7 @@ export class MysqlDecisionLog implements DecisionLog {
       await checkSinglePrimary(engine)
       await ensureMysqlTables(engine, { module: 'log', tables: LOG_TABLES, createsTables })
       if (typeof to !== 'string') await checkMayDelete(engine)
-      const isPrivileged = await ignoresReadOnly(engine)
+      const isPrivileged = await ignoresReadOnly((text) => engine.show(text))
       const sagaEngine = typeof to === 'string' ? await openLogEngine(to, SAGA_CONNECTIONS) : engine
       return new MysqlDecisionLog(engine, sagaEngine, databases, leaseMs, isPrivileged)
     } catch (error) {

@@ -1,19 +1,7 @@
 // `read_only` does not stop a privileged account. After a switchover its open connections still write to the demoted primary,
 // where recovery would never find the rows. A write cannot check that itself: see `MYSQL_FAILS_IF_READ_ONLY`.
 import { shownError } from '../../../platform/base/index.ts'
-import { engineError, type MysqlEngine, mysqlGrants } from '../../../platform/engines/index.ts'
-
-/** The global privileges that override `read_only` in some version of MySQL or MariaDB. */
-const OVERRIDING = ['ALL PRIVILEGES', 'SUPER', 'CONNECTION_ADMIN', 'READ_ONLY ADMIN']
-
-/** Whether the account can write to a read-only server. */
-export async function ignoresReadOnly(engine: MysqlEngine): Promise<boolean> {
-  const grants = await mysqlGrants((text) => engine.show(text))
-  return grants.some(
-    ({ privileges, database }) =>
-      database === undefined && privileges.some((each) => OVERRIDING.includes(each)),
-  )
-}
+import { engineError, type MysqlEngine } from '../../../platform/engines/index.ts'
 
 /** Fails with an unknown outcome unless `isThere`, a read on the primary, finds the write of `what`. */
 export async function confirmOnPrimary(

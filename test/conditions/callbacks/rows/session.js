@@ -2,7 +2,7 @@ import { defer, forEach, given, uniqueName } from '../../cell.js'
 import { openApp } from '../../setups/app.js'
 import { awaited, listener, plain } from '../kinds.js'
 
-const openSessions = async (options) => (await openApp()).sessions(options)
+const openSessions = async (options) => (await openApp()).sessions({ namespace: 'shop', ...options })
 
 const ARGUMENTS = {
   get: (id) => [id],

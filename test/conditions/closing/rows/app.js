@@ -36,7 +36,7 @@ async function openEveryModule(url, reach, topics = []) {
   await new Promise((resolve, reject) => {
     app.locks.lead(uniqueName(), (term) => Promise.all([resolve(), untilAborted(term)])).catch(reject)
   })
-  const sessions = await app.sessions()
+  const sessions = await app.sessions({ namespace: 'shop' })
   const use = () => Promise.all([sessions.create({}), app.kv(NAME).put('key', 1), app.lock(uniqueName())])
   return { handle: app, use, verify: (direct) => assertFree(direct, NAME) }
 }

@@ -78,7 +78,7 @@ export const rows = {
   })),
   ...forEach(['fenbu', 'redis', 'postgres', 'mysql'], (scheme) => ({
     [`sessions on ${scheme}`]: unreachable(scheme, async (url) =>
-      closing(await (await import('fenbu/session')).connect(url)).create({ a: 1 }),
+      closing(await (await import('fenbu/session')).connect(url, { namespace: 'shop' })).create({ a: 1 }),
     ),
   })),
   ...forEach(['fenbu', 'etcd'], (scheme) => ({

@@ -6,7 +6,7 @@ export const rows = onEngines('sessions', ['postgres', 'mysql', 'redis', 'fenbu'
   covers: ['session connect'],
   gate: { mysql: ['a wrong database'], postgres: ['a wrong login'] },
   async open(url, options) {
-    const sessions = closing(await connect(url, options))
+    const sessions = closing(await connect(url, { namespace: 'shop', ...options }))
     return { use: () => sessions.create({}) }
   },
 })

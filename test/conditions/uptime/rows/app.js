@@ -26,7 +26,7 @@ export const rows = {
     gate: ['steady'],
     async open(url) {
       const app = closing(await connect(url, OPTIONS))
-      return { run: async () => (await app.sessions()).close() }
+      return { run: async () => (await app.sessions({ namespace: 'shop' })).close() }
     },
   }),
   ...onEach(['fenbu'], 'applications that are closed', {

@@ -17,7 +17,7 @@ export const rows = {
     ],
     on: { redis: { reconnects: true }, postgres: ENDED, mysql: ENDED },
     async open(url) {
-      const sessions = closing(await connect(url, { timeoutMs: 30_000 }))
+      const sessions = closing(await connect(url, { namespace: 'shop', timeoutMs: 30_000 }))
       async function run(userId) {
         const session = await sessions.load((await sessions.create({ userId })).id)
         await session.regenerate()
@@ -37,7 +37,7 @@ export const rows = {
     ],
     on: { postgres: ENDED },
     async open(url) {
-      const sessions = closing(await connect(url, { timeoutMs: 30_000 }))
+      const sessions = closing(await connect(url, { namespace: 'shop', timeoutMs: 30_000 }))
       const store = sessions.store()
       // express-session adds this method to its store.
       store.generate = (request) => Object.assign(request, { sessionID: uniqueName(), session: {} })
@@ -64,7 +64,7 @@ export const rows = {
       ],
       needs: ['redis', 'packages'],
       async open() {
-        const sessions = closing(await connect(given.redis, { timeoutMs: 30_000 }))
+        const sessions = closing(await connect(given.redis, { namespace: 'shop', timeoutMs: 30_000 }))
         const users = []
         const request = await start(sessions, async (data, save) => {
           if (data.userId) return

@@ -4,7 +4,10 @@ import { openApp } from '../../setups/app.js'
 import { FRAMEWORKS } from '../../setups/frameworks.js'
 import { carrier, ERROR, JSON_TEXT, keyed, UNCHECKED_JSON } from '../kinds.js'
 
-const open = async (engine) => (engine ? closing(await connect(given[engine])) : (await openApp()).sessions())
+const open = async (engine) =>
+  engine
+    ? closing(await connect(given[engine], { namespace: 'shop' }))
+    : (await openApp()).sessions({ namespace: 'shop' })
 
 /** Saves a value in one request, and reads it in the next. */
 async function throughRequests(start) {

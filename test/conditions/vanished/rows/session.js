@@ -4,7 +4,8 @@ import { firstStart, onEngines } from '../scenario.js'
 
 const WRITE = /(into|update|delete .*?from) \S*fenbu_session/
 
-const open = async ({ url }) => closing(await (await import('fenbu/session')).connect(url))
+const open = async ({ url }) =>
+  closing(await (await import('fenbu/session')).connect(url, { namespace: 'shop' }))
 
 /** Both processes make `call` with the same session. Another session has expired. */
 const row = (name, call) => ({

@@ -49,9 +49,9 @@ export const MODULES = {
 
 export type ModuleName = keyof typeof MODULES
 
-async function sessions(url, { timeoutMs, tls, requirePrimary }) {
+async function sessions(url, { timeoutMs, tls }) {
   // Every load also writes, and has to work if that write is refused.
-  const store = await connectSessions(url, { timeoutMs, tls, requirePrimary, touchIntervalMs: 0 })
+  const store = await connectSessions(url, { namespace: 'shop', timeoutMs, tls, touchIntervalMs: 0 })
   const has = (id, data) => async (client) => expect((await client.store.load(id))?.data).toEqual(data)
   const logIn = async (data = { userId: randomUUID() }) => has((await store.create(data)).id, data)
   return {
@@ -77,7 +77,7 @@ async function sessions(url, { timeoutMs, tls, requirePrimary }) {
 }
 
 async function takeOver(url, { timeoutMs, tls }) {
-  const store = await connectSessions(url, { timeoutMs, tls, takeOver: {} })
+  const store = await connectSessions(url, { namespace: 'shop', timeoutMs, tls, takeOver: {} })
   const redis = await openRedis(url, tls)
   const SET = redisScript(`redis.call('set', KEYS[1], ARGV[1], 'ex', 3600)`)
   return {

@@ -32,8 +32,8 @@ export const MARIADB: EngineTable = {
     'full store': 'Not tested. It has no quota, and a full disk needs a file system of its own.',
     'read-only store': {
       reason: /read-only/,
-      // It cannot be told from a replica, whose list may be out of date.
-      refused: ['look up'],
+      // It cannot be told from a replica, which may lack a registration or a logout.
+      refused: ['look up', 'load session'],
       reports: ['registry'],
       without: ['log'],
       async start(own) {
@@ -45,7 +45,6 @@ export const MARIADB: EngineTable = {
     'lagging standby': 'Not tested. It needs a replica that receives commits without applying them.',
     // The old primary stays up and keeps its connections, so each client has to notice the demotion itself.
     'planned failover': {
-      options: { requirePrimary: true },
       async start(own) {
         const { url, switchOver } = own(await startReplicatedMySql(isMySql ? 'MySQL 8.4' : 'MariaDB'))
         return { url, failOver: switchOver }

@@ -37,6 +37,7 @@ export const REDIS: EngineTable = {
     },
     'read-only store': {
       reason: /READONLY|it replicates/,
+      refused: ['load session'],
       reports: ['registry', 'limits'],
       async start(own) {
         const { url, port } = await start(own)

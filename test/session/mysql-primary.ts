@@ -10,8 +10,8 @@ const REFUSAL = {
   message: expect.stringContaining('the server is read-only'),
 }
 
-/** Tests the option `requirePrimary` on a private MariaDB or MySQL, whose `read_only` the tests change. */
-export function describeRequirePrimary(build?) {
+/** Tests that only the primary serves sessions, on a private MariaDB or MySQL, whose `read_only` the tests change. */
+export function describeMysqlPrimary(build?) {
   let server: RealMariaDb
   let admin: mysql.Connection
   beforeAll(async () => {
@@ -28,7 +28,7 @@ export function describeRequirePrimary(build?) {
     const name = `shop_${randomUUID().slice(0, 8)}`
     await admin.query(`create database ${name}; use ${name}; grant all on ${name}.* to clerk@localhost`)
     const url = Object.assign(new URL(server.url), { username: user, pathname: name }).href
-    return clientsOf(url, { requirePrimary: true, sweepIntervalMs: 0 })
+    return clientsOf(url, { sweepIntervalMs: 0 })
   }
 
   const promote = () => admin.query('set global read_only = 0')
@@ -51,7 +51,7 @@ export function describeRequirePrimary(build?) {
 
   test.each(['clerk', 'root'])('a read-only server serves %s no read until it is promoted', async (user) => {
     const connect = await newDatabase(user)
-    const [sessions, byDefault] = [await connect(), await connect({ requirePrimary: undefined })]
+    const sessions = await connect()
     const { id } = await sessions.create({ userId: 7 })
     await demote()
 
@@ -67,11 +67,44 @@ export function describeRequirePrimary(build?) {
       () => connect(),
     ])
       await expect(call()).rejects.toMatchObject(REFUSAL)
-    expect((await byDefault.load(id)).data).toEqual({ userId: 7 })
 
     await promote()
     expect((await sessions.load(id)).data).toEqual({ userId: 7 })
     expect([await sessions.load('unknown'), await sessions.listOf(8)]).toEqual([undefined, []])
+  })
+
+  test.each(['clerk', 'root'])('a read-only server takes no write of %s', async (user) => {
+    const sessions = await (await newDatabase(user))()
+    const session = await sessions.create({ userId: 7 })
+    await admin.query(`insert into fenbu_session values ('expired', 'v', '', null, 1)`)
+    const rows = async () => (await admin.query('select * from fenbu_session order by id'))[0]
+    const before = await rows()
+    await demote()
+
+    session.data.views = 1
+    for (const call of [() => sessions.create({ userId: 8 }), () => session.save(), () => sessions.sweep()])
+      await expect(call()).rejects.toMatchObject({
+        code: REFUSAL.code,
+        message: expect.stringMatching(/read.only/),
+      })
+    expect(await rows()).toEqual(before)
+  })
+
+  test('a write of a privileged account is not acknowledged if the server was demoted meanwhile', async () => {
+    const sessions = await (await newDatabase())()
+    let hasWritten = false
+    spyOnStatements((sql) => {
+      hasWritten ||= sql.startsWith('insert')
+      return hasWritten ? sql.replace('@@read_only', '1') : sql
+    })
+    await expect(sessions.create()).rejects.toMatchObject({ ...REFUSAL, outcome: 'unknown' })
+  })
+
+  test('a write of an ordinary account is one statement', async () => {
+    const sessions = await (await newDatabase('clerk'))()
+    const statements = spyOnStatements()
+    await sessions.create()
+    expect(statements).toEqual([expect.stringMatching(/^insert/)])
   })
 
   test('the first refused read moves all connections to the new primary, and is repeated there', async () => {
@@ -92,18 +125,15 @@ export function describeRequirePrimary(build?) {
     expect(await loadMany()).not.toContain(undefined)
   })
 
-  test('a read is one statement, which ends in "for update" only with the option', async () => {
+  test('a read is one statement, which ends in "for update"', async () => {
     const connect = await newDatabase()
-    const [sessions, byDefault] = [await connect(), await connect({ requirePrimary: undefined })]
+    const sessions = await connect()
     const statements = spyOnStatements()
-    for (const client of [sessions, byDefault]) {
-      await client.load('unknown')
-      await client.listOf(7)
-    }
-    // The usual rule of a proxy that splits reads.
+    await sessions.load('unknown')
+    await sessions.listOf(7)
+    // The usual rule of a proxy that splits reads. A listing also reads the marker of users without an id.
     const toPrimary = expect.stringMatching(/^select .* for update$/)
-    const plain = expect.stringMatching(/^select [\w, ]+ from fenbu_session where \w+ = _utf8mb4 x'\w+'$/)
-    expect(statements).toEqual([toPrimary, toPrimary, plain, plain])
+    expect(statements).toEqual([toPrimary, toPrimary, toPrimary])
   })
 
   test('a read does not wait for the lock of a write', async () => {
