@@ -4,6 +4,7 @@ import {
   booleanOption,
   type CloseDeadline,
   checkKnownOptions,
+  checkOptions,
   invalidOption,
   stringOption,
   wholeNumberOption,
@@ -169,6 +170,7 @@ function whereOf(name: unknown): string {
  * ```
  */
 export function connect(to: LocksTarget, options: LocksOptions = {}): IdSources {
+  checkOptions('ids', options, ['the options of the locks'])
   if (storeOf(to) && options.tls !== undefined && !/^(?:redis|valkey)s:/i.test(String(to)))
     throw invalidOption(
       'ids',
@@ -176,9 +178,8 @@ export function connect(to: LocksTarget, options: LocksOptions = {}): IdSources 
       options.tls,
       'none for this engine; enable TLS in the URL, as in rediss:',
     )
-  // The locks refuse options that are no object.
-  const createTables = booleanOption('ids', 'createTables', options?.createTables, true)
-  return IdSources.on(to, () => connectLocks(to, options) as Locks, createTables, options?.tls)
+  const createTables = booleanOption('ids', 'createTables', options.createTables, true)
+  return IdSources.on(to, () => connectLocks(to, options) as Locks, createTables, options.tls)
 }
 
 /** Creates a snowflake generator without an engine. The operator must give each process its own worker id and file. */

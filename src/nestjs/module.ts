@@ -2,7 +2,7 @@ import type { DynamicModule, FactoryProvider, ModuleMetadata } from '@nestjs/com
 import { ApplicationConfig, DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
 import { type App, type ConnectOptions, type ConnectTargets, connect } from '../app/index.ts'
 import { NO_ENGINES, targetsOfEnvironment } from '../app/internal.ts'
-import { checkFunction, checkKnownOptions, invalidOption } from '../platform/base/index.ts'
+import { checkFunction, checkKnownOptions, checkOptions, invalidOption } from '../platform/base/index.ts'
 import { isSameObject } from '../platform/frameworks/index.ts'
 import type { Workflows } from '../workflow/index.ts'
 import type { PausedWorkflows } from '../workflow/internal.ts'
@@ -124,6 +124,7 @@ async function connectRoot(
   options: FenbuModuleOptions,
   config: ApplicationConfig,
 ): Promise<App> {
+  checkOptions('FenbuModule.forRoot', options || {}, ['url', 'the options of connect'])
   const {
     url,
     logger = NEST_LOGGER,

@@ -1,5 +1,5 @@
 import { type FactoryProvider, Inject, Optional } from '@nestjs/common'
-import { checkFunction, invalidOption } from '../platform/base/index.ts'
+import { checkFunction, checkOptions, invalidOption } from '../platform/base/index.ts'
 import type { Wrapper } from './listed-handles.ts'
 import { moduleRefOf } from './pipeline/scope.ts'
 
@@ -32,12 +32,14 @@ export async function resolveOptions(
   given: GivenOptions,
   injected: readonly unknown[],
 ): Promise<object> {
+  checkOptions(where, given || {}, ['useFactory', 'inject', 'the options of the call'])
   const { inject: _inject, useFactory, ...fixed } = given
   if (useFactory === undefined) return fixed
 
   const made: unknown = await useFactory(...(injected as never[]))
   if (typeof made !== 'object' || made === null || Array.isArray(made))
     throw invalidOption(where, 'the result of useFactory', made, 'an object with options')
+  checkOptions(`${where}: the result of useFactory`, made, ['the options of the call'])
   return { ...fixed, ...made }
 }
 

@@ -2,6 +2,7 @@ import {
   type BackgroundTask,
   backoffMs,
   boundedWait,
+  checkOptions,
   runWithTimeout,
   sleep,
   TIMER_MS_MAX,
@@ -84,6 +85,7 @@ export class OwnRegistration implements RegistrationHandle {
   }
 
   async update(change: InstanceChange, options: WaitOptions = {}): Promise<void> {
+    checkOptions('update', options)
     if (this.#leaving) throw this.#deregistered()
     options.signal?.throwIfAborted()
     this.#wanted = changedInstance(this.#wanted, change)

@@ -1,4 +1,10 @@
-import { checkKnownOptions, invalidOption, isFenbuError, withoutUndefined } from '../platform/base/index.ts'
+import {
+  checkKnownOptions,
+  checkOptions,
+  invalidOption,
+  isFenbuError,
+  withoutUndefined,
+} from '../platform/base/index.ts'
 import {
   type CallOptions,
   createForeignClient,
@@ -63,6 +69,7 @@ export function createSpringClient(options: SpringClientOptions): SpringClient {
   )
   return {
     service(name, serviceOptions = {}) {
+      checkOptions('service', serviceOptions || {}, ['the options of a service'])
       const proxy = client.service<Methods>(name, { idempotent: METHODS.slice(0, 3), ...serviceOptions })
       return {
         async fetch(path, init) {

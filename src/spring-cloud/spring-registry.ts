@@ -1,3 +1,4 @@
+import { checkOptions } from '../platform/base/index.ts'
 import type { OpenedRegistry, RegistryOptions } from '../registry/index.ts'
 import { openRegistries, registryUrls } from '../registry/internal.ts'
 import { springConsulLayout } from './consul-layout.ts'
@@ -20,6 +21,7 @@ export async function openSpringRegistry(
   url: string | URL,
   options: SpringRegistryOptions = {},
 ): Promise<OpenedRegistry> {
+  checkOptions('openSpringRegistry', options, ['the options of openRegistry'])
   return await openRegistries(
     registryUrls(url).map((one) => ({
       url: one,

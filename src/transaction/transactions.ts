@@ -4,6 +4,7 @@ import {
   type AsyncClosable,
   type BackgroundTask,
   checkFunction,
+  checkOptions,
   describeError,
   invalidOption,
   TIMER_MS_MAX,
@@ -500,6 +501,7 @@ export class Transactions implements AsyncClosable {
     /** Longest wait, in ms. Default 10,000. */
     readonly timeoutMs?: number | undefined
   }): Promise<void> {
+    checkOptions('stopRecovery', options || {}, ['timeoutMs'])
     const timeoutMs = wholeNumberOption(
       'stopRecovery',
       'timeoutMs',

@@ -11,12 +11,14 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { createDubboServer } from '../../src/dubbo/index.ts'
 import { govern, rulesFromCode } from '../../src/governance/index.ts'
 import { ruleStore } from '../../src/governance/rules/rule-store.ts'
-import { connect } from '../../src/index.ts'
+import { connect as connectIds } from '../../src/id/index.ts'
+import { type App, connect } from '../../src/index.ts'
 import { Consume, FenbuModule } from '../../src/nestjs/index.ts'
 import { invalidOption, shown } from '../../src/platform/base/index.ts'
 import { checkExposure } from '../../src/platform/host/index.ts'
 import { createRpcClient, createRpcServer } from '../../src/rpc/index.ts'
 import { createBackup, type FenbuServer, startServer, verifyBackup } from '../../src/server/index.ts'
+import { createSpringClient, openSpringRegistry } from '../../src/spring-cloud/index.ts'
 import { connect as connectTransactions, openSqlite } from '../../src/transaction/index.ts'
 
 const pem = (name) => readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
@@ -268,5 +270,67 @@ describe('an empty option', () => {
     const service = app.service('limited', { retries: 0 })
     const results = await Promise.allSettled([service.count(), service.count(), service.count()])
     expect(results.map(({ reason }) => reason?.code)).toContain('GOVERNANCE_LIMITED')
+  })
+})
+
+describe('a Set in the place of options', () => {
+  let app: App
+  beforeAll(async () => {
+    app = await connect(shared.url)
+  })
+  afterAll(() => app.close())
+
+  function consumerWith(options) {
+    class Jobs {
+      handle() {}
+    }
+    Injectable()(Jobs)
+    Consume('jobs', options)(
+      Jobs.prototype,
+      'handle',
+      Object.getOwnPropertyDescriptor(Jobs.prototype, 'handle'),
+    )
+    return openNest([FenbuModule.forRoot({ url: shared.url })], [Jobs])
+  }
+
+  it.each(
+    Object.entries({
+      connect: (set) => openApp(set),
+      startServer: (set) => startServer(set),
+      queue: (set) => app.queue('q', set),
+      topic: (set) => app.topic('t', set),
+      send: (set) => app.queue('q').send(1, set),
+      headers: (set) => app.queue('q').send(1, { headers: set }),
+      consume: (set) => app.queue('q').consume(() => {}, set),
+      subscribe: (set) => app.topic('t').subscribe('s', () => {}, set),
+      dropDead: (set) => app.queue('q').dropDead(set),
+      replayDead: (set) => app.queue('q').replayDead(set),
+      'channel.get': async (set) => (await app.mq.channel()).get('q', set),
+      lock: (set) => app.lock('l', set),
+      ids: (set) => connectIds(shared.url, set),
+      sessions: (set) => app.sessions(set),
+      'a znode': (set) => app.coordination.delete('/a', set),
+      'a registration': async (set) =>
+        (await app.registry.register({ service: 's', host: '127.0.0.1', port: 1 })).update(
+          { weight: 2 },
+          set,
+        ),
+      'an RPC server': (set) => createRpcServer(set),
+      'a service': (set) => app.service('s', set),
+      'a Spring service': (set) => closing(createSpringClient({ registry: app.registry })).service('s', set),
+      'a Spring registry': (set) => openSpringRegistry('eureka://127.0.0.1:1', set),
+      govern: (set) => govern(set),
+      'new rules': (set) => ruleStore(app.coordination).set({ format: 1, rules: [] }, set),
+      'ready of rules': (set) => rulesFromCode({ format: 1, rules: [] }).ready(set),
+      transactions: (set) => connectTransactions(set),
+      forRoot: (set) => openNest([FenbuModule.forRoot(set)]),
+      'a decorator': consumerWith,
+      'the factory of a decorator': (set) => consumerWith({ useFactory: () => set }),
+    }),
+  )('is refused by %s', async (_place, call) => {
+    await expect(async () => await call(new Set(['a']))).rejects.toMatchObject({
+      code: 'OPTION_INVALID',
+      message: expect.stringContaining('an instance of Set'),
+    })
   })
 })

@@ -1,5 +1,6 @@
 import {
   boundedWait,
+  checkOptions,
   describeProblem,
   FenbuError,
   SharedClosing,
@@ -47,10 +48,12 @@ export abstract class RuleHolder implements RuleSource {
     return () => this.#listeners.delete(own)
   }
 
-  ready({ signal, timeoutMs = READY_TIMEOUT_MS }: RuleReadyOptions = {}): Promise<RulesInForce> {
+  async ready(options: RuleReadyOptions = {}): Promise<RulesInForce> {
+    checkOptions('ready', options)
+    const { signal, timeoutMs = READY_TIMEOUT_MS } = options
     const timedOut = (): FenbuError =>
       governanceError('GOVERNANCE_RULES_UNREACHABLE', `${this.name} gave no rules within ${timeoutMs} ms`)
-    return boundedWait(nodeTimers, { signal, timeoutMs, timedOut }, (resolve, reject) => {
+    return await boundedWait(nodeTimers, { signal, timeoutMs, timedOut }, (resolve, reject) => {
       const check = (): void => {
         if (this.#current) resolve(this.#current)
         else if (this.#problem || this.#closed) reject(this.#problem ?? closedError(this.name))

@@ -1,5 +1,11 @@
 import type { CoordinationClient } from '../../coordination/internal.ts'
-import { checkKnownOptions, type FenbuError, shown, wholeNumberOption } from '../../platform/base/index.ts'
+import {
+  checkKnownOptions,
+  checkOptions,
+  type FenbuError,
+  shown,
+  wholeNumberOption,
+} from '../../platform/base/index.ts'
 import { governanceError, RuleBook, type RuleDocument } from '../core/index.ts'
 import type { RuleBackend } from './backends/rule-backend.ts'
 import { treeBackend } from './backends/tree.ts'
@@ -80,6 +86,7 @@ export class BackendRuleStore implements RuleStore {
   }
 
   async set(document: RuleDocument, options?: SetRulesOptions): Promise<number> {
+    checkOptions('set', options || {}, ['expectedVersion'])
     const expectedVersion = options?.expectedVersion
     warnOfPaddedNames(RuleBook.parse(JSON.stringify(document) ?? ''), 'new rules')
     const found = await this.#backend.current()

@@ -1,5 +1,5 @@
 import type { CloseDeadline, FenbuError } from '../../platform/base/index.ts'
-import { SharedClosing } from '../../platform/base/index.ts'
+import { checkOptions, SharedClosing } from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
 import {
   errorCodeOf,
@@ -105,13 +105,14 @@ export class Channel {
   }
 
   /** Fetches one message (`basic.get`); undefined if the queue is empty. Rejects as `call` does. */
-  get(
+  async get(
     queue: string,
     options: {
       /** True to have the broker remove the message without an acknowledgement. Default false. */
       readonly noAck?: boolean
     } = {},
   ): Promise<ReceivedMessage<'basic.get-ok'> | undefined> {
+    checkOptions('get', options, ['noAck'])
     const answers = ['basic.get-ok', 'basic.get-empty']
     return this.#request('basic.get', { queue, ...options }, answers) as Promise<
       ReceivedMessage<'basic.get-ok'> | undefined

@@ -84,18 +84,27 @@ export function checkWaitOptions(where: string, options: object): void {
   checkKnownOptions(where, options, WAIT_OPTIONS)
 }
 
-/** Checks the object and its `signal`, but not the option names, for callers that pass the options on. */
+/**
+ * Checks the object and its `signal`, but not the option names, for callers that pass the options on. Options are the own
+ * properties of an object. A `Set`, a promise or an `AbortSignal` has none, and would silently stand for the defaults.
+ */
 export function checkOptions(where: string, options: object, known: readonly string[] = WAIT_OPTIONS): void {
   if (!isRecord(options))
     throw invalidOption(where, 'options', options, `an object with any of ${known.join(', ')}`)
+  // An instance with fields, such as a configuration class of NestJS, is as good as its copy.
+  if (!isPlain(options) && !(isOrdinary(options) && hasKeys(options)))
+    throw instanceError(where, 'options', options, `a plain object with any of ${known.join(', ')}`)
+
   const { signal } = options as { readonly signal?: { readonly throwIfAborted?: unknown } | null }
   if (signal !== undefined && typeof signal?.throwIfAborted !== 'function')
     throw invalidOption(where, 'signal', signal, 'an AbortSignal, such as the signal of an AbortController')
 }
 
-/** Checks an object whose keys the user chooses, such as headers. */
+/** Checks an object whose keys the user chooses, such as headers. The entries of a `Map` or of `Headers` would be lost. */
 export function checkRecord(where: string, name: string, value: unknown, allowed: string): void {
   if (!isRecord(value)) throw invalidOption(where, name, value, allowed)
+  if (!isPlain(value) && !isOrdinary(value) && !hasKeys(value))
+    throw instanceError(where, name, value, allowed)
 }
 
 /** A copy without the entries whose value is undefined, such as a forwarded header that a request does not have. */
@@ -107,8 +116,35 @@ export function withoutUndefined<Value>(
   return copy as Record<string, Value>
 }
 
-function isRecord(value: unknown): boolean {
+function isRecord(value: unknown): value is object {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+/** True for an object without a prototype, and for a literal of any realm: a test in Jest has its own `Object.prototype`. */
+function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  return prototype === null || prototype === Object.prototype || Object.getPrototypeOf(prototype) === null
+}
+
+/** False for the built-in classes, such as `Set`, `Date` and `URL`. */
+function isOrdinary(value: object): boolean {
+  return Object.prototype.toString.call(value) === '[object Object]'
+}
+
+function hasKeys(value: object): boolean {
+  return Object.keys(value).length > 0
+}
+
+function instanceError(
+  where: string,
+  name: string,
+  value: object,
+  allowed: string,
+): FenbuError<OptionErrorCode> {
+  const type = value.constructor?.name
+  const given =
+    type && type !== 'Object' ? `an instance of ${type}` : 'an object that only inherits its properties'
+  return optionError('OPTION_INVALID', `${where}: ${name} is ${given}; allowed: ${allowed}`)
 }
 
 /** A whole number in [min, max], or the default where it is undefined. */

@@ -1,8 +1,11 @@
+import { parse } from 'node:querystring'
+import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import {
   AssertionError,
   assert,
   checkKnownOptions,
+  checkRecord,
   errorFactory,
   FenbuError,
   isFenbuError,
@@ -56,6 +59,53 @@ describe('options', () => {
     expect(() => checkKnownOptions('connect', { timeout: 1 }, ['timeoutMs'])).toThrow(
       'connect: there is no option "timeout"; options: timeoutMs',
     )
+  })
+
+  it('are the own properties of an object of any realm', async () => {
+    class Settings {
+      timeoutMs = 1
+    }
+    const accepted = [
+      {},
+      runInNewContext('({})'),
+      Object.create(null),
+      parse(''),
+      await import('data:text/javascript,'),
+      new Proxy({}, {}),
+      new Settings(),
+    ]
+    for (const options of accepted)
+      expect(() => checkKnownOptions('connect', options, ['timeoutMs'])).not.toThrow()
+  })
+
+  it('are not taken from an object that would silently stand for the defaults', () => {
+    class Getters {
+      get timeoutMs() {
+        return 1
+      }
+    }
+    const builtIn = [
+      new Set(['a']),
+      runInNewContext('new Map()'),
+      Promise.resolve({}),
+      new Date(),
+      /a/,
+      new URL('http://localhost'),
+      new Error('a'),
+      new Headers(),
+      AbortSignal.abort(),
+      ['a'].values(),
+    ]
+    const refusal = expect.objectContaining({ code: 'OPTION_INVALID' })
+    for (const options of [...builtIn, new Getters(), Object.create({ timeoutMs: 1 })])
+      expect(() => checkKnownOptions('connect', options, ['timeoutMs'])).toThrow(refusal)
+    expect(() => checkKnownOptions('dropDead', new Set(), ['where'])).toThrow(
+      'dropDead: options is an instance of Set; allowed: a plain object with any of where',
+    )
+
+    for (const value of builtIn)
+      expect(() => checkRecord('send', 'headers', value, 'an object')).toThrow(refusal)
+    checkRecord('participant', 'methods', new Getters(), 'an object')
   })
 
   it('fall back only where nothing was given', () => {
