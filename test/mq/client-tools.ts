@@ -88,7 +88,7 @@ export function describeBacklogTools(name: string, scene: ClientScene): void {
 
     it('turns a classic queue into a replicated one of the same name', async () => {
       const { name: queue } = await filled(20)
-      await json('move', queue, `${queue}.old`, '--create', 'quorum', '--delete-source')
+      await json('move', queue, `${queue}.old`, '--create', 'quorum', '--delete-source', '--force')
       expect(await json('move', `${queue}.old`, queue, '--create', 'quorum')).toMatchObject({ moved: 20 })
       expect(await take(open().queue(queue, { replicated: true }), 20)).toEqual(range(20))
     })

@@ -126,8 +126,20 @@ describe('fenbu mq', () => {
     expect((await run('get', 'jobs.dead', '--errors', '--count', '2')).stdout).toMatch(/\n-\t-\tplain\n$/)
   })
 
-  it('deletes a source that delayed messages or retries wait for only with --force', async () => {
+  const managementOf = (server) => ['--management', `http://guest:guest@127.0.0.1:${server.managementPort}`]
+
+  it('moves nothing for --delete-source without --management or --force', async () => {
     const { mq, run } = await startBroker()
+    await mq.queue('old').send(1)
+    expect(await run('move', 'old', 'new', '--create', 'classic', '--delete-source')).toMatchObject({
+      exitCode: EXIT.USAGE,
+      stderr: expect.stringContaining('add --management URL, or add --force'),
+    })
+    expect(await readyIn(mq, 'old')).toBe(1)
+  })
+
+  it('deletes a source that delayed messages or retries wait for only with --force', async () => {
+    const { mq, server, run } = await startBroker()
     const queue = mq.queue('old')
     await queue.send('later', { delayMs: 3_600_000 })
     await queue.send('fails')
@@ -135,7 +147,7 @@ describe('fenbu mq', () => {
     await expect.poll(() => mq.status.consumers[0]?.retried).toBe(1)
     await consumer.close()
     const move = ['move', 'old', 'new', '--create', 'quorum', '--delete-source']
-    expect(await run(...move)).toMatchObject({
+    expect(await run(...move, ...managementOf(server))).toMatchObject({
       exitCode: EXIT.USAGE,
       stderr: expect.stringContaining('2 delayed message(s) or retries'),
     })
@@ -144,12 +156,12 @@ describe('fenbu mq', () => {
   })
 
   it.each([
-    ['a postponed message', 'old.retry.2097152000', false],
-    ['a retry with a custom delay', 'old.retry.123456', true],
-  ])('does not delete a source that %s waits for', async (_, waiting, isListed) => {
+    ['a postponed message', 'old.retry.2097152000'],
+    ['a retry with a custom delay', 'old.retry.123456'],
+  ])('does not delete a source that %s waits for', async (_, waiting) => {
     const { mq, server, run } = await startBroker()
     for (const queue of ['old', waiting, 'old.retry.1.retry.5']) await mq.queue(queue).send(1)
-    const flags = isListed ? ['--management', `http://guest:guest@127.0.0.1:${server.managementPort}`] : []
+    const flags = managementOf(server)
     expect(await run('move', 'old', 'new', '--create', 'classic', '--delete-source', ...flags)).toMatchObject(
       {
         exitCode: EXIT.USAGE,
@@ -157,27 +169,21 @@ describe('fenbu mq', () => {
       },
     )
     await run('purge', waiting)
-    const { exitCode, stderr } = await run(
-      'move',
-      'old',
-      'new',
-      '--create',
-      'classic',
-      '--delete-source',
-      ...flags,
-    )
-    expect([exitCode, stderr.includes('were not checked')]).toEqual([EXIT.OK, !isListed])
+    const { exitCode } = await run('move', 'old', 'new', '--create', 'classic', '--delete-source', ...flags)
+    expect(exitCode).toBe(EXIT.OK)
   })
 
   it('does not delete a source for which a message was delayed during the move', async () => {
-    const { mq, run } = await startBroker()
+    const { mq, server, run } = await startBroker()
     await mq.queue('old').send(1)
     const transfer = Transfer.prototype.run
     const spy = vi.spyOn(Transfer.prototype, 'run').mockImplementation(function () {
       return transfer.call(this).then(() => mq.queue('old').send(2, { delayMs: 3_600_000 }))
     })
     onTestFinished(() => spy.mockRestore())
-    expect(await run('move', 'old', 'new', '--create', 'classic', '--delete-source')).toMatchObject({
+    expect(
+      await run('move', 'old', 'new', '--create', 'classic', '--delete-source', ...managementOf(server)),
+    ).toMatchObject({
       exitCode: EXIT.USAGE,
       stdout: '1 message(s) moved\n',
     })

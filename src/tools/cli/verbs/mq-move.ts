@@ -87,12 +87,15 @@ export function mqTransferCommands(): readonly Command[] {
         `for an ordered source: the prefetch of its consumers (default: ${ORDERED_DEFAULTS.prefetch})`,
         wholeNumber(1, 0xffff),
       )
-      .option('--delete-source', 'afterwards delete the source, a classic queue, if it is empty and unused')
+      .option(
+        '--delete-source',
+        'afterwards delete the source, a classic queue, if it is empty and unused; needs --management or --force',
+      )
       .option(
         '--management <url>',
         "for --delete-source: the source's management API, to find all its retry queues",
       )
-      .option('--force', 'delete the source although delayed messages or retries wait for it')
+      .option('--force', 'delete the source without checking whether delayed messages or retries wait for it')
       .action(move),
   ]
 }
@@ -129,6 +132,12 @@ async function replay(name: string, flags: TransferFlags): Promise<void> {
 async function move(name: string, names: readonly string[], flags: MoveFlags): Promise<void> {
   const { url, toUrl = url, create, deleteSource, dryRun } = flags
   if (toUrl === url && names.includes(name)) throw ownTargetError(name)
+  if (deleteSource && flags.management === undefined && !flags.force)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `--delete-source can lose the retries that wait for queue ${JSON.stringify(name)}, and AMQP cannot list their queues; add --management URL, or add --force and create the queue again at once`,
+    )
+
   await withClients(flags, toUrl, async (source, target) => {
     const from = await findQueue(source, name)
     if (
@@ -168,10 +177,6 @@ async function move(name: string, names: readonly string[], flags: MoveFlags): P
     // Senders and consumers may have added some during the move.
     await checkNoneDelayed(source, name, flags)
     await (await source.channel()).call('queue.delete', { queue: name, ifEmpty: true, ifUnused: true })
-    if (flags.management === undefined && !flags.force)
-      printMessage(
-        `Without --management, retries with custom retryDelaysMs were not checked. If any wait, create queue ${JSON.stringify(name)} again at once.`,
-      )
   })
 }
 
@@ -199,12 +204,11 @@ function ownTargetError(name: string): Error {
 
 async function checkNoneDelayed(source: MqClient, name: string, flags: MoveFlags): Promise<void> {
   const { force, management } = flags
-  if (force) return
+  if (force || management === undefined) return
   const query = { columns: 'name', disable_stats: 'true' }
-  const listed =
-    management && (await fetchList<readonly { name: string }[]>(management, 'queues', flags, query))
-  const names = listed ? listed.map((queue) => queue.name) : []
-  if (management !== undefined && !names.includes(name))
+  const listed = await fetchList<readonly { name: string }[]>(management, 'queues', flags, query)
+  const names = listed.map((queue) => queue.name)
+  if (!names.includes(name))
     throw cliError(
       'CLI_ARGUMENT_INVALID',
       `--management does not list queue ${JSON.stringify(name)}; give the URL of the source's broker, with a user of its virtual host`,
