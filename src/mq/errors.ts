@@ -113,9 +113,9 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   MQ_SUBSCRIPTION_CONFLICT: {
     outcome: 'not-executed',
     meaning:
-      'The client has a subscription with another handler, and another exchange, topic or subscriber, on the same queue.',
+      'A subscription with another topic or subscriber has the same queue name, or the client runs another handler on that queue for another exchange or routing key.',
     remedy:
-      'Choose another subscriber name. To share the queue, give both subscriptions the same handler function.',
+      'Choose another subscriber name. To share a queue, use one subscription with `bindings`. If the other subscription is gone, delete its binding and the exchange `<queue>.owner`.',
   },
   MQ_PARTITIONS_MISMATCH: {
     outcome: 'not-executed',

@@ -85,7 +85,7 @@ export interface Topic<Event, Received = Event> {
   /**
    * Subscribes under a name. From then on the subscriber's messages wait in the queue `<topic>:<subscriber>`, also
    * while it has no consumer. Processes that use the same name share its messages. Rejects as `Queue.consume` does, and with
-   * `MQ_SUBSCRIPTION_CONFLICT` if this client has another handler on that queue, for another exchange, say.
+   * `MQ_SUBSCRIPTION_CONFLICT` if another topic or subscriber has that queue, or if this client has another handler on it for another route.
    */
   subscribe(
     subscriber: string,
@@ -258,7 +258,6 @@ export class TopicHandle<Event> implements Topic<Event> {
     const route = this.#route
     // The topic's exchange comes first, so that its refusal leaves no queue behind.
     const exchangeSteps = route.steps.map((step) => ({ ...step, binding: 0 }))
-    const bindSteps = layout.bindSteps([{ ...route, steps: [] }, ...resolveBindings(where, bindings)])
     const { declaration } = layout
     const claim = new SubscriptionClaim({
       exchange: route.exchange,
@@ -269,6 +268,9 @@ export class TopicHandle<Event> implements Topic<Event> {
       isOrdered: this.ordered,
       handler: ownHandler,
     })
+    const bindSteps = layout
+      .bindSteps([{ ...route, steps: [] }, ...resolveBindings(where, bindings)])
+      .map((step, at) => (at === 0 ? { ...step, before: claim.record } : step))
     const lifetime = lifetimeOf(where, expires, deadExpiresMs, layout)
     // A dead-letter queue that exists with other arguments should be refused now, not when the first message fails.
     const deadSteps = temporaryDeadQueue(name, lifetime)?.steps ?? []
@@ -278,7 +280,6 @@ export class TopicHandle<Event> implements Topic<Event> {
         declaration: {
           ...declaration,
           steps: [...exchangeSteps, ...deadSteps, ...declaration.steps, ...bindSteps],
-          after: claim.record,
         },
         claim,
         layout,

@@ -247,7 +247,8 @@ describe('the outcome of a rejected message', () => {
   it.each([
     [{}, 'unknown'],
     [{ replicated: true }, 'not-executed'],
-    [{ maxLength: 1 }, 'not-executed'],
+    [{ maxLength: 1 }, 'unknown'],
+    [{ replicated: true, maxLength: 1 }, 'not-executed'],
   ])('for a queue of RabbitMQ with %j is %s', async (options, outcome) => {
     const reject = (peer, channel) =>
       peer.send(channel, 'basic.nack', { deliveryTag: 1, multiple: false, requeue: false })

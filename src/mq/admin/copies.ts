@@ -85,6 +85,8 @@ export class Copies {
       this.failure ??= mqClientError(
         'MQ_NOT_TAKEN',
         'the broker rejected a copy (basic.nack); the target queue may be full',
+        // RabbitMQ also rejects a copy that a classic queue has stored before its node failed.
+        { outcome: 'unknown' },
       )
     this.#onChange()
   }

@@ -14,16 +14,15 @@ export function rejectionOf({ destination, properties }: Envelope, isFenbuBroker
     if (destination.exchange !== '' || ROUTE_HEADERS.some((name) => properties.headers?.has(name)))
       return unknown('one of its queues may be full or unavailable, and the others may have their copy')
     // When the node of a classic queue fails, RabbitMQ rejects all unconfirmed messages, even those that it has delivered.
-    if (!isFenbuBroker && !isBoundedOrQuorum(destination))
+    if (!isFenbuBroker && !isQuorum(destination))
       return unknown('the queue may be full, or its node may have failed before or after the message arrived')
   }
   return mqClientError('MQ_NOT_TAKEN', `${rejected}; the queue may be full`)
 }
 
-function isBoundedOrQuorum({ steps, routingKey }: Destination): boolean {
+function isQuorum({ steps, routingKey }: Destination): boolean {
   return steps.some(({ name, fields }) => {
     if (name !== 'queue.declare' || fields.queue !== routingKey) return false
-    const overflow = String(fields.arguments?.get('x-overflow'))
-    return overflow.startsWith('reject-publish') || fields.arguments?.get('x-queue-type') === 'quorum'
+    return fields.arguments?.get('x-queue-type') === 'quorum'
   })
 }

@@ -14,6 +14,8 @@ export type Step = {
 }['queue.declare' | 'exchange.declare' | 'queue.bind' | 'exchange.bind'] & {
   /** Translates the broker's refusal of this step. */
   readonly explain?: (error: FenbuError) => FenbuError
+  /** Runs first, for further steps that decide whether this one may run. */
+  readonly before?: (run: RunStep) => Promise<void>
   /** The number of the consumer's binding that alone needs this step. See `ConsumerTopology`. */
   readonly binding?: number
   /** True if the application has given `replicated: false`, so that an existing quorum queue is a conflict. */
@@ -44,8 +46,6 @@ export interface Declaration {
   readonly expires?: { readonly queue: string; readonly isQuorum: boolean }
   /** Translates the broker's refusal to declare `queue`. */
   readonly explain?: (error: FenbuError, queue: string) => FenbuError
-  /** Runs after `steps`, for further steps whose refusal is no failure. */
-  readonly after?: (run: RunStep) => Promise<void>
   readonly onDeclared?: (link: TopologyLink) => void
 }
 
@@ -213,7 +213,6 @@ export class Topology {
     const { group, steps } = declaration
     await this.#call(declaration, group === undefined ? undefined : await this.#sharedSteps(group, steps))
     if (declaration.expires?.isQuorum) await this.#renewQuorumQueue(declaration.expires.queue)
-    await declaration.after?.(this.#runStep)
     declaration.onDeclared?.(this.#link)
     this.#completed.set(keyOf(declaration), this.#clock.monotonicMs())
   }
@@ -258,6 +257,7 @@ export class Topology {
   async #call(declaration: Declaration, shared?: SharedSteps): Promise<void> {
     const unchecked: string[] = []
     for (const step of declaration.steps) {
+      if (step.before) await step.before(this.#runStep)
       if (step.fields.arguments?.get('x-queue-type') === 'quorum') this.#quorumQueues.add(subjectOf(step))
       try {
         const result = await (shared ? this.#ensureOnce(step, shared) : this.#ensure(step))

@@ -223,8 +223,9 @@ export const WARNING_TYPES = {
     remedy: 'Raise `maxInFlight` of the provider, or open the streams with a client of their own.',
   },
   FenbuSubscription: {
-    meaning: 'Another subscription uses the same queue, or the client cannot check that.',
-    remedy: 'Choose another subscriber name, or grant the permission that the message names.',
+    meaning:
+      'The client cannot check that no other subscription uses the same queue, or finds one after a reconnect.',
+    remedy: 'Grant the permission that the message names, or choose another subscriber name.',
   },
   FenbuTelemetry: {
     meaning: '`@opentelemetry/api` cannot be loaded, so nothing is recorded.',

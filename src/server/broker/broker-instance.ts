@@ -55,6 +55,9 @@ export class BrokerInstance {
     this.#world = world
     this.warn = warn
     this.log = new ReplicaAdapter(world.timers)
+    // A nack would tell a publisher that its message is not stored.
+    this.log.onUnknown = (reason) =>
+      this.disconnect(mqError('MQ_CONNECTION_FORCED', `the broker's log has stopped: ${reason}`))
     const environment = {
       log: this.log,
       pages,

@@ -22,6 +22,8 @@ export class ReplicaAdapter implements EntryLog {
   replica: Pick<Replica<void>, 'maxEntryBytes' | 'submit'> | undefined
   /** Called when the log runs out of space, and when it has space again. */
   onShortage: (isShort: boolean) => void = () => undefined
+  /** Called before a proposal fails although it may be durable. */
+  onUnknown: (reason: string) => void = () => undefined
   /** Called with the size of each proposed entry. */
   onProposed: (bytes: number) => void = () => undefined
   readonly #timers: Timers
@@ -67,6 +69,7 @@ export class ReplicaAdapter implements EntryLog {
     }
     try {
       this.replica!.submit(proposal.entry, (end) => {
+        if (end.type === 'unknown') this.onUnknown(end.reason)
         if (end.type === 'committed') this.#end(proposal)
         else this.#end(proposal, mqError('MQ_INTERNAL_ERROR', end.reason))
       })

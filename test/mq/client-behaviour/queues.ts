@@ -204,9 +204,12 @@ export function describeQueues(name: string, scene: ClientScene): void {
 
     it('that is full rejects the message', async () => {
       const args = { 'x-max-length': 1, 'x-overflow': 'reject-publish' }
-      const queue = open().queue<string>(fresh(), { arguments: args })
+      const mq = open()
+      const queue = mq.queue<string>(fresh(), { arguments: args })
       await queue.send('x')
-      await expect(queue.send('y')).rejects.toMatchObject({ code: 'MQ_NOT_TAKEN', outcome: 'not-executed' })
+      // RabbitMQ gives the same answer when the node of a classic queue has failed.
+      const outcome = mq.status.broker.startsWith('RabbitMQ') ? 'unknown' : 'not-executed'
+      await expect(queue.send('y')).rejects.toMatchObject({ code: 'MQ_NOT_TAKEN', outcome })
     })
 
     it('that was deleted fails one send, and is declared again', async () => {

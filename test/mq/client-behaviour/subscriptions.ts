@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { logged } from '../../server/logged.ts'
 import { type ClientScene, subscribeTemporarily } from './scene.ts'
@@ -35,17 +36,17 @@ export function describeSubscriptions(name: string, scene: ClientScene): void {
   describe(`${name}: two subscriptions with one queue name`, () => {
     const ORDERED = { ordered: true, partitions: 1 }
     const PAIRS = {
-      'another exchange': (area) => [
-        [`${area}.*`, 'audit'],
-        [`${area}.*`, 'audit', { exchange: area }],
-      ],
       'a colon': (area) => [
         [`${area}:a`, 'b'],
         [area, 'a:b'],
       ],
+      'a colon, on two exchanges': (area) => [
+        [`${area}:a`, 'b', { exchange: `${area}-1`, routingKey: 'key' }],
+        [area, 'a:b', { exchange: `${area}-2` }],
+      ],
       'a dead-letter queue': (area) => [
-        [area, 'audit'],
-        [area, 'audit.dead'],
+        [area, 'audit', { exchange: area }],
+        [area, 'audit.dead', { exchange: area }],
       ],
       'the members of an ordered one': (area) => [
         [area, 'team', ORDERED],
@@ -54,19 +55,56 @@ export function describeSubscriptions(name: string, scene: ClientScene): void {
     }
 
     it.each(Object.entries(PAIRS))(
-      'because of %s: the later one gets a warning, also while the first is offline',
+      'because of %s: the later one is refused, also while the first is offline',
       async (_why, pairOf) => {
         const warnings = subscriptionWarnings()
-        for (const [round, [first, second]] of [pairOf(fresh()), pairOf(fresh()).reverse()].entries()) {
+        for (const [first, second] of [pairOf(fresh()), pairOf(fresh()).reverse()]) {
           await (await subscribe(...first)).consumer.close()
-          expect(warnings()).toHaveLength(round)
-          await subscribe(...second)
+          await expect(subscribe(...second)).rejects.toMatchObject({
+            ...CONFLICT,
+            message: expect.stringContaining(
+              `subscriber "${first[1]}" of topic "${first[0]}" uses the queue`,
+            ),
+          })
           await subscribe(...first)
-          expect(warnings()).toHaveLength(round + 1)
-          expect(warnings()[round]).toContain(`subscriber "${second[1]}" of topic "${second[0]}"`)
         }
+        expect(warnings()).toEqual([])
       },
     )
+
+    it('in two processes: the later one is not bound until the record of the first is deleted', async () => {
+      const area = fresh()
+      await (await subscribe(`${area}:a`, 'b')).consumer.close()
+      await expect(subscribe(area, 'a:b')).rejects.toMatchObject(CONFLICT)
+      await expect(open().topic(area).publish('x')).rejects.toMatchObject({ code: 'MQ_NO_ROUTE' })
+
+      await call('exchange.delete', { exchange: `${area}:a:b.owner` })
+      await subscribe(area, 'a:b')
+    })
+
+    it('and a record of version 1 for a name with two colons: its owner can move, and the other is refused', async () => {
+      const [area, exchange] = [fresh(), fresh()]
+      const hash = createHash('sha256')
+        .update(JSON.stringify([exchange, area, 'a:b']))
+        .digest('hex')
+      await call('exchange.declare', {
+        exchange: `${area}:a:b.owner`,
+        type: 'fanout',
+        ...{ durable: true, autoDelete: true, internal: true },
+        arguments: new Map([['alternate-exchange', `${area}:a:b.${hash.slice(0, 12)}`]]),
+      })
+
+      await expect(subscribe(`${area}:a`, 'b', { exchange })).rejects.toMatchObject(CONFLICT)
+      await subscribe(area, 'a:b', { exchange })
+      await subscribe(area, 'a:b', { exchange: fresh() })
+    })
+
+    it('and the same code in one client: the second is refused if its topic differs', async () => {
+      const [mq, area] = [open(), fresh()]
+      const handler = () => undefined
+      await mq.topic(`${area}:a`).subscribe('b', handler)
+      await expect(mq.topic(area).subscribe('a:b', handler)).rejects.toMatchObject(CONFLICT)
+    })
 
     it('and different handlers in one client: the second is refused before it is bound, until the first closes', async () => {
       const [mq, name] = [open(), fresh()]
@@ -79,7 +117,7 @@ export function describeSubscriptions(name: string, scene: ClientScene): void {
       await users.subscribe('audit', (user) => user)
     })
 
-    it('and the same code in one client share the queue, with a warning', async () => {
+    it('and the same code in one client share the queue on two exchanges', async () => {
       const warnings = subscriptionWarnings()
       const [mq, name] = [open(), fresh()]
       const topics = [fresh(), fresh()].map((exchange) => mq.topic(name, { exchange }))
@@ -88,22 +126,27 @@ export function describeSubscriptions(name: string, scene: ClientScene): void {
       for (const topic of topics) await topic.publish('x')
 
       await expect.poll(() => received).toEqual(['x', 'x'])
-      expect(warnings()).toHaveLength(1)
+      expect(warnings()).toEqual([])
     })
 
-    it('because a deploy changes the exchange: the messages stay, and the warning ends with the record', async () => {
-      const warnings = subscriptionWarnings()
-      const [name, moved] = [fresh(), { exchange: fresh() }]
-      const old = await subscribe(name, 'audit')
-      await old.consumer.close()
-      await old.topic.publish('waiting')
+    it.each(['audit', 'audit:eu', 'audit.dead'])(
+      'because a deploy changes the exchange or the routing key of %s: it starts, and its messages stay',
+      async (subscriber) => {
+        const warnings = subscriptionWarnings()
+        const name = fresh()
+        const old = await subscribe(name, subscriber, { exchange: fresh() })
+        await old.consumer.close()
+        await old.topic.publish('waiting')
 
-      const { received } = await subscribe(name, 'audit', moved)
-      await expect.poll(() => received).toEqual(['waiting'])
-      await call('exchange.delete', { exchange: `${name}:audit.owner` })
-      await subscribe(name, 'audit', moved)
-      expect(warnings()).toEqual([expect.stringContaining(`uses the queue "${name}:audit"`)])
-    })
+        for (const [at, route] of [{}, { exchange: fresh() }, { routingKey: fresh() }].entries()) {
+          const { received, topic, consumer } = await subscribe(name, subscriber, route)
+          await topic.publish('new')
+          await expect.poll(() => received).toEqual(at === 0 ? ['waiting', 'new'] : ['new'])
+          await consumer.close()
+        }
+        expect(warnings()).toEqual([])
+      },
+    )
 
     it('are not assumed for names that only resemble those of helper queues', async () => {
       const warnings = subscriptionWarnings()

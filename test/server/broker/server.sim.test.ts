@@ -82,3 +82,16 @@ describe('a message broker that stops, is killed, or whose machine loses power',
 function nameOf(body: string): string {
   return body.split(' ')[0]!
 }
+
+it('a broker whose sync fails closes the connection, and sends no nack for a message that may be stored', async () => {
+  const server = new SimulatedServer('failed sync')
+  await server.start()
+  const channel = await server.until((await server.connect()).channel())
+  await server.until(channel.call('queue.declare', { queue: 'q', durable: true }))
+  await server.until(channel.call('confirm.select'))
+
+  server.disk.fault = (operation) => (operation.includes('sync') ? 'error' : 'none')
+  channel.publish('', 'q', 'in doubt', PERSISTENT)
+  await expect(server.until(channel.confirmed())).rejects.toMatchObject({ replyCode: 320 })
+  server.kill()
+})
