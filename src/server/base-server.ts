@@ -137,10 +137,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     const kept = new Set(users.map(({ name }) => name))
     const removed = (this.options.mq.users ?? []).map(({ name }) => name).filter((name) => !kept.has(name))
     if (this.options.only.includes('mq') && !this.isClosing)
-      this.#removedUsers ??= new RemovedUsers(nodeTaskWorld, {
-        manage: (request) => this.manage(request),
-        deleted: () => this.useUsers(),
-      })
+      this.#removedUsers ??= new RemovedUsers(nodeTaskWorld, (request) => this.manage(request))
     const deletion = this.#removedUsers?.delete(removed)
 
     this.options = { ...this.options, coordination, mq }
@@ -176,14 +173,6 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
 
   /** Has the broker's leader answer a request. Returns undefined while this server has not opened its broker. */
   protected abstract manage(request: ManagementRequest): Promise<ManagementResponse> | undefined
-
-  /** The broker's options for `useUsers`. They also hide the stored users that are about to be deleted. */
-  protected get brokerOptions(): ResolvedServerOptions['mq'] {
-    const { mq } = this.options
-    return mq.users && this.#removedUsers
-      ? { ...mq, users: [...mq.users, ...this.#removedUsers.placeholders] }
-      : mq
-  }
 
   /** Describes who will refuse this server because its certificate was issued for another purpose. */
   protected purposeProblem({ cert }: TlsOptions): string | undefined {

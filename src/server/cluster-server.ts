@@ -128,7 +128,7 @@ export class ClusterServer extends BaseServer {
 
   protected useUsers(): void {
     this.#coordination?.setUsers(this.options.coordination)
-    this.#mq?.broker.setUsers(this.brokerOptions)
+    this.#mq?.broker.setUsers(this.options.mq)
     this.#dataSets?.setUsers(this.options.coordination)
   }
 

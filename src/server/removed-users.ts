@@ -1,8 +1,6 @@
 import { abortable, BackgroundTask, type TaskWorld, withTimeout } from '../platform/base/index.ts'
 import { TaskLog } from '../platform/telemetry/index.ts'
 import type { ManagementRequest, ManagementResponse } from './admin/index.ts'
-import type { UserDefinition } from './broker/index.ts'
-import { removedUser } from './broker/internal.ts'
 
 const ATTEMPT_TIMEOUT_MS = 30_000
 const RETRY_MS = 100
@@ -10,30 +8,26 @@ const RETRY_MS_MAX = 2_000
 /** Longest time for which a reload waits for the deletion, in ms. */
 const WAIT_MS_MAX = 5_000
 
-export interface RemovedUsersOwner {
-  /** Has the broker's leader answer a request. Returns undefined while this server has not opened its broker. */
-  manage(request: ManagementRequest): Promise<ManagementResponse> | undefined
-  /** Called when `placeholders` has changed after a deletion. */
-  deleted(): void
-}
+/** Has the broker's leader answer a request. Returns undefined while this server has not opened its broker. */
+type Manage = (request: ManagementRequest) => Promise<ManagementResponse> | undefined
 
 /**
- * Deletes the stored users whose names a reload has removed from the configuration. A configured user only hides the stored
- * one of its name, whose older password would otherwise log in again.
+ * Deletes what the broker has stored under the names that a reload has removed from the configuration: their permissions, and
+ * the stored user, unless a leader that had the name in its own configuration has deleted that already.
  *
  * The deletion needs the broker's log, which may have no leader or no disk space, and a reload must not depend on that. So
- * it is retried in the background, and placeholders hide the stored users meanwhile.
+ * it is retried in the background.
  */
 export class RemovedUsers {
   readonly #world: TaskWorld
-  readonly #owner: RemovedUsersOwner
+  readonly #manage: Manage
   readonly #task: BackgroundTask
   /** The reloads whose deletion is not confirmed yet, oldest first. */
   readonly #pending: { readonly names: readonly string[]; attempted(): void }[] = []
 
-  constructor(world: TaskWorld, owner: RemovedUsersOwner) {
+  constructor(world: TaskWorld, manage: Manage) {
     this.#world = world
-    this.#owner = owner
+    this.#manage = manage
     this.#task = new BackgroundTask(world, {
       run: (signal) => this.#deletePending(signal),
       timeoutMs: ATTEMPT_TIMEOUT_MS,
@@ -43,12 +37,7 @@ export class RemovedUsers {
     })
   }
 
-  /** The broker needs these beside its configured users. */
-  get placeholders(): UserDefinition[] {
-    return this.#pending.flatMap(({ names }) => names.map(removedUser))
-  }
-
-  /** Adds the placeholders at once. Resolves after the first attempt, or after `WAIT_MS_MAX`. Never rejects. */
+  /** Resolves after the first attempt, or after `WAIT_MS_MAX`. Never rejects. */
   async delete(names: readonly string[]): Promise<void> {
     if (names.length === 0) return
     const attempt = new Promise<void>((attempted) => this.#pending.push({ names, attempted }))
@@ -66,11 +55,10 @@ export class RemovedUsers {
     const names = reloads.flatMap((reload) => reload.names)
 
     try {
-      const response = this.#owner.manage(deletionRequest(names))
+      const response = this.#manage(deletionRequest(names))
       if (response === undefined) return RETRY_MS
       checkDeleted(await abortable(response, signal), names)
       this.#pending.splice(0, reloads.length)
-      this.#owner.deleted()
       return undefined
     } finally {
       for (const reload of reloads) reload.attempted()

@@ -69,7 +69,7 @@ export class StandaloneServer extends BaseServer {
 
   protected useUsers(): void {
     this.#coordination?.setUsers(this.options.coordination)
-    this.#mq?.setUsers(this.brokerOptions)
+    this.#mq?.setUsers(this.options.mq)
     this.#dataSets?.setUsers(this.options.coordination)
   }
 

@@ -9,7 +9,6 @@ export function reportUsers({
   configured,
   stored,
   storedAdministrators,
-  shadowed,
   hasDefaultGuest,
 }: UserOverview): void {
   const sources = [
@@ -21,11 +20,6 @@ export function reportUsers({
   ]
   log('users.loaded', { sources: sources.join('; ') || 'none', configured, stored: stored.length })
 
-  if (hasDefaultGuest && stored.length > 0)
-    warnAtStart(
-      'guest is still an administrator with its default password, beside the imported or stored users, and can log in from localhost; ' +
-        'delete it with DELETE /api/users/guest of the management API, or start the server with --users',
-    )
   if (configured === 0) return
 
   const administrators = new Set(storedAdministrators)
@@ -34,12 +28,6 @@ export function reportUsers({
     'users',
     stored.filter((name) => !administrators.has(name)),
   )
-  for (const shown of inGroups(shadowed))
-    warnAtStart(
-      `these users are both configured and stored: ${shown}; each has its configured password, tags and permissions, ` +
-        'and also its stored permissions in other virtual hosts; remove such a user only while the server runs, ' +
-        'because a start without it makes the stored password valid again',
-    )
 }
 
 /** Warns of the removed users that the server's definitions name, because each start imports those again. */

@@ -45,7 +45,7 @@ describe.each(['standalone', 'cluster'])('the definitions of a server (%s)', (ki
         exitCode: EXIT.OK,
       })
       expect((await fenbu('mq', 'queues', ...url)).stdout).toContain(`orders\t${count}\t`)
-      const { body } = await apiAt(server.port)('GET vhosts/shop/permissions')
+      const { body } = await apiAt(server.port, 'clerk:secret')('GET vhosts/shop/permissions')
       expect(body.map(({ user }) => user)).toEqual(['clerk'])
     }
   })

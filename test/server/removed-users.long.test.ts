@@ -2,6 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
+import { startServer } from '../../src/server/index.ts'
+import { freePort } from '../free-port.ts'
 import { ALL, apiAt, channelAt, startManaged } from './admin/api.ts'
 import { startBrokerCluster } from './broker/cluster-broker.ts'
 import { logged } from './logged.ts'
@@ -17,7 +19,7 @@ const DEFINITIONS = {
 const configured = (...users) => ({ mq: { users } })
 const oldLogin = async (port) => (await apiAt(port, 'shop:old')('GET whoami')).status
 
-it('a reload deletes the stored user of a removed name for good, and a start warns of such names', async () => {
+it('a reload deletes the stored user and the stored permissions of a removed name for good', async () => {
   const data = await mkdtemp(join(tmpdir(), 'fenbu-removed-'))
   onTestFinished(() => rm(data, { recursive: true }))
   const start = async (options) => (await startManaged({ data, ...options })).server
@@ -29,7 +31,6 @@ it('a reload deletes the stored user of a removed name for good, and a start war
     ...configured(OPS, SHOP, { ...SHOP, name: 'plain' }),
     definitions: DEFINITIONS,
   })
-  expect(warnings.at(-1).problem).toContain('both configured and stored: "shop";')
   const channel = await channelAt(server.port, { user: 'shop', password: 'new', virtualHost: 'billing' })
   await server.reloadUsers(configured(OPS))
   await expect(channel.message()).rejects.toThrow("user 'shop' was removed")
@@ -69,9 +70,38 @@ it('a member that reloads without a majority has the stored user deleted once th
   expect(await oldLogin(cluster.port)).toBe(401)
 })
 
-it('a stored user cannot log in while its deletion fails', async () => {
+it.each(['standalone', 'cluster'])(
+  'the stored password of a user that is removed while the server is stopped stays invalid (%s)',
+  async (kind) => {
+    const data = await mkdtemp(join(tmpdir(), 'fenbu-removed-'))
+    onTestFinished(() => rm(data, { recursive: true }))
+    const port = await freePort()
+    const cluster = { members: [`127.0.0.1:${port}`], secret: 'sixteen characters' }
+    const start = (options) => startServer({ data, port, ...(kind === 'cluster' && { cluster }), ...options })
+    await (await start({ definitions: DEFINITIONS })).close()
+
+    {
+      await using _ = await start(configured(OPS, SHOP))
+      const api = apiAt(port, 'ops:ops')
+      // A change is answered after those that the start has proposed.
+      await expect.poll(async () => (await api('PUT vhosts/billing', {})).status).toBe(204)
+      expect((await api('GET users/shop/permissions')).body).toMatchObject([
+        { vhost: '/' },
+        { vhost: 'billing' },
+      ])
+      expect((await api('GET users/shop/topic-permissions')).body).toEqual(DEFINITIONS.topic_permissions)
+    }
+
+    await using _ = await start(configured(OPS))
+    await expect.poll(() => oldLogin(port)).toBe(401)
+    expect((await apiAt(port, 'ops:ops')('GET users/shop')).status).toBe(404)
+  },
+)
+
+it('a stored user cannot log in while the deletion of its permissions fails', async () => {
   const { server } = await startManaged({ ...configured(OPS), definitions: DEFINITIONS })
   await server.reloadUsers(configured(OPS, SHOP))
+  await apiAt(server.port, 'ops:ops')('PUT vhosts/billing', {})
   server.manage = async () => ({ status: 503, body: '{ "reason": "the disk is full" }' })
   await server.reloadUsers(configured(OPS))
   expect(await oldLogin(server.port)).toBe(401)

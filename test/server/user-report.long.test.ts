@@ -12,7 +12,6 @@ const USERS = [
   { name: 'clerk', password: 'secret', tags: [] },
 ]
 const CONFIGURED = { users: [{ name: 'shop', password: 'secret', permissions: { '/': ALL } }] }
-const GUEST_WARNING = expect.stringContaining('guest is still an administrator')
 
 /** Returns a function that starts all servers on the same directories, and resolves with what they log about users. */
 async function serversOf(count) {
@@ -26,12 +25,18 @@ async function serversOf(count) {
   return async (options, use = async (_port) => undefined) => {
     const servers = await Promise.all(
       ports.map((port) =>
-        startServer({ port, data: join(folder, `${port}`), ...(count > 1 && { cluster }), ...options }),
+        startServer({
+          port,
+          managementPort: 0,
+          data: join(folder, `${port}`),
+          ...(count > 1 && { cluster }),
+          ...options,
+        }),
       ),
     )
     try {
       await expect.poll(() => reports.length, { timeout: 30_000 }).toBe(count)
-      await use(ports[0])
+      await use(servers[0].managementPort)
     } finally {
       await Promise.all(servers.map((server) => server.close()))
     }
@@ -43,16 +48,15 @@ async function serversOf(count) {
 }
 
 it.each([1, 3])(
-  'each of %i servers warns of guest and of stored users, also after a restart',
+  'each of %i servers has no guest beside imported users, and warns of stored users beside configured ones',
   async (count) => {
     const start = await serversOf(count)
     const ofEach = (...values) => Array.from({ length: count }, () => values).flat()
-    const withGuest = {
-      sources: ofEach(expect.stringMatching(/^2 stored .*; the default administrator guest/)),
-      warnings: ofEach(GUEST_WARNING),
-    }
-    expect(await start({ definitions: { users: USERS } })).toEqual(withGuest)
-    expect(await start({})).toEqual(withGuest)
+    const imported = { sources: ofEach(expect.stringMatching(/^2 stored [^;]*$/)), warnings: [] }
+    const refusesGuest = async (port) => expect((await apiAt(port)('GET whoami')).status).toBe(401)
+    await start({})
+    expect(await start({ definitions: { users: USERS } }, refusesGuest)).toEqual(imported)
+    expect(await start({}, refusesGuest)).toEqual(imported)
     expect(await start({ mq: CONFIGURED })).toEqual({
       sources: ofEach(expect.stringMatching(/^1 from the configuration .*; 2 stored [^;]*$/)),
       warnings: ofEach(
@@ -63,14 +67,23 @@ it.each([1, 3])(
   },
 )
 
-it('does not warn of guest while it is alone, or once it has another password', async () => {
+it('keeps guest if the definitions have no users or name it, or if it has another password', async () => {
   const start = await serversOf(1)
-  const change = (port) => apiAt(port)('PUT users/guest', { password: 'changed' })
-  expect(await start({}, change)).toEqual({
+  const withGuest = { users: [...USERS, { name: 'guest', password: 'guest', tags: ['administrator'] }] }
+  const admits = (login) => async (port) => expect((await apiAt(port, login)('GET whoami')).status).toBe(200)
+  expect(await start({ definitions: { users: [] } }, admits('guest:guest'))).toEqual({
     sources: ['the default administrator guest, from localhost only'],
     warnings: [],
   })
-  expect((await start({ definitions: { users: USERS } })).warnings).toEqual([])
+  await start({ definitions: withGuest }, (port) => apiAt(port)('PUT users/guest', { password: 'changed' }))
+  await start({ definitions: { users: USERS } }, admits('guest:changed'))
+})
+
+it('refuses definitions that replace guest and give it permissions', async () => {
+  const definitions = { users: USERS, permissions: [{ user: 'guest', vhost: '/', ...ALL }] }
+  await expect(startServer({ temporary: true, port: 0, definitions })).rejects.toThrow(
+    "user 'guest' does not exist and is not in 'users'",
+  )
 })
 
 it('names every skipped definition, beyond the rate limit of the log', async () => {
@@ -78,10 +91,8 @@ it('names every skipped definition, beyond the rate limit of the log', async () 
   const queues = Array.from({ length: 30 }, (_, n) => ({ name: `amq.gen-${n}`, vhost: '/' }))
   expect((await start({ definitions: { users: USERS, queues } })).warnings).toEqual([
     ...queues.map(({ name }) => expect.stringContaining(`"${name}" was ignored`)),
-    GUEST_WARNING,
   ])
   expect((await start({ definitions: { rabbit_version: '4.2.0' } })).warnings).toEqual([
     expect.stringContaining('none of the lists'),
-    GUEST_WARNING,
   ])
 })

@@ -5,7 +5,7 @@ x-settings: &settings
   FENBU_SERVER_USERS: /run/secrets/users/users.json
   FENBU_SERVER_LOG_FORMAT: json
 
-# `fenbu user` replaces the file, and a mount of the file alone would keep showing the old one.
+# Many editors replace the file, and a mount of the file alone would keep showing the old one.
 x-users: &users ./users:/run/secrets/users:ro
 
 x-member: &member

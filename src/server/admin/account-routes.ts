@@ -79,13 +79,8 @@ export async function deleteRemovedUsers(call: Call, names: readonly string[]): 
   const deleted = await call.change((track) => {
     const { accounts } = call.broker.state
     const stored = names.filter((name) => accounts.users.has(name) || accounts.permissions.get(name)?.size)
-    for (const user of stored) {
-      // Topic permissions only restrict, and the user may still be in the file of another member, so they stay.
-      const kept = accounts
-        .topicPermissionsOf(user)
-        .map((entry): AccountChange => ({ type: 'put-topic-permissions', ...entry }))
-      log(call, [{ type: 'delete-user', user }, ...kept], track)
-    }
+    // Topic permissions only restrict, and the user may still be in the file of another member, so they stay.
+    for (const user of stored) log(call, accounts.changesToDelete(user, { keepPermissions: false }), track)
     return stored
   })
 
@@ -171,7 +166,7 @@ async function deleteUser(call: Call): Promise<ManagementResponse> {
   return NO_CONTENT
 }
 
-function disconnectDeleted({ server }: Call, user: string): void {
+export function disconnectDeleted({ server }: Call, user: string): void {
   for (const { client } of server.connections())
     if (client.userName === user) disconnect(client, `user '${user}' was deleted`)
 }

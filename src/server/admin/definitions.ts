@@ -7,6 +7,7 @@ import {
   type Changed,
   type ExchangeDeclaration,
   exchangeTypeOf,
+  INITIAL_USER,
   type Policy,
   Queue,
   type QueueDeclaration,
@@ -16,7 +17,7 @@ import {
   VirtualHost,
   withDefaultQueueType,
 } from '../broker/core/index.ts'
-import { hostChanges, permissionRecords, userChanges } from './account-routes.ts'
+import { disconnectDeleted, hostChanges, permissionRecords, userChanges } from './account-routes.ts'
 import { type Call, type ManagementResponse, NO_CONTENT, ok, type Route, ServerCall } from './call.ts'
 import {
   checkNewQueue,
@@ -162,6 +163,7 @@ async function beginImport(call: Call): Promise<ImportPlan> {
 
 async function runImport(call: Call): Promise<ManagementResponse> {
   const plan = await beginImport(call)
+  if (plan.deletesGuest) disconnectDeleted(call, INITIAL_USER.name)
   await call.change((track) => plan.declare(track))
   await call.change((track) => plan.bind(track))
   // A length limit acts at once, so its dead-letter exchange must be bound before.
@@ -211,6 +213,7 @@ interface HostPlan {
 class ImportPlan {
   readonly accounts: AccountChange[] = []
   readonly warnings: string[] = []
+  deletesGuest = false
   readonly #call: Call
   readonly #budget: HeapBudget
   /** Stands for each new virtual host. */
@@ -232,6 +235,7 @@ class ImportPlan {
     if (call.path.vhost === undefined) {
       each('vhosts', (entry, label) => this.#host(entry, label))
       each('users', (entry, label) => this.#user(withHashingAlgorithm(entry, document), label))
+      this.#replaceDefaultGuest()
       // The restrictions come first, so that an interrupted import grants no access without them.
       each('topic_permissions', (entry, label) => this.#topicPermissions(entry, label))
       each('permissions', (entry, label) => this.#permissions(entry, label))
@@ -408,6 +412,22 @@ class ImportPlan {
     this.#warn(`${label} has no password or password_hash, and ${result}`)
   }
 
+  /** As in RabbitMQ, the users that a server imports at its start take the place of the default administrator. */
+  #replaceDefaultGuest(): void {
+    const { users, state } = this.#call.broker
+    const { name, algorithm } = INITIAL_USER
+    const isDefault = !users.isConfigured(name) && state.accounts.users.get(name)?.algorithm === algorithm
+    this.deletesGuest =
+      this.#call instanceof ServerCall && isDefault && this.#users.size > 0 && !this.#users.has(name)
+    if (this.deletesGuest) this.#changeAccounts({ type: 'delete-user', user: name })
+  }
+
+  /** True if the user will exist after the import. */
+  #hasUser(name: string): boolean {
+    if (this.deletesGuest && name === INITIAL_USER.name) return false
+    return this.#users.has(name) || this.#call.broker.users.has(name)
+  }
+
   /** A hash that cannot be used still replaces the present password, which the definitions no longer allow. */
   #readUser(entry: Fields, label: string): StoredUser {
     const { server } = this.#call
@@ -426,7 +446,7 @@ class ImportPlan {
     const user = nameIn(entry, 'user')
     const host = this.#hostOf(entry).name
     const permissions = importedPermissions(entry, (problem) => this.#warn(`${label} ${problem}`))
-    if (!users.has(user) && !this.#users.has(user)) throw this.#missing('user', undefined, user)
+    if (!this.#hasUser(user)) throw this.#missing('user', undefined, user)
     if (users.hasConfiguredPermissions(user, host) || (users.isConfigured(user) && !users.has(user)))
       this.#warn(`${label} was ignored: the server's configuration sets these permissions`)
     else this.#changeAccounts({ type: 'put-permissions', user, host, permissions })
@@ -437,8 +457,7 @@ class ImportPlan {
       const permissions = importedTopicPermissions(entry, (problem) => this.#warn(`${label} ${problem}`))
       const { user, host } = permissions
       if (!this.#hosts.has(host)) throw this.#missing('vhost', undefined, host)
-      if (!this.#call.broker.users.has(user) && !this.#users.has(user))
-        throw this.#missing('user', undefined, user)
+      if (!this.#hasUser(user)) throw this.#missing('user', undefined, user)
       this.#changeAccounts({ type: 'put-topic-permissions', ...permissions })
     } catch (error) {
       // Such an entry restricts nobody, so it is skipped with a warning and does not fail the import.

@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { ERROR_CODE, operations } from '../../../src/protocols/zookeeper/index.ts'
 import { UNPROVED_LOGINS_MAX } from '../../../src/server/coordination/core/serving/authentication.ts'
 import { startEmbedded } from '../../coordination/embedded-engine.ts'
@@ -48,4 +48,46 @@ it('an authenticated client can try only a limited number of other passwords, ov
   }
   expect(await wrong('bob:more')).toBe(ERROR_CODE.AUTH_FAILED)
   expect(await right('alice:secret')).toBe(ERROR_CODE.AUTH_FAILED)
+})
+
+describe('a client that keeps resuming its session', () => {
+  const TIMEOUT_MS = 10_000
+  const proofOf = (secret) => ({ type: 0, scheme: 'digest', credentials: new TextEncoder().encode(secret) })
+
+  /** Reconnects every third of the timeout, and returns the number of handshakes that were granted. */
+  async function resume(times, secretAt) {
+    const time = new ManualTime()
+    const engine = await startEmbedded({
+      time,
+      server: { requireAuth: ['alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E='] },
+    })
+    onTestFinished(() => engine.stop())
+    const { client: first, answer: session } = await RawClient.join(engine.port, { timeoutMs: TIMEOUT_MS })
+    await first.request(-4, operations.auth, proofOf('alice:secret'))
+    first.end()
+
+    let granted = 0
+    for (let at = 0; at < times; at++) {
+      await time.advance(TIMEOUT_MS * 0.3)
+      const { client, answer } = await RawClient.join(engine.port, session)
+      if (answer.timeoutMs > 0) granted++
+      if (answer.timeoutMs > 0 && secretAt(at))
+        await client.request(-4, operations.auth, proofOf(secretAt(at)))
+      client.end()
+    }
+
+    const monitor = await RawClient.open(engine.port)
+    monitor.write(new TextEncoder().encode('mntr'))
+    const sessions = Number(/zk_global_sessions\t(\d+)/.exec(Buffer.from(await monitor.rest()).toString())[1])
+    return { granted, sessions }
+  }
+
+  it.each(['alice:former', undefined])('loses it after two timeouts with the password %s', async (secret) => {
+    expect(await resume(9, () => secret)).toEqual({ granted: 4, sessions: 0 })
+  })
+
+  it('keeps it if it authenticates within each timeout', async () => {
+    const secretAt = (at) => (at % 3 === 2 ? 'alice:secret' : undefined)
+    expect(await resume(9, secretAt)).toEqual({ granted: 9, sessions: 1 })
+  })
 })

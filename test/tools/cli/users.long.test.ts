@@ -1,4 +1,4 @@
-import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { chmod, link, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -112,6 +112,21 @@ describe('fenbu user', () => {
     expect([exitCode, stderr]).toEqual([EXIT.USAGE, expect.stringContaining(message)])
     expect(stderr).not.toContain('hunter2')
     expect(await readFile(file, 'utf8')).toBe(before)
+    await expect(stat(`${file}.lock`)).rejects.toThrow('ENOENT')
+  })
+
+  it('changes the file in place, which keeps its access control list and its mounts', async () => {
+    const file = await newFile()
+    await writeFile(file, await readFile(FIXTURE))
+    await link(file, `${file}.mounted`)
+    const names = async () =>
+      JSON.parse(await readFile(`${file}.mounted`, 'utf8')).users.map(({ name }) => name)
+
+    await withInput('x', 'user', 'add', 'new', '--users', file)
+    expect(await names()).toContain('new')
+    await fenbu('user', 'remove', 'new', '--users', file)
+    expect(await names()).not.toContain('new')
+    expect(await readFile(file, 'utf8')).toMatch(/}\n$/)
     await expect(stat(`${file}.lock`)).rejects.toThrow('ENOENT')
   })
 

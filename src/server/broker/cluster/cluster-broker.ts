@@ -176,7 +176,7 @@ export class ClusterBroker {
   /** The users in this member's copy of the state. Undefined until the group is open. */
   users(): UserOverview | undefined {
     if (this.#setup.lockedBecause === undefined) return this.#member?.store.current.broker.users.overview()
-    return { configured: 0, stored: [], storedAdministrators: [], shadowed: [], hasDefaultGuest: false }
+    return { configured: 0, stored: [], storedAdministrators: [], hasDefaultGuest: false }
   }
 
   /** Undefined unless this member serves the broker's clients. */

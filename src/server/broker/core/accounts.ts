@@ -118,6 +118,16 @@ export class Accounts {
     return ofUser.flatMap(([, ofHost]) => [...ofHost.values()])
   }
 
+  /** Returns the changes that delete a user's password and tags, and keep its topic permissions and, if asked, its permissions. */
+  changesToDelete(user: string, { keepPermissions }: { readonly keepPermissions: boolean }): AccountChange[] {
+    const kept = keepPermissions ? [...(this.permissions.get(user) ?? [])] : []
+    return [
+      { type: 'delete-user', user },
+      ...this.topicPermissionsOf(user).map((entry) => ({ type: 'put-topic-permissions', ...entry }) as const),
+      ...kept.map(([host, permissions]) => ({ type: 'put-permissions', user, host, permissions }) as const),
+    ]
+  }
+
   /** Returns the changes that turn the accounts of a new broker into these. */
   asChanges(): AccountChange[] {
     if (!this.#isChanged) return []

@@ -178,6 +178,7 @@ export class Broker implements QueueContext {
     for (const queue of this.state.logged.values()) queue.recovered()
     this.#logStart(isReplicated)
     this.changes.deleteDeferred()
+    this.#deleteShadowedUsers()
     this.schedule()
   }
 
@@ -203,7 +204,25 @@ export class Broker implements QueueContext {
     this.options = { ...this.options, users, virtualHosts }
     this.users.configure(users)
     this.state.permissionsChanged()
-    if (this.#isServing) for (const name of virtualHosts) this.state.host(name)
+    if (!this.#isServing) return
+    for (const name of virtualHosts) this.state.host(name)
+    this.#deleteShadowedUsers()
+  }
+
+  /**
+   * A configured user replaces the stored one of its name, whose password would otherwise be valid again after a start without
+   * that user. If the log refuses the change, the next leader or the next start repeats it.
+   */
+  #deleteShadowedUsers(): void {
+    this.journal.barrier(() => {
+      for (const user of this.users.shadowed()) {
+        for (const change of this.state.accounts.changesToDelete(user, { keepPermissions: true }))
+          this.changes.changeAccount(change, () => undefined)
+        this.#world.warn?.(
+          `the configured user '${user}' replaces the stored one, whose password and tags are deleted`,
+        )
+      }
+    })
   }
 
   /** Returns a random, unique name. */

@@ -46,4 +46,4 @@ export {
 } from './topology/policies.ts'
 export type { Changed } from './topology/topology-changes.ts'
 export { VirtualHost } from './topology/virtual-host.ts'
-export { compilePattern, removedUser, User, type UserDefinition, type UserOverview } from './users.ts'
+export { compilePattern, User, type UserDefinition, type UserOverview } from './users.ts'

@@ -31,8 +31,6 @@ export interface UserOverview {
   /** The names of the users that were imported or created through the management API. */
   readonly stored: readonly string[]
   readonly storedAdministrators: readonly string[]
-  /** The names that are both configured and stored. They are not in `stored`. */
-  readonly shadowed: readonly string[]
   /** True if `guest` is an administrator with the password `guest`, and not configured. It is then not in `stored`. */
   readonly hasDefaultGuest: boolean
 }
@@ -45,14 +43,6 @@ export const GUEST: UserDefinition = {
   password: 'guest',
   permissions: { '/': ALL_PERMISSIONS },
   isLocal: true,
-}
-
-/** Marks the definitions of `removedUser`. */
-const REMOVED: UserDefinition['permissions'] = {}
-
-/** Stands for "no user has this name". Among the configured users, it hides a stored user until that is deleted. */
-export function removedUser(name: string): UserDefinition {
-  return { name, permissions: REMOVED }
 }
 
 /** Returns true if the password has this hash. */
@@ -100,7 +90,6 @@ export class User {
  */
 export class UserTable {
   #configured: ReadonlyMap<string, UserDefinition> = new Map()
-  #removed: ReadonlySet<string> = new Set()
   readonly #accounts: () => Accounts
   readonly #verify: PasswordVerifier
   readonly #verifySlowly: SlowPasswordVerifier | undefined
@@ -120,10 +109,7 @@ export class UserTable {
   /** Replaces the configured users. */
   configure(definitions: readonly UserDefinition[]): void {
     const configured = definitions.length === 1 && definitions[0] === GUEST ? [] : definitions
-    const present = configured.filter(({ permissions }) => permissions !== REMOVED)
-    const removed = configured.filter(({ permissions }) => permissions === REMOVED)
-    this.#configured = new Map(present.map((definition) => [definition.name, definition]))
-    this.#removed = new Set(removed.map(({ name }) => name))
+    this.#configured = new Map(configured.map((definition) => [definition.name, definition]))
   }
 
   /** Returns undefined if the name or password is wrong, or if a local user connects from another host. */
@@ -170,16 +156,20 @@ export class UserTable {
     const stored = this.names().filter(
       (name) => !this.isConfigured(name) && !(hasDefaultGuest && name === GUEST.name),
     )
-    const shadowed = [...this.#accounts().users.values()].filter(
-      ({ name, algorithm }) => this.#configured.has(name) && algorithm !== INITIAL_USER.algorithm,
-    )
     return {
       configured: this.#configured.size,
       stored,
       storedAdministrators: stored.filter(isAdministrator),
-      shadowed: shadowed.map(({ name }) => name),
       hasDefaultGuest,
     }
+  }
+
+  /** The names of the configured users that also have a stored password. */
+  shadowed(): string[] {
+    const { users } = this.#accounts()
+    return [...this.#configured.keys()].filter(
+      (name) => users.has(name) && users.get(name)!.algorithm !== INITIAL_USER.algorithm,
+    )
   }
 
   tags(name: string): readonly string[] {
@@ -198,11 +188,7 @@ export class UserTable {
 
   /** True if the configuration decides whether this user exists, so that the log cannot change it. */
   isConfigured(name: string): boolean {
-    return (
-      this.#configured.has(name) ||
-      this.#removed.has(name) ||
-      (name === GUEST.name && this.#configured.size > 0)
-    )
+    return this.#configured.has(name) || (name === GUEST.name && this.#configured.size > 0)
   }
 
   hasConfiguredPermissions(name: string, host: string): boolean {

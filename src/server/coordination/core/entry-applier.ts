@@ -44,7 +44,7 @@ export class EntryApplier {
 
   #command(type: number, entry: Entry, state: CoordinationState, out: CoordinationOutput): void {
     if (type === COMMAND.OPERATION) this.#operation(entry, state, out)
-    else if (type === COMMAND.IDENTIFY) this.#identify(entry, state)
+    else if (type === COMMAND.IDENTIFY) this.#identify(entry, state, out)
     else if (type === COMMAND.REAP) this.#reap(entry, state, out)
     else if (type === COMMAND.CONNECT) this.#connect(entry, state, out)
     else if (type === COMMAND.RESUME) this.#resume(entry, state, out)
@@ -87,13 +87,14 @@ export class EntryApplier {
   }
 
   /** Has no effect if the session has moved to another connection. */
-  #identify(entry: Entry, state: CoordinationState): void {
+  #identify(entry: Entry, state: CoordinationState, out: CoordinationOutput): void {
     const commands = this.#commands
     const session = state.sessions.get(commands.uint32(), commands.uint32())
     const generation = commands.counter()
     const identities = idList.read(commands)
-    if (session?.generation === generation)
-      state.sessions.identify(session, identities, entry.index, leaseOf(entry))
+    if (session?.generation !== generation) return
+    state.sessions.identify(session, identities, entry.index, leaseOf(entry))
+    out.sessionIdentified?.(session)
   }
 
   /** Has no effect if the node has got children or new data meanwhile. */

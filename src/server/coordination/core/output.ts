@@ -34,6 +34,8 @@ export interface CoordinationOutput {
   sessionOpened(session: Session, ticket: number, zxid: Zxid): void
   /** The session has moved to another connection. Connections of a lower `session.generation` are stale. */
   sessionResumed(session: Session, ticket: number, zxid: Zxid): void
+  /** The session's connection, which has been admitted, has recorded its identities. */
+  sessionIdentified?(session: Session): void
   sessionRefused(sessionId: bigint, ticket: number, reason: SessionRefusal): void
   /** The session and its ephemeral nodes are deleted. Their changes were reported before this call. */
   sessionClosed(session: Session, reason: 'closed' | 'expired', zxid: Zxid): void

@@ -97,7 +97,7 @@ export function withServerFlags(verb: Command): Command {
     )
     .option(
       '--definitions <file>',
-      "import users, permissions, queues, exchanges and bindings at each start, from RabbitMQ's definitions.json of up to 32 MiB; they stay stored, and without --users the administrator guest remains beside them, with a warning",
+      "import users, permissions, queues, exchanges and bindings at each start, from RabbitMQ's definitions.json of up to 32 MiB; they stay stored, and its users replace guest, unless it is one of them",
     )
   withSettings(verb).helpOption('-h, --help', 'display help for command')
   verb

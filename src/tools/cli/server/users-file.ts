@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
+import { type FileHandle, open, realpath, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isFenbuError, PASSWORD_HASH } from '../../../platform/base/index.ts'
 import type { UserDefinition } from '../../../server/broker/index.ts'
@@ -38,8 +38,8 @@ export async function readUsersFile(file: string): Promise<UsersFile> {
 }
 
 /**
- * Replaces the users of a file atomically, or creates it for its owner only. An existing file keeps its owner, group and
- * mode. The new file's temporary name is also the lock, so concurrent changes cannot lose each other.
+ * Replaces the users of a file, or creates it for its owner only. The new content is first stored in a temporary file, which is
+ * also the lock, so concurrent changes cannot lose each other.
  *
  * Throws `CLI_ARGUMENT_INVALID`, also for a result that a server would reject, and then changes nothing.
  */
@@ -53,57 +53,83 @@ export async function changeUsers(
     cliError(
       'CLI_ARGUMENT_INVALID',
       cause.code === 'EEXIST'
-        ? `${temporary} exists, because another command is changing the file; if none is running, delete it`
+        ? `${temporary} exists, because another command is changing the file; if none is running, delete it, or copy it over a damaged ${given}`
         : `--users ${given} cannot be written`,
       { cause },
     )
-  const handle = await open(temporary, 'wx', 0o600).catch((cause) => Promise.reject(unwritable(cause)))
+  const lock = await open(temporary, 'wx', 0o600).catch((cause) => Promise.reject(unwritable(cause)))
+  let present: FileHandle | undefined
+  let isOverwriting = false
   try {
-    await writeChanged(file, handle, change).finally(() => handle.close())
-    await rename(temporary, file)
+    const content = await storeChanged(file, lock, change).finally(() => lock.close())
+    if (existsSync(file)) {
+      present = await open(file, 'r+')
+      await syncFolder(file)
+      const padded = await makeRoom(present, content)
+      isOverwriting = true
+      await overwrite(present, padded, content.length)
+      await rm(temporary)
+    } else await rename(temporary, file)
+    await syncFolder(file)
   } catch (error) {
-    await rm(temporary, { force: true })
+    // The temporary file may be the only complete copy.
+    if (!isOverwriting) await rm(temporary, { force: true })
     throw isFenbuError(error) ? error : unwritable(error as Error)
+  } finally {
+    await present?.close()
   }
-  if (process.platform === 'win32') return
-  const folder = await open(dirname(file))
-  await folder.sync().finally(() => folder.close())
 }
 
-async function writeChanged(
+/** Writes the new content to `copy`, and returns it. */
+async function storeChanged(
   file: string,
-  handle: FileHandle,
+  copy: FileHandle,
   change: Parameters<typeof changeUsers>[1],
-): Promise<void> {
-  let present: UsersFile = { format: FORMAT, secret: randomBytes(32).toString('hex'), users: [] }
-  if (existsSync(file)) {
-    present = await readUsersFile(file)
-    await copyAccess(file, handle)
-  }
-
+): Promise<Buffer> {
+  const present: UsersFile = existsSync(file)
+    ? await readUsersFile(file)
+    : { format: FORMAT, secret: randomBytes(32).toString('hex'), users: [] }
   const users = change(present.users)
   if (users.length === 0)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
       `the last user of ${file} cannot be removed, because a server rejects a file without users and keeps the old ones; add another user first`,
     )
-  await handle.writeFile(`${JSON.stringify({ ...present, users }, undefined, 2)}\n`)
-  await handle.sync()
+
+  const content = Buffer.from(`${JSON.stringify({ ...present, users }, undefined, 2)}\n`)
+  await copy.writeFile(content)
+  await copy.sync()
+  return content
 }
 
-/** The server may run under another account than this command, and must be able to read the new file too. */
-async function copyAccess(file: string, to: FileHandle): Promise<void> {
-  const { uid, gid, mode } = await stat(file)
-  try {
-    await to.chown(uid, gid)
-  } catch (cause) {
-    throw cliError(
-      'CLI_ARGUMENT_INVALID',
-      `${file} was not changed, because this account cannot keep its owner ${uid} and its group ${gid}; run the command as root`,
-      { cause },
-    )
-  }
-  await to.chmod(mode & 0o777)
+/**
+ * Gives the file and the new content the same length, and returns that content. The padding is white space, so both stay valid,
+ * and a full disk fails the change before anything is overwritten.
+ */
+async function makeRoom(file: FileHandle, content: Buffer): Promise<Buffer> {
+  const { size } = await file.stat()
+  const padding = Buffer.alloc(Math.abs(content.length - size), ' ')
+  if (content.length <= size) return Buffer.concat([content, padding])
+  await writeAt(file, padding, size)
+  return content
+}
+
+/** A new file would lose the access control list of this one, and a container that mounts only this one would not see it. */
+async function overwrite(file: FileHandle, padded: Buffer, length: number): Promise<void> {
+  await writeAt(file, padded, 0)
+  await file.truncate(length)
+  await file.sync()
+}
+
+async function writeAt(file: FileHandle, bytes: Buffer, position: number): Promise<void> {
+  for (let done = 0; done < bytes.length; )
+    done += (await file.write(bytes, done, bytes.length - done, position + done)).bytesWritten
+}
+
+async function syncFolder(file: string): Promise<void> {
+  if (process.platform === 'win32') return
+  const folder = await open(dirname(file))
+  await folder.sync().finally(() => folder.close())
 }
 
 /** ZooKeeper's protocol and HTTP end the name at the first colon. */

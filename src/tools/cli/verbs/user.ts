@@ -27,7 +27,7 @@ Examples:
   fenbu server --users users.json                            admit only these users, on all protocols
 
 A running server reloads the file when it changes. All members of a cluster need the same file, which also holds their secret.
-These commands rewrite it without its comments, and keep its owner, group and mode.`
+These commands rewrite it in place and without its comments, so it keeps its owner and permissions.`
 
 export function userCommand(): Command {
   const subcommand = (name: string, description: string): Command =>

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../../platform/base/index.ts'
 import type { Id } from '../../../../protocols/zookeeper/index.ts'
-import { type Identities, SUPER } from '../../../../protocols/zookeeper/internal.ts'
+import { type Identities, type Session, SUPER } from '../../../../protocols/zookeeper/internal.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 import { type ResolvedServerOptions, SESSION_TICKS } from './options.ts'
 
@@ -119,6 +119,41 @@ export class Logins {
   proved(address: string): void {
     const count = this.#unproved.get(address) ?? 0
     if (count > 0) this.#unproved.set(address, count - 1)
+  }
+}
+
+/**
+ * The sessions whose client has connected to this server, and has not authenticated anywhere since. The protocol renews a session
+ * before it receives a password, so a client whose user was removed could keep its locks by reconnecting.
+ *
+ * Such a handshake is refused in the end. Granting it without renewing the session would make the client overestimate its lease.
+ */
+export class UnprovedSessions {
+  readonly #clock: Clock
+  #sinceMs = new WeakMap<Session, number>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Records a handshake that still needs its password. */
+  add(session: Session): void {
+    if (!this.#sinceMs.has(session)) this.#sinceMs.set(session, this.#clock.monotonicMs())
+  }
+
+  proved(session: Session): void {
+    this.#sinceMs.delete(session)
+  }
+
+  /** True if the client has had a whole session timeout to authenticate. */
+  isOverdue(session: Session): boolean {
+    const sinceMs = this.#sinceMs.get(session)
+    return sinceMs !== undefined && this.#clock.monotonicMs() - sinceMs > session.timeoutMs
+  }
+
+  /** For an outage, in which no client could authenticate. */
+  clear(): void {
+    this.#sinceMs = new WeakMap()
   }
 }
 

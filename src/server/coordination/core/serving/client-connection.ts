@@ -223,6 +223,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#watches = new ConnectionWatches(session, this, this.#coordinator, this.#replies)
     this.#generation = session.generation
     this.#state = 'open'
+    if (!this.#authentication.isAdmitted) this.#coordinator.unproved.add(session)
     this.#handshake.grant(session)
     this.resumeReading()
   }
@@ -260,9 +261,10 @@ export class ClientConnection implements Proposing, SessionOwner {
   /** Answered ahead of pending requests, as in ZooKeeper, because the identity must apply to the next request. */
   #authenticate(xid: number, request: ByteReader): void {
     const { scheme, credentials } = operations.auth.request.read(request)
+    const wasAdmitted = this.#authentication.isAdmitted
     const result = this.#authentication.prove(scheme, credentials, this.#connection.remoteAddress)
     if (typeof result === 'boolean') {
-      this.#authenticated(xid, result)
+      this.#authenticated(xid, result, wasAdmitted)
       return
     }
     this.#isVerifying = true
@@ -270,12 +272,12 @@ export class ClientConnection implements Proposing, SessionOwner {
     void result.then((isAccepted) => {
       this.#isVerifying = false
       if (this.#state !== 'open') return
-      this.#authenticated(xid, isAccepted)
+      this.#authenticated(xid, isAccepted, wasAdmitted)
       if (isAccepted) this.#settle()
     })
   }
 
-  #authenticated(xid: number, isAccepted: boolean): void {
+  #authenticated(xid: number, isAccepted: boolean, wasAdmitted: boolean): void {
     if (!isAccepted) {
       this.#refuse(xid, ZXID_ZERO, ERROR_CODE.AUTH_FAILED, 'credentials')
       return
@@ -283,6 +285,17 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#connection.authenticated?.()
     this.#isIdentified = false
     this.#replies.reply(xid, ZXID_ZERO, ERROR_CODE.OK)
+    if (!wasAdmitted) this.#proveSession(this.#session!)
+  }
+
+  /** Other members may have seen an earlier handshake of a resumed session without its password, and learn of this one from the log. */
+  #proveSession(session: Session): void {
+    const { unproved, proposer } = this.#coordinator
+    unproved.proved(session)
+    if (this.#generation === 1 || this.#handshake.isReadOnly) return
+    proposer
+      .batch(undefined, identifyBytes(this.identities))
+      .identify(session, this.#generation, this.identities)
   }
 
   /**

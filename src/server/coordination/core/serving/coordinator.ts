@@ -12,7 +12,7 @@ import { readOnlySession, type Session, Watches } from '../../../../protocols/zo
 import { CommandBatch } from '../commands.ts'
 import { CoordinationMachine } from '../machine.ts'
 import type { CoordinationOutput, SessionRefusal, WriteRefusal } from '../output.ts'
-import { Logins } from './authentication.ts'
+import { Logins, UnprovedSessions } from './authentication.ts'
 import { CloseQueue } from './close-queue.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 import type { ServerFacts } from './ensemble.ts'
@@ -47,6 +47,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   options: ResolvedServerOptions
   readonly outstanding: Outstanding
   readonly logins: Logins
+  readonly unproved: UnprovedSessions
   readonly proposer: Proposer
   /** Scratch buffer for data that is copied within one call. */
   readonly scratch: ByteWriter = new ByteWriter(256)
@@ -87,6 +88,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     this.machine = new CoordinationMachine(world.random.split('paths').uint32())
     this.outstanding = new Outstanding(options)
     this.logins = new Logins(world.clock, options)
+    this.unproved = new UnprovedSessions(world.clock)
     this.proposer = new Proposer(log, world)
     this.events = new Events(world)
     this.closeQueue = new CloseQueue(world.soon)
@@ -160,6 +162,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   leaseExpired(): void {
     for (const owner of [...this.#owners.values()]) owner.dismiss()
     this.#joining.dismissAll()
+    this.unproved.clear()
     this.proposer.stop()
   }
 
@@ -316,6 +319,12 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   /** Proposes to open or resume a session. Ends in `attach` or `denySession`. */
   join(connection: SessionOwner, request: ConnectRequest): void {
     const isNew = request.sessionId === 0n
+    const resumed = isNew ? undefined : this.machine.session(request.sessionId)
+    if (resumed && this.unproved.isOverdue(resumed)) {
+      connection.denySession()
+      return
+    }
+
     const sessionId = isNew ? this.#newSessionId() : request.sessionId
     const ticket = this.#joining.add(connection, sessionId)
     const failed = (reason: string): void => {
@@ -386,6 +395,10 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     this.#owners.delete(session)
     former?.dismiss()
     this.#settleJoin(session, ticket)
+  }
+
+  sessionIdentified(session: Session): void {
+    this.unproved.proved(session)
   }
 
   sessionRefused(sessionId: bigint, ticket: number, _reason: SessionRefusal): void {
