@@ -13,7 +13,6 @@ import type { Logger } from '../platform/telemetry/index.ts'
 import type { RegistryOptions } from '../registry/index.ts'
 import type { CompressionOptions, RpcClientOptions, RpcServerOptions } from '../rpc/index.ts'
 import { drainTimeOption } from './drain-time.ts'
-import type { ConnectTargets } from './targets.ts'
 import type { AppTransactionsOptions } from './transactions.ts'
 
 export interface ConnectOptions {
@@ -87,7 +86,17 @@ export interface ConnectOptions {
 }
 
 /** TLS options by target of `connect`. A target that is left out has those of another one with the same URL, or none. */
-export type TargetTls = { readonly [Target in keyof ConnectTargets]?: TlsOptions }
+export type TargetTls = {
+  readonly [Target in
+    | 'coordination'
+    | 'registry'
+    | 'limits'
+    | 'lock'
+    | 'ids'
+    | 'mq'
+    | 'kv'
+    | 'session']?: TlsOptions
+}
 
 export interface ResolvedConnectOptions {
   readonly name: string | undefined

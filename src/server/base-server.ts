@@ -343,6 +343,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     log: this.log,
     lastBackupMs: this.#lastBackup.wallMs,
     disk: this.diskSpace(),
+    pendingFileMs: this.folder.files.pendingMs(),
     listeners: this.#openListeners,
     tls: this.#tls,
   })

@@ -77,6 +77,10 @@ function whyNotReady(state: ServerState): readonly string[] {
   const pendingSyncMs = state.log?.pendingSyncMs ?? 0
   if (pendingSyncMs >= HUNG_SYNC_MS)
     reasons.push(`sync: a sync of the log has not returned for ${Math.round(pendingSyncMs)} ms`)
+  else if (alarmsOf(state)['hung_file'])
+    reasons.push(
+      `file: an operation on a snapshot or another file has not returned for ${Math.round(state.pendingFileMs)} ms`,
+    )
   return reasons
 }
 

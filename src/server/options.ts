@@ -12,6 +12,7 @@ import {
   type ConnectionOptions,
   checkServerSecret,
   checkServerTls,
+  limitForHeap,
   type TlsOptions,
 } from '../platform/host/index.ts'
 import type { MqServerOptions } from './broker/index.ts'
@@ -81,8 +82,8 @@ export interface ServerOptions {
   /** Limits of the data sets. Their clients authenticate as the users of `coordination.requireAuth`. */
   readonly kv?: {
     /**
-     * Approximate memory of all data sets, in bytes, above which writes that add data fail with `KV_FULL`. Default 1 GiB.
-     * Keep it below half of Node's heap limit, and the same on all members.
+     * Approximate memory of all data sets, in bytes, above which writes that add data fail with `KV_FULL`. Default a third of
+     * Node's heap, at most 1 GiB. Keep it below half of Node's heap limit, and the same on all members.
      */
     readonly maxBytes?: number
   }
@@ -266,9 +267,8 @@ function definitionsOption(
 
 function kvOption(kv: ServerOptions['kv'] = {}): ResolvedServerOptions['kv'] {
   checkKnownOptions('startServer: kv', kv, ['maxBytes'])
-  return {
-    maxBytes: wholeNumberOption('startServer', 'kv.maxBytes', kv.maxBytes, SERVER_DEFAULTS.kv.maxBytes, 1),
-  }
+  const fallback = limitForHeap(SERVER_DEFAULTS.kv.maxBytes, 3)
+  return { maxBytes: wholeNumberOption('startServer', 'kv.maxBytes', kv.maxBytes, fallback, 1) }
 }
 
 function connectionsOption(name: string, count: number | undefined): number | undefined {

@@ -26,6 +26,8 @@ export interface ServerState extends FeatureState {
   /** Start of the last good backup from this server, as Unix time; 0 if there is none. */
   readonly lastBackupMs: number | undefined
   readonly disk: DiskSpace | undefined
+  /** Age of the running file operation other than a sync of the log, such as a write of a snapshot, or 0. */
+  readonly pendingFileMs: number
   readonly listeners: readonly Listener[]
   readonly tls: TlsOptions | undefined
 }

@@ -14,12 +14,18 @@ const SLOW_DISK_WARNING_GAP_MS = 60_000
 /** Time without a sync after which a cluster member probes its disk, because the others count on its vote. */
 const PROBE_AFTER_MS = 2_000
 
-/** The resources of a server, each with true if it is exhausted. */
-export function alarmsOf({ disk, coordination, dataSets }: ServerState): Readonly<Record<string, boolean>> {
+/** The resources of a server, each with true if it is exhausted or does not respond. */
+export function alarmsOf({
+  disk,
+  coordination,
+  dataSets,
+  pendingFileMs,
+}: ServerState): Readonly<Record<string, boolean>> {
   return {
     disk: disk !== undefined && disk.freeBytes < disk.reserveBytes,
     tree: coordination?.isTreeFull ?? false,
     data_sets: dataSets !== undefined && dataSets.bytes >= dataSets.maxBytes,
+    hung_file: pendingFileMs >= HUNG_SYNC_MS,
   }
 }
 

@@ -55,6 +55,11 @@ describe('on a cluster that requires passwords', () => {
     await rm(folder, { recursive: true })
   })
 
+  it('takes its first version from the clock, whichever member gets the first write', async () => {
+    const written = await Promise.all(clients.map((client) => client.open('first').put('key', 1)))
+    for (const { version } of written) expect(version).toBeGreaterThan(2 ** 40)
+  })
+
   describe('a CP data set', () => cpContract(() => clients))
   describe('an AP data set', () => apContract(() => clients))
 

@@ -243,6 +243,27 @@ describe('after the loss of data, a watch fails', () => {
     await expect(take(await set.watch({ afterVersion: version }), 1)).rejects.toMatchObject(BEHIND)
   })
 
+  it('if its stored position is from before the server started empty', async () => {
+    const { folder, port, server, data } = await serverAndClient()
+    const { version } = await data.open('a').put('lost', 1)
+    await server.close()
+
+    await started({ data: join(folder, 'empty'), port })
+    const set = closing(connectDataSets(server.url)).open('a')
+    const written = await Promise.all(['lost', 'two', 'three'].map((key) => set.put(key, 1)))
+    expect(written[0].version).toBeGreaterThan(version)
+    for (const position of [
+      { afterVersion: version },
+      { afterChange: { key: 'lost', version } },
+      { afterVersion: 1 },
+    ])
+      await expect(take(await set.watch(position), 1)).rejects.toMatchObject(BEHIND)
+
+    const resumed = await set.watch({ afterChange: { key: 'lost', version: written[0].version } })
+    expect(await take(resumed, 2)).toMatchObject([{ key: 'two' }, { key: 'three' }])
+    expect(await take(await set.watch({ afterVersion: 0 }), 1)).toMatchObject([{ key: 'lost' }])
+  })
+
   it('although an empty server has passed its version', async () => {
     const { folder, port, server, data } = await serverAndClient()
     const set = data.open('a')

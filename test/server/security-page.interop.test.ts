@@ -43,9 +43,7 @@ it("a server under another account follows the page's changes of users, and rest
 
   // From here on, the server can read the file only because every account can.
   await server.reloadsUsersAfter(() => shell('chmod 644 users.json && chown 0:1 users.json'))
-  await expect(run('npx fenbu user add shop2', 'third', SERVER_ACCOUNT)).rejects.toThrow(
-    'cannot keep its owner',
-  )
+  await expect(run('npx fenbu user add shop2', 'third', SERVER_ACCOUNT)).rejects.toThrow('cannot be written')
 
   // Both users work until the first is removed.
   await server.reloadsUsersAfter(() => run('npx fenbu user add shop2', 'third'))

@@ -92,7 +92,7 @@ export class FenbuBackend implements DataBackend, ApBackend {
         } as const
         const page = this.#saw(await this.#client.call(request, 'page', { timeoutMs, signal }))
 
-        // Servers that have started empty count their versions from 1 again, and may have passed this watch's already.
+        // Empty servers without feature level 2 count their versions from 1 again, and may have passed this watch's already.
         clusterId ??= this.#client.clusterId
         if (clusterId !== this.#client.clusterId) throw replaced(name)
         version = page.version

@@ -64,6 +64,7 @@ export {
 
 /** @internal */
 export { readCertificate } from './certificate-reader.ts'
+export { limitForHeap, oldSpaceBytes } from './heap.ts'
 /** @internal */
 export { checkKeyMaterial } from './key-material.ts'
 /** @internal */

@@ -58,7 +58,10 @@ export const LOG_EVENTS = {
   'management.changed': { level: 'info', message: 'a user made a change through the management API' },
   'disk.full': { level: 'error', message: 'the log has no disk space left; all writes are refused' },
   'disk.slow': { level: 'warn', message: 'syncs of the log are slow, which delays writes and elections' },
-  'alarm.raised': { level: 'error', message: 'a resource is exhausted; writes are refused or blocked' },
+  'alarm.raised': {
+    level: 'error',
+    message: 'a resource is exhausted or hung; writes are refused or blocked, or soon will be',
+  },
   'alarm.cleared': { level: 'info', message: 'a resource alarm has ended' },
   'tls.reloaded': { level: 'info', message: 'the certificates were reloaded' },
   'tls.rejected': { level: 'error', message: 'the new certificates are unusable; the old ones stay in use' },

@@ -32,6 +32,8 @@ export interface CpCommands {
   readonly declare: { readonly ticket: number; readonly set: string; readonly kind: number }
   /** Carries only the replicated time of its entry, so that keys expire while no client writes. */
   readonly clock: { readonly ticket: number }
+  /** Sets the version after which the first write counts. Has no effect once there is a version. Needs feature level 2. */
+  readonly begin: { readonly ticket: number; readonly version: number }
 }
 
 export type CpCommand = AnyFrame<CpCommands>
@@ -40,6 +42,7 @@ const CP_COMMANDS: FrameTable<CpCommands> = {
   write: { number: 1, fields: { ticket: 'counter', set: 'text', operations: 'rest' } },
   declare: { number: 2, fields: { ticket: 'counter', set: 'text', kind: 'uint8' } },
   clock: { number: 3, fields: { ticket: 'counter' } },
+  begin: { number: 4, fields: { ticket: 'counter', version: 'counter' } },
 }
 
 export const cpCommandCodec: FrameCodec<CpCommands> = frameCodec(CP_COMMANDS)

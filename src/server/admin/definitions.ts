@@ -367,7 +367,7 @@ class ImportPlan {
   }
 
   #checkObjectLimit({ name, host, exchanges, queues, bindings }: HostPlan): void {
-    const { maxObjects } = this.#call.broker.options
+    const maxObjects = this.#call.server.maxImportedObjects
     if (host.size + exchanges.size + queues.size + bindings.length > maxObjects)
       throw invalid(
         `vhost '${name}' would exceed ${maxObjects} queues, exchanges and bindings (${settingOf('maxObjects')})`,

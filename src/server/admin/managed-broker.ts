@@ -5,6 +5,8 @@ export interface ManagedBroker {
   readonly broker: Broker
   /** The heap that long-lived objects can use. */
   readonly heapBytes: number
+  /** `maxObjects`, except that its default does not follow the heap: an import has its own, closer estimate of the heap. */
+  readonly maxImportedObjects: number
   /** The clients that have completed the handshake. */
   connections(): readonly ManagedConnection[]
   readonly rates: {

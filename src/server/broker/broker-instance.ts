@@ -1,11 +1,12 @@
 import type { FenbuError, Timer, World } from '../../platform/base/index.ts'
-import { type Connection, verifyPasswordHash } from '../../platform/host/index.ts'
+import { type Connection, oldSpaceBytes, verifyPasswordHash } from '../../platform/host/index.ts'
 import { PACKAGE_VERSION } from '../../platform/installation/index.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import { mqError } from '../../protocols/amqp/index.ts'
 import { type BrokerStatistics, brokerStatistics } from './broker-statistics.ts'
 import { ClientConnection, type ConnectionListing } from './client-connection.ts'
 import {
+  BROKER_DEFAULTS,
   Broker,
   BrokerMachine,
   type BrokerOptions,
@@ -14,7 +15,6 @@ import {
   type Peer,
   type Queue,
 } from './core/index.ts'
-import { oldSpaceBytes } from './heap-limit.ts'
 import { MessageRates } from './message-rates.ts'
 import { hashPassword, verifyPassword } from './passwords.ts'
 import { ReplicaAdapter } from './replica-adapter.ts'
@@ -43,6 +43,7 @@ export class BrokerInstance {
   readonly warn: (message: string) => void
   readonly hashPassword: (password: string) => PasswordHash = hashPassword
   readonly heapBytes: number = oldSpaceBytes()
+  maxImportedObjects: number = BROKER_DEFAULTS.maxObjects
   readonly #world: World
   /** The management requests in progress, by the function that fails each. */
   readonly #requests = new Set<(error: Error) => void>()

@@ -19,7 +19,7 @@ import {
   resolveBrokerOptions,
 } from './core/index.ts'
 import { DiskMonitor, type DiskShortage } from './disk-monitor.ts'
-import { warnOfSmallHeap } from './heap-limit.ts'
+import { defaultsForHeap, warnOfSmallHeap } from './heap-limit.ts'
 import { PageFiles } from './page-files.ts'
 
 /** Name of the broker's stream in the log, and of its group in a cluster. */
@@ -96,7 +96,7 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
   /** Opens the files. Rejects with `OPTION_…`, `STORAGE_…` or `FILE_…`. */
   static async open(setup: BrokerStoreSetup): Promise<BrokerStore> {
     const { world, folder } = setup
-    const options = resolveBrokerOptions(setup.options)
+    const options = resolveBrokerOptions(setup.options, defaultsForHeap())
     warnOfSmallHeap(options)
     const snapshots = await SnapshotStore.open(world, `${folder}/snapshots`)
     const pages = await PageFiles.open(world, `${folder}/pages`, (error) => setup.onFailure?.(error))
@@ -109,7 +109,7 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
 
   /** Takes the users and virtual hosts of these options. Throws `OPTION_…`. */
   setUsers(options: BrokerOptionsInput | undefined): void {
-    this.#options = resolveBrokerOptions(options)
+    this.#options = resolveBrokerOptions(options, defaultsForHeap())
     this.#current.setUsers(this.#options)
   }
 
@@ -234,6 +234,7 @@ export class BrokerStore implements ReplicatedStateMachine<void> {
   #newInstance(): BrokerInstance {
     const warn = (message: string): void => this.#warn(message)
     const instance = new BrokerInstance(this.#setup.world, this.pages, this.#options, warn)
+    instance.maxImportedObjects = this.#setup.options?.maxObjects ?? instance.maxImportedObjects
     instance.measureDisk = () => this.#disk.poll()
     instance.log.onProposed = (bytes) => this.#disk.wrote(bytes)
     instance.log.onShortage = (isShort) => this.#writerIsShort(instance.log, isShort)

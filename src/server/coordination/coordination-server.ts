@@ -1,12 +1,13 @@
 import { createHash } from 'node:crypto'
 import type { FenbuError, World } from '../../platform/base/index.ts'
-import { type Service, verifyPasswordHash } from '../../platform/host/index.ts'
+import { limitForHeap, type Service, verifyPasswordHash } from '../../platform/host/index.ts'
 import { PACKAGE_VERSION } from '../../platform/installation/index.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import type { NodeId, RecoveredState, ReplicatedLog } from '../../protocols/consensus/index.ts'
 import { Replica, type ReplicaOptions, type ReplicaPeers, type StoredGroup } from '../cluster/index.ts'
 import { LocalLog, SnapshotStore, WriteAheadLog } from '../storage/internal.ts'
 import {
+  COORDINATION_SERVER_DEFAULTS,
   CoordinationMachine,
   type CoordinationOutput,
   type CoordinationServerOptions,
@@ -98,7 +99,7 @@ export class CoordinationServer {
    * used.
    */
   static async open(setup: CoordinationServerSetup): Promise<CoordinationServer> {
-    const options = resolveServerOptions(setup.options)
+    const options = resolveServerOptions(setup.options, defaultsForHeap())
     const { world, folder, cluster } = setup
     const wal = setup.wal ?? (await WriteAheadLog.open(world, `${folder}/log`))
     const ownLog = setup.wal ? undefined : wal
@@ -201,5 +202,15 @@ function coordinatorWorld({ clock, timers, random }: World): CoordinatorWorld {
     soon: (action) => void setImmediate(action),
     sha1: (bytes) => createHash('sha1').update(bytes).digest('base64'),
     verifyPassword: verifyPasswordHash,
+  }
+}
+
+/** The tree is outside the heap, so its limit does not follow it. */
+function defaultsForHeap(): typeof COORDINATION_SERVER_DEFAULTS {
+  const d = COORDINATION_SERVER_DEFAULTS
+  return {
+    ...d,
+    maxAllWatchBytes: limitForHeap(d.maxAllWatchBytes, 16),
+    maxSessions: limitForHeap(d.maxSessions, 16_384),
   }
 }

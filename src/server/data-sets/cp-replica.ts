@@ -4,6 +4,7 @@ import {
   errorMessage,
   type FenbuError,
   shown,
+  sleep,
   type World,
 } from '../../platform/base/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
@@ -20,7 +21,7 @@ import {
 import { Replica, type ReplicaPeers, type StoredGroup } from '../cluster/index.ts'
 import type { WriteAheadLog } from '../storage/index.ts'
 import { SnapshotStore } from '../storage/internal.ts'
-import { CpMachine, type CpOutput, Freshness } from './core/index.ts'
+import { BEGIN_LEVEL, CpMachine, type CpOutput, Freshness, firstVersionAt } from './core/index.ts'
 import { Proposer } from './proposer.ts'
 import { DATA_GROUP } from './streams.ts'
 import { Waiters } from './waiters.ts'
@@ -47,6 +48,9 @@ const EXPIRY_TIMEOUT_MS = 30_000
 const CLOCK_ENTRY_MS = 5_000
 /** Time for which a request for changes waits for one, in ms. */
 const CHANGES_WAIT_MS = 2_000
+/** Time for which the first write waits for the feature levels of all members, in ms. They open a new group one after the other. */
+const LEVEL_WAIT_MS = 2_000
+const LEVEL_POLL_MS = 20
 
 /** Opens the storage and state machine of the CP data sets for offline tools. */
 export async function openDataGroup(world: Pick<World, 'files' | 'clock'>): Promise<StoredGroup<CpOutput>> {
@@ -71,6 +75,8 @@ export class CpReplica {
   #appliedMs: number
   /** Last index of the log at start-up, until a read barrier succeeds. Before it is applied, stored keys can be missing. */
   #recoveredIndex = 0
+  /** Defined while the first writes wait for `#begin`. */
+  #beginning: Promise<void> | undefined
 
   private constructor(world: World) {
     this.#world = world
@@ -131,6 +137,16 @@ export class CpReplica {
 
   /** Resolves with undefined if the name belongs to an AP data set. `operations` is copied. */
   write(set: string, operations: Uint8Array): Promise<WriteResult | undefined> {
+    if (this.machine.version > 0 && this.#beginning === undefined) return this.#propose(set, operations)
+
+    const copy = new Uint8Array(operations)
+    this.#beginning ??= this.#begin().finally(() => {
+      this.#beginning = undefined
+    })
+    return this.#beginning.then(() => this.#propose(set, copy))
+  }
+
+  #propose(set: string, operations: Uint8Array): Promise<WriteResult | undefined> {
     return this.#proposer.execute(COMMAND_BYTES + operations.length, (entry, ticket) =>
       cpCommandCodec.write(entry, { type: 'write', ticket, set, operations }),
     )
@@ -169,6 +185,26 @@ export class CpReplica {
     void this.#expiry.stop()
     this.#watches.close()
     await this.#replica.close()
+  }
+
+  /**
+   * Proposes the first version, ahead of the waiting writes and in the same entry. If a member may be unable to read that
+   * command, versions count from 1.
+   */
+  async #begin(): Promise<void> {
+    const { clock, timers } = this.#world
+    const untilMs = clock.monotonicMs() + LEVEL_WAIT_MS
+    const isUndecided = (): boolean => this.#replica.commonLevel === undefined && this.machine.version === 0
+    while (isUndecided() && clock.monotonicMs() < untilMs) await sleep(timers, LEVEL_POLL_MS)
+    if ((this.#replica.commonLevel ?? 0) < BEGIN_LEVEL) return
+
+    const version = firstVersionAt(clock.wallMs())
+    this.#proposer
+      .execute(COMMAND_BYTES, (entry, ticket) =>
+        cpCommandCodec.write(entry, { type: 'begin', ticket, version }),
+      )
+      // The writes report the failure of their entry.
+      .catch(() => undefined)
   }
 
   #changesNow(set: string, prefix: string, afterVersion: number): Page {

@@ -21,6 +21,7 @@ export interface View<Data = Views[ViewName]['data']> {
 type ViewTable = { readonly [Name in ViewName]: (fields: Fields) => View<Views[Name]['data']> }
 
 const CALLS_KEY = 'calls'
+const QUEUES_KEY = 'queues'
 /** Number of services with unknown calls that the overview names. */
 const UNREAD_SHOWN = 10
 /** Counting reads every unfinished run of the workflows, so its poll pauses much longer than the others. */
@@ -31,7 +32,7 @@ export function viewsOf(inspector: Inspector): ViewTable {
   const services = poll('services', 'registry', (signal) => inspector.services(signal))
   // A poll of its own, so that a silent instance delays neither the list of services nor the other problems.
   const calls = poll(CALLS_KEY, 'registry', (signal) => inspector.callHealth(signal))
-  const queues = poll('queues', 'management', (signal) => inspector.queues(signal))
+  const queues = poll(QUEUES_KEY, 'management', (signal) => inspector.queues(signal))
   const alarms = poll('alarms', 'management', (signal) => inspector.brokerAlarms(signal))
   const transactions = poll('transactions', 'log', (signal) => inspector.transactions(signal))
   const outbox = poll('outbox', 'outbox', (signal) => inspector.outbox(signal))
@@ -234,14 +235,20 @@ function overview(
         return reading && 'value' in reading ? problemsOf(reading.value) : []
       })
       const page = pageOf(inspect.worstFirst([...down.values(), ...problems]), query, inspect.problemText)
-      const calls = readings[checks.findIndex(({ key }) => key === CALLS_KEY)]
-      const unread = calls && 'value' in calls ? (calls.value as inspect.CallHealth).unread : []
+      const valueAt = (wanted: string): unknown => {
+        const reading = readings[checks.findIndex(({ key }) => key === wanted)]
+        return reading && 'value' in reading ? reading.value : undefined
+      }
+      const unread = (valueAt(CALLS_KEY) as inspect.CallHealth | undefined)?.unread ?? []
+      const queues = (valueAt(QUEUES_KEY) ?? []) as readonly inspect.WatchedQueue[]
+      const undecided = queues.flatMap(({ row, mayBeFailing }) => (mayBeFailing ? row.name : []))
       return {
         atMs: oldestMs(readings),
         value: {
           problems: page,
           unchecked,
           unreadServices: pageOf(unread, { pageSize: UNREAD_SHOWN }, (name) => name),
+          undecidedQueues: pageOf(undecided, { pageSize: UNREAD_SHOWN }, (name) => name),
           pending: sourcesOf(checks.filter((_, at) => readings[at] === undefined)),
         },
       }

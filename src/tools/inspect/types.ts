@@ -77,6 +77,8 @@ export interface Overview {
   readonly pending: readonly Source[]
   /** The services of which an instance has not reported its calls, so that failing calls may be missing. The first 10 by name. */
   readonly unreadServices: Page<string>
+  /** The queues of which it is unknown whether their consumers are failing. The first 10 by name. */
+  readonly undecidedQueues: Page<string>
 }
 
 export type Problem = ProblemCause & {
@@ -105,7 +107,7 @@ export type ProblemCause =
       readonly freeBytes?: number
       readonly reserveBytes?: number
     }
-  /** `resource` is `memory`, `tree`, `data_sets` or `hung_disk`. */
+  /** `resource` is `memory`, `tree`, `data_sets`, `hung_disk` or `hung_file`. */
   | { readonly code: 'resource-alarm'; readonly node: string; readonly resource: string }
   | ({ readonly code: 'queue-unavailable'; readonly queue: string } & QueueOutage)
   | {
@@ -701,7 +703,7 @@ export interface Member {
   >
   /** Absent if the member did not answer, or cannot measure its disk. */
   readonly disk?: { readonly freeBytes: number; readonly reserveBytes: number }
-  /** Exhausted resources: `disk`, `tree`, `data_sets`, `hung_disk`. */
+  /** Exhausted resources: `disk`, `tree`, `data_sets`, `hung_disk`, `hung_file`. */
   readonly alarms: readonly string[]
   readonly lastBackupMs?: number
   /** True if every group keeps a quorum of up-to-date voters without it, as in `fenbu cluster check-stop`. Never on a standalone server. */

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { load, snapshotOf } from '../../../sim/models/data-sets/snapshots.ts'
 import { below, pick, seededRandom } from '../../../sim/simulator/index.ts'
@@ -66,4 +67,37 @@ it('staleness counts from the start of the last read barrier', () => {
     false,
     true,
   ])
+})
+
+const { beginEntry } = JSON.parse(readFileSync(new URL('fixtures/data-sets-2.json', import.meta.url), 'utf8'))
+const BEGIN = Uint8Array.from(Buffer.from(beginEntry, 'base64'))
+const FIRST = 2 ** 48
+
+it('version 2 of the log entry sets the first version, and earlier positions are refused, also after a snapshot', () => {
+  const [machine, copy] = [new CpMachine(), new CpMachine()]
+  for (const entry of [BEGIN, writeEntry([operation('a', '1')]), BEGIN]) applyCp(machine, entry)
+  load(copy, snapshotOf(machine))
+  for (const each of [machine, copy])
+    expect([each.version, each.changes('other', '', FIRST - 1), each.changes('other', '', FIRST)]).toEqual([
+      FIRST + 1,
+      undefined,
+      { records: [], hasMore: false, version: FIRST + 1 },
+    ])
+})
+
+it('data that counts from 1 keeps its versions', () => {
+  const machine = new CpMachine()
+  for (const entry of [writeEntry([operation('a', '1')]), BEGIN]) applyCp(machine, entry)
+  expect(machine.version).toBe(1)
+})
+
+it('restores leave room after a first version that their clock has not reached', () => {
+  const versions = [1, 2].map((epoch) => {
+    const machine = new CpMachine()
+    applyCp(machine, BEGIN)
+    machine.beginAfterRestore({ epoch })
+    return machine.version
+  })
+  expect(versions[0]).toBeGreaterThan(FIRST + 2 ** 32)
+  expect(versions[1]).toBeGreaterThan(versions[0])
 })

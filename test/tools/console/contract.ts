@@ -31,6 +31,18 @@ export function consoleContract(kind: situations.WorldKind): void {
       .toMatchObject([{ code: 'consumer-failing', queue: 'invoices', severity: 'critical', deliveries: 5 }])
   })
 
+  it('names an ordered queue whose consumer may be failing', async () => {
+    const { world, page } = await open()
+    const queue = world.app.mq.queue('steps', { ordered: true })
+    await queue.consume(() => Promise.reject(new Error('no such column')), { retryDelaysMs: [60_000] })
+    await queue.send({}, { key: 'one' })
+    const overview = await dataWhere(
+      page.watch('overview'),
+      ({ undecidedQueues }) => undecidedQueues.total > 0,
+    )
+    expect(overview.undecidedQueues.items).toEqual(['steps'])
+  })
+
   it('lists the problems of queues worst first, and replays dead letters group by group', async () => {
     const { world, page } = await open()
     await expect.poll(page.problems).toEqual([])

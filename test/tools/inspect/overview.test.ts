@@ -85,3 +85,27 @@ it.each([
   })
   expect(reported).toEqual(expected)
 })
+
+// Each poll is as above.
+it.each([
+  ['has no retries', {}, '0 0 0, 0 9 0', [false, false]],
+  ['is reported as failing', {}, '5 10 10, 5 10 10', [false, false]],
+  ['has retries on a broker without statistics', {}, '5 0 0, 5 0 0, 5 0 0', [true, true, true]],
+  [
+    'had a burst of failures before the first poll',
+    {},
+    '50 900 50, 50 900 50, 50 900 50',
+    [true, true, true],
+  ],
+  ['has retries, and then a period of successes', {}, '1 0 0, 1 10 1, 1 20 1', [true, true, false]],
+  ['is ordered and holds a message', { partitions: 4, unacked: 1 }, '0 5 0, 0 5 0', [true, true]],
+  ['is ordered and idle', { partitions: 4, unacked: 0 }, '0 5 0', [false]],
+])('whether it is unknown if consumers are failing, for a queue that %s', (_, more, polls, expected) => {
+  const monitor = new QueueMonitor()
+  const reported = polls.split(', ').map((poll, at) => {
+    const [retrying, acknowledged, failed] = poll.split(' ').map(Number)
+    const group = { row: { name: 'a', ready: 0, retrying, ...more }, totals: { acknowledged, failed } }
+    return monitor.record([group], 10_000 * at)[0].mayBeFailing
+  })
+  expect(reported).toEqual(expected)
+})

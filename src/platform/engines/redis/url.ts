@@ -48,7 +48,7 @@ export function checkRedisDatabase(url: string): void {
   if (!/^\d*\/?$/.test(PARTS.exec(url)?.[3] ?? ''))
     throw invalidEngineUrl(
       url,
-      'the path must be a database number; leave it out to keep the keys that were written with this URL, or write ?namespace=shop for a new namespace',
+      'the path must be a database number; for a namespace write ?namespace=shop, and to keep the locks, ids and sessions of this URL, leave the path out',
     )
 }
 

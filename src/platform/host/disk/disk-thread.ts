@@ -1,6 +1,7 @@
 import type { Worker } from 'node:worker_threads'
 import { type FenbuError, FILE_ERRORS, type FileErrorCode, fileError } from '../../base/index.ts'
 import { startThread } from '../../installation/index.ts'
+import { nodeClock } from '../world.ts'
 import type { DiskOperations } from './disk-operations.ts'
 import { SharedWriteBuffer } from './shared-write-buffer.ts'
 
@@ -21,6 +22,8 @@ export class DiskThread {
   readonly #waiting: Waiting[] = []
   #ended: FenbuError<FileErrorCode> | undefined
   #isClosing = false
+  /** Time at which the oldest waiting request got its turn. */
+  #startedMs = 0
 
   constructor(isDurable: boolean) {
     const given: DiskThreadData = { memory: this.#shared.memory, isDurable }
@@ -36,6 +39,11 @@ export class DiskThread {
 
   get isIdle(): boolean {
     return this.#waiting.length === 0
+  }
+
+  /** Age of the operation that the thread is executing, or 0. */
+  get pendingMs(): number {
+    return this.isIdle ? 0 : nodeClock.monotonicMs() - this.#startedMs
   }
 
   /** Throws if the thread has ended. Node has then closed the descriptors that it opened. */
@@ -71,7 +79,10 @@ export class DiskThread {
       this.checkRunning()
       // Answers are matched by order, so a request that cannot be sent must not wait for one.
       send()
-      if (this.#waiting.length === 0) this.#worker.ref()
+      if (this.isIdle) {
+        this.#worker.ref()
+        this.#startedMs = nodeClock.monotonicMs()
+      }
       this.#waiting.push({ resolve: resolve as (result: unknown) => void, reject, subject })
       this.#shared.call()
     })
@@ -85,6 +96,7 @@ export class DiskThread {
 
   #settle(answer: Answer): void {
     const waiting = this.#waiting.shift()
+    if (!this.isIdle) this.#startedMs = nodeClock.monotonicMs()
     // Without the reference that `terminate` has added, the process could exit before `close` resolves.
     if (this.#waiting.length === 0 && !this.#isClosing) this.#worker.unref()
     if ('failure' in answer) waiting?.reject(typedError(answer.failure, waiting.subject))

@@ -28,6 +28,8 @@ export interface NodeFilesOptions {
 
 /** Files below a folder of a real disk. */
 export interface NodeFiles extends Files, AsyncClosable {
+  /** Age of the running operation, such as a write of a snapshot, or 0. Durable writes have their own thread, and do not count. */
+  pendingMs(): number
   /** Terminates the disk threads. Calls in flight are rejected with `FILE_CLOSED`. Idempotent. */
   close(): Promise<void>
 }
@@ -58,6 +60,7 @@ export function nodeFiles(
   }
   return {
     fullPath: at,
+    pendingMs: () => general.pendingMs,
     async open(path, mode): Promise<OpenFile> {
       return new NodeFile(await general.run('open', at(path), mode), path, general, durable, direct)
     },

@@ -23,19 +23,19 @@ export interface BrokerOptionsInput {
   readonly publishBufferBytes?: number
   /**
    * Maximum number of queues, exchanges and bindings per virtual host; further declarations fail. A topic binding
-   * counts once per word of its pattern, and each KiB of arguments counts as one more object. Default: 500,000, a few
-   * hundred MB.
+   * counts once per word of its pattern, and each KiB of arguments counts as one more object. Default: one for each
+   * 4 KiB of Node's heap, at most 500,000.
    */
   readonly maxObjects?: number
   /**
    * Maximum number of channels and consumers across all connections. Above it, the connection with the most is closed.
-   * Default: 250,000, a few hundred MB.
+   * Default: one for each 16 KiB of Node's heap, at most 250,000.
    */
   readonly maxClientObjects?: number
   /**
    * Maximum number of slots for unacknowledged deliveries across all connections, at about 35 bytes each, including
    * spare slots. A channel with many gets no more deliveries until it acknowledges some. Above the limit, the
-   * connection with the most is closed. Default: 8,000,000.
+   * connection with the most is closed. Default: one for each 512 bytes of Node's heap, at most 8,000,000.
    */
   readonly maxUnacknowledged?: number
   /** Maximum number of channels per connection. Default: 2,047. */
@@ -74,8 +74,10 @@ export const BROKER_DEFAULTS: BrokerOptions = {
 
 const WHERE = 'message queue'
 
-export function resolveBrokerOptions(options: BrokerOptionsInput = {}): BrokerOptions {
-  const d = BROKER_DEFAULTS
+export function resolveBrokerOptions(
+  options: BrokerOptionsInput = {},
+  d: BrokerOptions = BROKER_DEFAULTS,
+): BrokerOptions {
   checkKnownOptions(WHERE, options, Object.keys(d))
   const whole = (name: keyof BrokerOptionsInput, min: number, max?: number): number =>
     wholeNumberOption(WHERE, name, options[name], d[name] as number, min, max)

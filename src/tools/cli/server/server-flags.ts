@@ -181,7 +181,7 @@ export function withServerFlags(verb: Command): Command {
     )
     .option(
       '--max-sessions <count>',
-      'limit of coordination sessions, above which new ones are refused (default: 100000)',
+      'limit of coordination sessions, above which new ones are refused (default: 100000, less with a small heap)',
       wholeNumber(1, 2 ** 31 - 1),
     )
     .option(
@@ -191,7 +191,7 @@ export function withServerFlags(verb: Command): Command {
     )
     .option(
       '--max-data-bytes <bytes>',
-      'memory limit for data sets and sessions, above which writes are rejected (default: 1 GiB)',
+      'memory limit for data sets and sessions, above which writes are rejected (default: 1 GiB, less with a small heap)',
       size(1),
     )
     .optionsGroup('Limits at which a connection is closed:')
@@ -244,17 +244,17 @@ export function withServerFlags(verb: Command): Command {
     )
     .option(
       '--amqp-max-objects <count>',
-      'limit of queues, exchanges and bindings per virtual host (default: 500000)',
+      'limit of queues, exchanges and bindings per virtual host (default: 500000, less with a small heap)',
       wholeNumber(16, 2 ** 31 - 1),
     )
     .option(
       '--amqp-max-client-objects <count>',
-      'limit of channels and consumers of all connections (default: 250000)',
+      'limit of channels and consumers of all connections (default: 250000, less with a small heap)',
       wholeNumber(16, 2 ** 31 - 1),
     )
     .option(
       '--amqp-max-unacknowledged <count>',
-      'limit of slots for the unacknowledged deliveries of all connections (default: 8000000)',
+      'limit of slots for the unacknowledged deliveries of all connections (default: 8000000, less with a small heap)',
       wholeNumber(1_000, 2 ** 31 - 1),
     )
     .option(

@@ -8,6 +8,8 @@ export interface DeliveryPeriod {
   readonly atStart: DeliveryCounts
   /** The counts of the previous period, if most of its deliveries failed. */
   readonly failing: FailedDeliveries | undefined
+  /** True if the previous period was observed from its start, and enough of its deliveries succeeded. */
+  readonly isPassing: boolean
 }
 
 /** A period ends when it has this length and this many deliveries. RabbitMQ updates each total separately, every 5 s. */
@@ -22,7 +24,7 @@ export function nextPeriod(
   { row, totals }: QueueGroup,
   atMs: number,
 ): DeliveryPeriod {
-  const next = { startMs: atMs, atStart: totals, failing: undefined }
+  const next = { startMs: atMs, atStart: totals, failing: undefined, isPassing: false }
   if (!row.retrying) return next
 
   const failed = totals.failed - (period?.atStart.failed ?? 0)
@@ -32,6 +34,15 @@ export function nextPeriod(
   if (failed < 0 || acknowledged < 0 || elapsedMs < 0) return next
 
   if (acknowledged < DELIVERIES_MIN || (period && elapsedMs < PERIOD_MS_MIN)) return period ?? next
-  if (failed <= acknowledged * FAILED_SHARE_MIN) return next
+  if (failed <= acknowledged * FAILED_SHARE_MIN) return { ...next, isPassing: period !== undefined }
   return { ...next, failing: { errors: Math.min(failed, acknowledged), deliveries: acknowledged } }
+}
+
+/**
+ * True if consumers may be failing although the broker's totals do not show it. Retries may wait without enough deliveries for a
+ * verdict, or on a RabbitMQ without statistics. An ordered queue retries within its consumer, which looks like a slow handler.
+ */
+export function isUndecided({ row }: QueueGroup, period: DeliveryPeriod): boolean {
+  if (period.failing) return false
+  return row.retrying > 0 ? !period.isPassing : row.partitions > 0 && row.unacked > 0
 }

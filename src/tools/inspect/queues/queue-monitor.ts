@@ -1,5 +1,5 @@
 import type { FailedDeliveries, QueueDetail, QueueRow } from '../types.ts'
-import { type DeliveryPeriod, nextPeriod } from './delivery-period.ts'
+import { type DeliveryPeriod, isUndecided, nextPeriod } from './delivery-period.ts'
 import type { QueueGroup } from './queue-list.ts'
 import { trendOf } from './trend.ts'
 
@@ -9,6 +9,8 @@ export interface WatchedQueue extends QueueGroup {
   readonly isGrowing: boolean
   /** Set while messages wait for a retry, and most recent deliveries have failed. */
   readonly failing: FailedDeliveries | undefined
+  /** True if the broker's figures cannot show whether its consumers are failing. */
+  readonly mayBeFailing: boolean
 }
 
 type Point = Pick<QueueRow, (typeof PLOTTED)[number]> & { readonly atMs: number }
@@ -66,10 +68,12 @@ export class QueueMonitor {
   /** New fields precede each spread: after it, V8 would give each of many queues a hidden class of its own. */
   #withTrend(group: QueueGroup, atMs: number): WatchedQueue {
     const { name, ready } = group.row
-    const failing = this.#periods.get(name)?.failing
+    const period = this.#periods.get(name)!
+    const { failing } = period
+    const mayBeFailing = isUndecided(group, period)
     const start = this.#depths.findIndex((poll) => poll.ready.has(name))
     const polls = this.#depths.length - start
-    if (group.row.outage || polls < 2) return { atMs, isGrowing: false, failing, ...group }
+    if (group.row.outage || polls < 2) return { atMs, isGrowing: false, failing, mayBeFailing, ...group }
     const first = { atMs: this.#depths[start]!.atMs, ready: this.#depths[start]!.ready.get(name)! }
     const middle = this.#depths[start + Math.floor(polls / 2)]!.ready.get(name) ?? 0
     const { changePerSecond, emptyInSeconds } = trendOf(first, { atMs, ready })
@@ -80,7 +84,7 @@ export class QueueMonitor {
     }
     const isGrowing =
       polls >= GROWTH_POLLS_MIN && first.ready < middle && middle < ready && ready - first.ready >= GROWTH_MIN
-    return { atMs, isGrowing, failing, ...group, row }
+    return { atMs, isGrowing, failing, mayBeFailing, ...group, row }
   }
 }
 

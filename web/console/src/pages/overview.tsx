@@ -14,7 +14,7 @@ export function OverviewView(): VNode {
   const { sources = {}, actions = [] } = state.session ?? {}
   return (
     <View title={t.pages.overview} event={event}>
-      {({ problems, unchecked, pending, unreadServices }) => (
+      {({ problems, unchecked, pending, unreadServices, undecidedQueues }) => (
         <>
           {pending.length > 0 && (
             <Notice tone="neutral">{t.overview.pending(pending.map((source) => t.sources[source]))}</Notice>
@@ -26,11 +26,18 @@ export function OverviewView(): VNode {
               {unreadServices.pages > 1 && ', …'}
             </Notice>
           )}
+          {undecidedQueues.total > 0 && (
+            <Notice tone="neutral">
+              {t.overview.undecided(number(undecidedQueues.total))}{' '}
+              {undecidedQueues.items.map((name, at) => [at > 0 && ', ', link('queue', name)])}
+              {undecidedQueues.pages > 1 && ', …'}
+            </Notice>
+          )}
           <List
             title={t.overview.problems}
             page={problems}
             keyOf={(problem) => `${problem.code} ${describe(problem)[0]} ${linkOf(problem)}`}
-            empty={pending.length > 0 ? t.loading : badge('ok', t.overview.allClear)}
+            empty={pending.length > 0 ? t.loading : verdict(unreadServices.total + undecidedQueues.total)}
             columns={[
               [t.overview.severity, ({ severity }) => badge(severity, t.overview[severity])],
               [t.overview.problem, ({ code }) => <strong>{t.problems[code]}</strong>],
@@ -83,6 +90,10 @@ export function OverviewView(): VNode {
       )}
     </View>
   )
+}
+
+function verdict(unknown: number): VNode {
+  return unknown > 0 ? badge('neutral', t.overview.partlyUnknown) : badge('ok', t.overview.allClear)
 }
 
 function outcomeOf(outcome: string): VNode {

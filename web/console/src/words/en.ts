@@ -53,6 +53,7 @@ export const ENGLISH = {
     tree: 'size of the znode tree',
     data_sets: 'size of the data sets',
     hung_disk: 'disk latency',
+    hung_file: 'disk latency of snapshots and other files',
   } as Record<string, string>,
   list: {
     total: (count: string) => `${count} in total`,
@@ -115,6 +116,9 @@ export const ENGLISH = {
     pending: (sources: string[]) => `Not checked yet: ${sources.join(', ')}.`,
     unread: (count: string) =>
       `Failing calls may go unnoticed in ${some(count, 'service')}, because not every instance reports its calls:`,
+    undecided: (count: string) =>
+      `It is unknown whether the consumers of ${some(count, 'queue')} are failing. Check their log or metrics:`,
+    partlyUnknown: 'Partly unknown',
     severity: 'Severity',
     critical: 'Critical',
     warning: 'Warning',

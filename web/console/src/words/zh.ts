@@ -46,6 +46,7 @@ export const CHINESE: Words = {
     tree: '节点树大小',
     data_sets: '数据集大小',
     hung_disk: '磁盘延迟',
+    hung_file: '快照等文件的磁盘延迟',
   },
   list: {
     total: (count) => `共 ${count} 项`,
@@ -88,6 +89,8 @@ export const CHINESE: Words = {
     allClear: '未发现问题',
     pending: (sources) => `尚未完成检查：${sources.join('、')}。`,
     unread: (count) => `${count} 个服务有实例未上报调用统计，其调用失败可能无法发现：`,
+    undecided: (count) => `无法判断 ${count} 个队列的消费者是否处理失败，请查看消费者的日志或指标：`,
+    partlyUnknown: '部分状态未知',
     severity: '级别',
     critical: '严重',
     warning: '警告',

@@ -31,10 +31,11 @@ export interface CoordinationServerOptions {
   /** Limit on the memory of one connection's watches, in bytes, above which it is closed. Default 16 MiB. */
   readonly maxWatchBytes?: number
   /**
-   * Limit on the memory of all watches, in bytes, above which the connection with the most is closed. Default 256 MiB.
+   * Limit on the memory of all watches, in bytes, above which the connection with the most is closed. Default a
+   * sixteenth of Node's heap, at most 256 MiB.
    */
   readonly maxAllWatchBytes?: number
-  /** Limit on sessions, above which clients that request a new one are disconnected. Default 100,000, about 100 MB. */
+  /** Limit on sessions, above which clients that request a new one are disconnected. Default one for each 16 KiB of Node's heap, at most 100,000. */
   readonly maxSessions?: number
   /**
    * Limit on the approximate memory of all nodes, in bytes. Above it, `create`, `setData`, `setACL` and `multi` fail
@@ -98,9 +99,11 @@ export const COORDINATION_SERVER_DEFAULTS: ResolvedServerOptions = {
 /** Bounds of the session timeout, in ticks. */
 export const SESSION_TICKS = { MIN: 2, MAX: 20 } as const
 
-export function resolveServerOptions(options: CoordinationServerOptions = {}): ResolvedServerOptions {
+export function resolveServerOptions(
+  options: CoordinationServerOptions = {},
+  d: ResolvedServerOptions = COORDINATION_SERVER_DEFAULTS,
+): ResolvedServerOptions {
   const where = 'coordination server'
-  const d = COORDINATION_SERVER_DEFAULTS
   checkKnownOptions(where, options, Object.keys(d))
   const number = (
     name: Exclude<

@@ -37,15 +37,34 @@ export interface CpOutput {
 const EXPIRED_PER_ENTRY_MAX = 2_000
 /** The bits of a safe integer that remain beside a 31-bit epoch. */
 const VERSIONS_PER_EPOCH = 2 ** 22
-/** The name of a data set without keys whose version is that of the last restore. No client can use an empty name. */
-const LAST_RESTORE = ''
+/** More versions than lost servers can have issued since their backup. */
+const RESTORE_STEP = 2 ** 40
+/** The start of 2025, from which a restore's epoch counts the seconds too. */
+const CLOCK_ORIGIN_MS = 1_735_689_600_000
+/** Leaves room for writes and restores after a start with a wrong clock. */
+const FIRST_VERSION_MAX = 2 ** 52
+/** The name of a data set without keys, whose version is that of the last `begin` or restore. No client can use an empty name. */
+const BEGINNING = ''
+
+/** The feature level that adds the command `begin`. */
+export const BEGIN_LEVEL = 2
+
+/**
+ * The version with which servers begin at this time. It advances faster than writes do, so servers that have lost their data
+ * issue no version again, and can tell a watch's position that is not theirs.
+ */
+export function firstVersionAt(wallMs: number): number {
+  // One second less, because a later restore rounds its time down to a second.
+  const version = Math.floor(((wallMs - CLOCK_ORIGIN_MS) / 1_000 - 1) * VERSIONS_PER_EPOCH)
+  return Math.min(Math.max(version, 0), FIRST_VERSION_MAX)
+}
 
 /**
  * The state machine of all CP data sets of a server. TTLs run on the replicated time of the log's entries, so every
  * node expires a key at the same index, whatever its own clock shows.
  */
 export class CpMachine implements ReplicatedStateMachine<CpOutput> {
-  readonly level = 1
+  readonly level: number = BEGIN_LEVEL
   #state = new CpState()
   #history = new ChangeHistory()
 
@@ -79,11 +98,11 @@ export class CpMachine implements ReplicatedStateMachine<CpOutput> {
     return pageOf(this.#inRange(name, range), range.limit, this.version)
   }
 
-  /** The changes after a version. Undefined if some of them are no longer in the history, or were lost in a restore. */
+  /** The changes after a version. Undefined if some of them are no longer in the history, or were lost with earlier data. */
   changes(name: string, prefix: string, afterVersion: number): Page | undefined {
-    // A data set that the backup lacks may have had keys at any version before the restore, except at version 0.
-    const restoredVersion = this.#state.sets.get(LAST_RESTORE)?.version ?? 0
-    if (afterVersion > 0 && afterVersion < restoredVersion) return undefined
+    // In the lost data, any data set may have had keys at any earlier version, except at version 0.
+    const firstVersion = this.#state.sets.get(BEGINNING)?.version ?? 0
+    if (afterVersion > 0 && afterVersion < firstVersion) return undefined
 
     const set = this.#state.sets.get(name)
     const version = Math.max(afterVersion, this.version)
@@ -122,8 +141,11 @@ export class CpMachine implements ReplicatedStateMachine<CpOutput> {
   /** Starts from a backup. Versions jump past all that the lost servers issued, and every open watch fails. */
   beginAfterRestore({ epoch }: Entry): void {
     const state = this.#state
-    state.version = Math.max(state.version, epoch * VERSIONS_PER_EPOCH)
-    if (!state.sets.has(LAST_RESTORE)) state.addSet(LAST_RESTORE, 'cp')
+    // The clock may not have passed the backup's version. Whole steps keep two restores of one backup apart.
+    const byEpoch = epoch * VERSIONS_PER_EPOCH
+    const steps = byEpoch > state.version ? 0 : Math.ceil((state.version - byEpoch) / RESTORE_STEP) + 1
+    state.version = byEpoch + steps * RESTORE_STEP
+    if (!state.sets.has(BEGINNING)) state.addSet(BEGINNING, 'cp')
     for (const set of state.sets.values()) set.version = state.version
   }
 
@@ -153,6 +175,13 @@ export class CpMachine implements ReplicatedStateMachine<CpOutput> {
   #execute(command: CpCommand, out: CpOutput): WriteResult | undefined {
     if (command.type === 'clock') return undefined
     const state = this.#state
+    if (command.type === 'begin') {
+      if (state.version === 0 && command.version > 0) {
+        state.version = command.version
+        state.addSet(BEGINNING, 'cp', command.version)
+      }
+      return undefined
+    }
     const known = state.sets.get(command.set)
     if (command.type === 'declare') {
       const kind = DATA_KINDS[command.kind]
