@@ -124,6 +124,6 @@ export function report({ plan, cases }) {
   return `${table(['grants of one lock per second', few, many, 'ratio'], rows)}
 
 All callers are in one process, and each asks for the lock again as soon as it has released it. The engines are single servers on loopback.
-A round measures ${plan.roundMs / 1_000} s, after ${plan.warmUpMs / 1_000} s in which the queue fills. PostgreSQL and MariaDB keep a queue in one row, which each handover
-rewrites, and etcd sorts all keys of a queue for each read. With 2,000 entries, PostgreSQL needs more than half of a handover's time only to store the row.`
+A round measures ${plan.roundMs / 1_000} s, after ${plan.warmUpMs / 1_000} s in which the queue fills. On PostgreSQL and MariaDB the client enqueues only its
+first waiters. etcd sorts all keys of a queue for each read.`
 }

@@ -15,7 +15,7 @@ import type { FencedLease, Lease } from './lease.ts'
 import type { Locks } from './locks.ts'
 import { type LocksOptions, type ResolvedLocksOptions, resolveLocksOptions } from './options.ts'
 import { QueueLocks } from './recipes/queue-locks.ts'
-import type { LockEngine } from './session/lock-session.ts'
+import type { LockDriver, LockEngine } from './session/lock-session.ts'
 
 /** The engine that stores the locks: a URL, or an `ioredis` client, which fenbu never closes. */
 export type LocksTarget = string | URL | { readonly redis: RedisClient }
@@ -117,17 +117,19 @@ function etcdEngine(url: string, tls: TlsOptions | undefined): LockEngine {
 /** A URL names its schema with the parameter `fenbu_schema`. */
 function postgresEngine(url: string, createTables: boolean): LockEngine {
   const schema = checkSchemaName('lock', schemaParameterOf(url))
-  return new LazyEngine(withoutCredentials(url), async () => {
+  const load = async (): Promise<LockDriver> => {
     const { PostgresLocks } = await import('./engines/postgres/postgres-locks.ts')
     return new PostgresLocks(url, schema, createTables)
-  })
+  }
+  return new LazyEngine(withoutCredentials(url), load, { rewritesQueues: true })
 }
 
 function mysqlEngine(url: string, createTables: boolean): LockEngine {
-  return new LazyEngine(withoutCredentials(url), async () => {
+  const load = async (): Promise<LockDriver> => {
     const { MysqlLocks } = await import('./engines/mysql/mysql-locks.ts')
     return new MysqlLocks(url, createTables)
-  })
+  }
+  return new LazyEngine(withoutCredentials(url), load, { rewritesQueues: true })
 }
 
 function redisEngine(

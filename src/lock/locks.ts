@@ -11,9 +11,9 @@ export interface JointLease<Each extends Lease = Lease> extends Lease {
 }
 
 /**
- * Distributed locks, shared by all processes that use the same engine. They are fair (FIFO), and a release wakes only
- * the next waiter. A wait can fail with `LOCK_TIMEOUT`, the reason of `signal`, `LOCK_UNREACHABLE` or `LOCK_CLOSED`;
- * the caller then holds nothing.
+ * Distributed locks, shared by all processes that use the same engine. They are fair (FIFO), except that clients with many
+ * waiters take turns on PostgreSQL and MySQL. A release wakes only the next waiter. A wait can fail with `LOCK_TIMEOUT`, the
+ * reason of `signal`, `LOCK_UNREACHABLE` or `LOCK_CLOSED`; the caller then holds nothing.
  *
  * `Exclusive` is `FencedLease` if the engine issues fencing tokens, and `Lease` otherwise.
  */

@@ -16,12 +16,12 @@ const PATIENT = { ttlMs: 40_000, timeoutMs: 600_000 }
 
 describeLongQueues('a fenbu server', startEmbedded)
 describeLongQueues('etcd', sharedEtcd)
-describeLongQueues('PostgreSQL', sharedPostgres)
-describeLongQueues('MariaDB', sharedMariaDb)
+describeLongQueues('PostgreSQL', sharedPostgres, 8)
+describeLongQueues('MariaDB', sharedMariaDb, 8)
 describeLongQueues('Redis', sharedRedis)
 
-/** The contract of all engines for a lock with many waiters. */
-function describeLongQueues(engineName, start) {
+/** The contract of all engines for a lock with many waiters, of which a client enqueues at least `enqueued`. */
+function describeLongQueues(engineName, start, enqueued = Number.POSITIVE_INFINITY) {
   describe(`a long queue on ${engineName}`, () => {
     let server: { url: string; stop(): Promise<void> }
     beforeAll(async () => {
@@ -49,7 +49,7 @@ function describeLongQueues(engineName, start) {
       const waiting = Array.from({ length: waiters }, async (_, at) => (await ask(at)).close())
       await expect
         .poll(async () => (await engine.list(`lock:${name}`)).length, { timeout: 50_000 })
-        .toBe(waiters + 1)
+        .toBeGreaterThan(Math.min(waiters, enqueued))
       await held.close()
       await Promise.all(waiting)
     }
@@ -110,9 +110,9 @@ function describeLongQueues(engineName, start) {
       const held = await locks.lock(name)
       const controllers = Array.from({ length: 80 }, () => new AbortController())
       const ended = Promise.allSettled(controllers.map(({ signal }) => locks.lock(name, { signal })))
-      await length().toBe(81)
+      await length().toBe(Math.min(80, enqueued) + 1)
       const last = locks.lock(name)
-      await length().toBe(82)
+      await length().toBe(Math.min(81, enqueued) + 1)
 
       for (const controller of controllers) controller.abort('no longer')
       expect(new Set((await ended).map(({ reason }) => reason))).toEqual(new Set(['no longer']))

@@ -289,6 +289,15 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     title: 'polls quickly again',
   },
   {
+    id: 'lock lets a new request overtake its backlog',
+    file: 'src/lock/recipes/backlog.ts',
+    find: ' && group.resuming === 0',
+    replace: '',
+    why: 'The waiters of one client would lose their order on PostgreSQL and MySQL.',
+    tests: ['test/lock/backlog.test.ts'],
+    title: 'lets no request overtake',
+  },
+  {
     id: 'lock parks its waiters in the order of their replies',
     file: 'src/lock/session/local-waiters.ts',
     find: 'other.position <= position',

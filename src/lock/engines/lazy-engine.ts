@@ -3,12 +3,18 @@ import type { LockDriver, LockEngine, LockSession } from '../session/lock-sessio
 /** A lock engine that loads its driver for the first session, so that a process loads the code of no other engine. */
 export class LazyEngine implements LockEngine {
   readonly url: string
+  readonly rewritesQueues: boolean
   readonly #load: () => Promise<LockDriver>
   #driver: Promise<LockDriver> | undefined
   #loaded: LockDriver | undefined
 
-  constructor(url: string, load: () => Promise<LockDriver>) {
+  constructor(
+    url: string,
+    load: () => Promise<LockDriver>,
+    { rewritesQueues = false }: Pick<LockEngine, 'rewritesQueues'> = {},
+  ) {
     this.url = url
+    this.rewritesQueues = rewritesQueues
     this.#load = load
   }
 

@@ -36,6 +36,7 @@ import { takeWorkerNumber } from '../worker-id/allocation.ts'
 import type { WorkerNumber, WorkerOptions } from '../worker-id/worker-number.ts'
 import { type LockWorld, NODE_WORLD } from '../world.ts'
 import { acquire } from './acquisition.ts'
+import { Backlog } from './backlog.ts'
 import { CancellationToken } from './cancellation-token.ts'
 import { Candidate } from './election.ts'
 import { Hold } from './hold.ts'
@@ -60,6 +61,8 @@ export class QueueLocks implements Locks<FencedLease> {
   readonly #sessions: SessionPool
   readonly #holds = new LinkedList<Hold>()
   readonly #reentrant = new ReentrantHolds()
+  /** Undefined if every waiter has its entry in the engine. */
+  readonly #backlog: Backlog | undefined
   readonly #additions: Additions = new Map()
   readonly #closed = new CancellationToken()
   /** Cancelled before `#closed`, when the leaders resign. */
@@ -73,6 +76,7 @@ export class QueueLocks implements Locks<FencedLease> {
     this.#engine = engine
     this.#options = options
     this.#world = world
+    this.#backlog = engine.rewritesQueues ? new Backlog() : undefined
     this.#sessions = new SessionPool(engine, world, () => this.#answers++)
     this.closeDeadline = new CloseDeadline(world.timers, () => this.#answers)
   }
@@ -309,10 +313,13 @@ export class QueueLocks implements Locks<FencedLease> {
   }
 
   #leaseWithin(spec: LockSpec, options: ResolvedLockOptions, waitLimit: WaitLimit): Promise<FencedLease> {
-    const acquire = (onQueued?: () => void): Promise<Hold> =>
+    const hold = (onQueued?: () => void): Promise<Hold> =>
       this.#hold(spec, options.ttlMs, waitLimit, onQueued)
+    // A try-lock never waits, and the entries in the engine decide it.
+    const backlog = waitLimit.timeoutMs === 0 ? undefined : this.#backlog
+    const acquire = backlog ? (onQueued?: () => void) => backlog.run(spec, waitLimit, onQueued, hold) : hold
     const { owner } = options
-    if (owner === undefined) return acquire().then((hold) => hold.lease(spec.name))
+    if (owner === undefined) return acquire().then((held) => held.lease(spec.name))
     return this.#reentrant.lease(spec, owner, acquire, waitLimit)
   }
 

@@ -4,6 +4,8 @@ import type { EntryEvent, QueueEntry, RecordStore } from '../core/index.ts'
 export interface LockEngine extends LockDriver {
   /** Without credentials. */
   readonly url: string
+  /** True if each change stores the whole queue again, so that a client enqueues only its first waiters. */
+  readonly rewritesQueues?: boolean
 }
 
 /** The access to one kind of engine. Each folder in `engines/` implements this and `LockSession`. */
