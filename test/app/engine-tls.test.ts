@@ -50,7 +50,7 @@ describe('one tls for all engines', () => {
   it('reaches each URL that takes it, and leaves a database its own parameters', () => {
     const session = `postgres://${AT}/shop?sslmode=disable`
     const of = tlsOf(
-      { coordination: TREE, lock: `rediss://${AT}`, mq: `amqps://${AT}`, session },
+      { coordination: TREE, lock: `rediss://${AT}`, ids: `rediss://${AT}`, mq: `amqps://${AT}`, session },
       { tls: FIRST },
     )
     expect(['registry', 'lock', 'ids', 'mq', 'session'].map(of)).toEqual([
@@ -79,7 +79,12 @@ describe('one tls for all engines', () => {
 
 describe('tls by target', () => {
   it('reaches the named targets and those with the same URL', () => {
-    const to = { coordination: `fenbu://${AT}`, lock: `rediss://${AT}`, mq: `amqp://${AT}` }
+    const to = {
+      coordination: `fenbu://${AT}`,
+      lock: `rediss://${AT}`,
+      ids: `rediss://${AT}`,
+      mq: `amqp://${AT}`,
+    }
     const of = tlsOf(to, { tls: { coordination: FIRST, lock: SECOND } })
     expect(['registry', 'kv', 'session', 'ids', 'mq'].map(of)).toEqual([
       FIRST,
