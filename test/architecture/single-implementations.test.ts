@@ -52,6 +52,7 @@ const REPEATING_TIMERS = {
   'retries of an operation for which a caller or an accepted write waits': [
     'lock/engines/sql/queue-poller.ts',
     'lock/engines/sql/row-batcher.ts',
+    'lock/recipes/backlog.ts',
     'tools/cli/verbs/mq-watch.ts',
     'platform/engines/redis/redis.ts',
     'server/cluster/peers/cluster-node.ts',

@@ -6,17 +6,19 @@ import { WaitLimit } from '../../src/lock/recipes/wait-limit.ts'
 import { NODE_WORLD } from '../../src/lock/world.ts'
 
 /** Requests for one queue. `enqueued` lists those that have reached the engine, which the test then answers. */
-function client() {
-  const backlog = new Backlog()
+function client(world = NODE_WORLD, readOtherWaits = async () => []) {
+  const backlog = new Backlog(world, readOtherWaits)
   const enqueued = []
   const ask = (kind = 'exclusive', permits = undefined, queue = 'hot') => {
     const stop = new AbortController()
     const waitLimit = new WaitLimit(NODE_WORLD, Infinity, new CancellationToken(), [stop.signal], Error)
     const request = { waitLimit, giveUp: () => stop.abort('gave up') }
     request.result = backlog
-      .run({ queue, kind, permits }, waitLimit, undefined, (onQueued) =>
+      .run({ queue, kind, permits }, waitLimit, undefined, (onQueued, waitedMs) =>
         waitLimit.await(
-          new Promise((grant, fail) => enqueued.push(Object.assign(request, { onQueued, grant, fail }))),
+          new Promise((grant, fail) =>
+            enqueued.push(Object.assign(request, { onQueued, waitedMs, grant, fail })),
+          ),
         ),
       )
       .catch((error) => error)
@@ -94,4 +96,41 @@ it('blames other holders for a timeout only once the engine has shown a waiter',
   expect(requests[8].waitLimit.queued).toBe(false)
   requests[1].onQueued()
   expect([requests[8].waitLimit.queued, ask().waitLimit.queued]).toEqual([true, true])
+})
+
+/** A client with 200 waiters, one second after their arrival. */
+async function afterOneSecond(readOtherWaits) {
+  let nowMs = 0
+  const due = new Set()
+  const after = (_, run) => {
+    due.add(run)
+    return { cancel: () => due.delete(run) }
+  }
+  const busy = client({ clock: { monotonicMs: () => nowMs }, timers: { after } }, readOtherWaits)
+  const requests = busy.askMany(200)
+  nowMs = 1_000
+  for (const run of [...due]) if (due.delete(run)) run()
+  await settle()
+  return { ...busy, requests, due }
+}
+
+it.each([
+  ['one later entry', [10], 12],
+  ['ten later entries', Array(10).fill(499), 48],
+  ['a hundred later entries', Array(100).fill(0), 200],
+  ['entries that have waited about as long', Array(100).fill(500), 8],
+])('enqueues more waiters only in proportion to those that overtake them: %s', async (_, waits, count) => {
+  const { enqueued, requests } = await afterOneSecond(async () => waits)
+  expect(enqueued).toEqual(requests.slice(0, count))
+  expect(enqueued.map(({ waitedMs }) => waitedMs)).toEqual(
+    enqueued.map((_, at) => (at < 8 ? undefined : 1_000)),
+  )
+})
+
+it('reads the other entries again after a failure, until its waiters have left', async () => {
+  const { requests, due } = await afterOneSecond(() => Promise.reject(new Error('unreachable')))
+  expect(due.size).toBe(1)
+  for (const { giveUp } of requests) giveUp()
+  await settle()
+  expect(due.size).toBe(0)
 })

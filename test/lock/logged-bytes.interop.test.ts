@@ -1,6 +1,7 @@
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { openEngine } from '../../src/lock/connect.ts'
 import { connect } from '../../src/lock/index.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
@@ -57,5 +58,36 @@ describe.each([
 
     const few = await bytesPerGrant(40)
     expect(await bytesPerGrant(400)).toBeLessThan(2.5 * few)
+  })
+
+  it('lets a busy client enqueue more waiters once those of another client overtake them', async () => {
+    const { url } = await start()
+    const [busy, other] = [0, 1].map(() => connect(url, { ttlMs: 3_600_000, timeoutMs: 600_000 }))
+    onTestFinished(() => Promise.all([busy.close(), other.close()]))
+    const held = await other.lock('sku')
+    const take = async (locks) => {
+      await using lease = await locks.lock('sku')
+      return lease.token.value
+    }
+    const waiting = Array.from({ length: 20 }, () => take(busy))
+
+    // A caller that keeps giving up and returning always has a young entry.
+    const engine = openEngine(url)
+    onTestFinished(() => engine.close())
+    const session = await engine.open(60_000)
+    onTestFinished(() => session.close())
+    let stop = new AbortController()
+    const deferredEntries = async () => {
+      stop.abort()
+      stop = new AbortController()
+      for (let count = 0; count < 3; count++) other.lock('sku', { signal: stop.signal }).catch(() => {})
+      return (await session.list('lock:sku')).filter(({ waitedMs }) => waitedMs > 0).length
+    }
+    await expect.poll(deferredEntries, { timeout: 20_000, interval: 100 }).toBe(12)
+
+    stop.abort()
+    await held.close()
+    const tokens = await Promise.all(waiting)
+    expect(tokens).toEqual(tokens.toSorted((a, b) => Number(a - b)))
   })
 })

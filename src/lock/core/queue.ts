@@ -8,6 +8,8 @@ export interface QueueEntry {
   readonly kind: LockMode
   /** For a `permit`: the size of the semaphore, as this client configured it. */
   readonly permits?: number | undefined
+  /** The time for which its request waited in the client's backlog, in ms. It has no effect on any grant. */
+  readonly waitedMs?: number
 }
 
 /** A change that a waiter watches for: an entry is removed, or a semaphore entry announces that it was granted. */

@@ -1,4 +1,6 @@
-import { LinkedList } from '../../platform/base/index.ts'
+import { runDetached } from '../../platform/async-context/index.ts'
+import { LinkedList, type Timer } from '../../platform/base/index.ts'
+import type { LockWorld } from '../world.ts'
 import type { LockSpec } from './reentrant-holds.ts'
 import type { WaitLimit } from './wait-limit.ts'
 
@@ -6,11 +8,22 @@ import type { WaitLimit } from './wait-limit.ts'
 const WAITERS_MAX = 8
 /** Readers are granted together, and one statement adds this many. */
 const READERS_MAX = 100
+/** Further waiters that a client enqueues for each entry that has overtaken them. It then gets up to four of five grants. */
+const WAITERS_PER_OVERTAKER = 4
+/** An entry has overtaken a waiter if it has waited less than this share of that waiter's time. Clients that wait about equally long thus add nothing. */
+const OVERTAKER_SHARE_OF_WAIT = 0.5
+/** Interval at which a client with a backlog reads the entries of the others, in ms. */
+const READ_INTERVAL_MS = 250
+
+/** Reads how long each entry of the other clients has waited, in ms. */
+type ReadOtherWaits = (queue: string) => Promise<readonly number[]>
 
 /** A request that has no entry yet. */
 interface Deferred {
-  /** It may enqueue while fewer requests of its group are admitted. */
+  /** It may enqueue while fewer requests of its group are admitted, and earlier if it was overtaken. */
   readonly limit: number
+  /** The monotonic time of its arrival. */
+  readonly sinceMs: number
   readonly admit: () => void
   readonly onQueued: () => void
 }
@@ -24,22 +37,38 @@ interface Group {
   resuming: number
   /** Those of them that the engine has shown to wait. The deferred ones then wait for other holders, and not for the engine. */
   queued: number
+  /** The latest result of `ReadOtherWaits`. */
+  otherWaitsMs: readonly number[]
+  /** Present from the scheduling of a read until its end. */
+  nextRead: Timer | undefined
 }
 
 /**
  * Keeps all but the first waiters of a client out of an engine that rewrites a whole queue for each change. Otherwise the bytes that
- * the database logs for a grant would grow with the queue. No entry is granted behind one that waits, so the others lose only their
- * order of arrival among the waiters of other clients.
+ * the database logs for a grant would grow with the queue.
+ *
+ * An entry can only be appended, because its position decides its fencing token. Later waiters of other clients can therefore
+ * overtake the backlog. The client then enqueues more of it, in proportion to their entries and not to its own waiters.
  */
 export class Backlog {
   readonly #groups = new Map<string, Group>()
+  readonly #world: Pick<LockWorld, 'clock' | 'timers'>
+  readonly #readOtherWaits: ReadOtherWaits
 
-  /** Calls `acquire` in the order of the requests, once there is room. `acquire` calls its argument if its entry has to wait. */
+  constructor(world: Pick<LockWorld, 'clock' | 'timers'>, readOtherWaits: ReadOtherWaits) {
+    this.#world = world
+    this.#readOtherWaits = readOtherWaits
+  }
+
+  /**
+   * Calls `acquire` in the order of the requests, once there is room. `acquire` calls `onQueued` if its entry has to wait, and
+   * gets the time that a deferred request has spent here.
+   */
   async run<Result>(
     lock: LockSpec,
     waitLimit: WaitLimit,
     onQueued: (() => void) | undefined,
-    acquire: (onQueued: () => void) => Promise<Result>,
+    acquire: (onQueued: () => void, waitedMs: number | undefined) => Promise<Result>,
   ): Promise<Result> {
     const group = this.#groupOf(lock.queue)
     const limit = limitOf(lock)
@@ -50,6 +79,7 @@ export class Backlog {
 
     let isAdmitted = group.admitted < limit && group.resuming === 0 && group.deferred.first === undefined
     let isQueued = false
+    let waitedMs: number | undefined
     try {
       if (isAdmitted) group.admitted++
       else {
@@ -60,7 +90,9 @@ export class Backlog {
             resolve()
           }
         })
-        const node = group.deferred.add({ limit, admit, onQueued: noteQueued })
+        const sinceMs = this.#world.clock.monotonicMs()
+        const node = group.deferred.add({ limit, sinceMs, admit, onQueued: noteQueued })
+        this.#scheduleRead(lock.queue, group)
         if (group.queued > 0) noteQueued()
         try {
           await waitLimit.await(admission)
@@ -68,6 +100,7 @@ export class Backlog {
           if (isAdmitted) group.resuming--
           else group.deferred.remove(node)
         }
+        waitedMs = Math.round(this.#world.clock.monotonicMs() - sinceMs)
       }
 
       return await acquire(() => {
@@ -75,12 +108,15 @@ export class Backlog {
         if (isQueued) return
         isQueued = true
         if (group.queued++ === 0) for (const each of group.deferred.values()) each.onQueued()
-      })
+      }, waitedMs)
     } finally {
       if (isQueued) group.queued--
       if (isAdmitted) group.admitted--
-      admitNext(group)
-      if (group.admitted === 0) this.#groups.delete(lock.queue)
+      this.#admitNext(group)
+      if (group.admitted === 0) {
+        group.nextRead?.cancel()
+        this.#groups.delete(lock.queue)
+      }
     }
   }
 
@@ -90,21 +126,41 @@ export class Backlog {
       admitted: 0,
       resuming: 0,
       queued: 0,
+      otherWaitsMs: [],
+      nextRead: undefined,
     }
     this.#groups.set(queue, group)
     return group
   }
-}
 
-/** Waits until half of the room is free, so that several enqueues share a statement. */
-function admitNext(group: Group): void {
-  const { deferred } = group
-  if (deferred.first === undefined || group.admitted > deferred.first.limit / 2) return
+  #scheduleRead(queue: string, group: Group): void {
+    if (group.nextRead !== undefined || group.deferred.first === undefined) return
 
-  while (deferred.first !== undefined && group.admitted < deferred.first.limit) {
-    group.admitted++
-    group.resuming++
-    deferred.shift()!.admit()
+    const read = async (): Promise<void> => {
+      // The renewals report a lasting failure of the engine.
+      group.otherWaitsMs = await this.#readOtherWaits(queue).catch(() => [])
+      group.nextRead = undefined
+      this.#admitNext(group)
+      this.#scheduleRead(queue, group)
+    }
+    group.nextRead = runDetached(() => this.#world.timers.after(READ_INTERVAL_MS, () => void read()))
+  }
+
+  /** Waits until there is room for several waiters, so that their enqueues share a statement. */
+  #admitNext(group: Group): void {
+    const { deferred, otherWaitsMs } = group
+    const roomFor = ({ limit, sinceMs }: Deferred): number => {
+      const shortMs = OVERTAKER_SHARE_OF_WAIT * (this.#world.clock.monotonicMs() - sinceMs)
+      const overtakers = otherWaitsMs.filter((waitMs) => waitMs < shortMs).length
+      return limit + WAITERS_PER_OVERTAKER * overtakers - group.admitted
+    }
+    if (deferred.first === undefined || roomFor(deferred.first) < deferred.first.limit / 2) return
+
+    while (deferred.first !== undefined && roomFor(deferred.first) > 0) {
+      group.admitted++
+      group.resuming++
+      deferred.shift()!.admit()
+    }
   }
 }
 

@@ -76,7 +76,9 @@ export class QueueLocks implements Locks<FencedLease> {
     this.#engine = engine
     this.#options = options
     this.#world = world
-    this.#backlog = engine.rewritesQueues ? new Backlog() : undefined
+    this.#backlog = engine.rewritesQueues
+      ? new Backlog(world, async (queue) => (await this.#sessions.any()?.engine.otherWaitsMs?.(queue)) ?? [])
+      : undefined
     this.#sessions = new SessionPool(engine, world, () => this.#answers++)
     this.closeDeadline = new CloseDeadline(world.timers, () => this.#answers)
   }
@@ -313,8 +315,8 @@ export class QueueLocks implements Locks<FencedLease> {
   }
 
   #leaseWithin(spec: LockSpec, options: ResolvedLockOptions, waitLimit: WaitLimit): Promise<FencedLease> {
-    const hold = (onQueued?: () => void): Promise<Hold> =>
-      this.#hold(spec, options.ttlMs, waitLimit, onQueued)
+    const hold = (onQueued?: () => void, waitedMs?: number): Promise<Hold> =>
+      this.#hold(spec, options.ttlMs, waitLimit, onQueued, waitedMs)
     // A try-lock never waits, and the entries in the engine decide it.
     const backlog = waitLimit.timeoutMs === 0 ? undefined : this.#backlog
     const acquire = backlog ? (onQueued?: () => void) => backlog.run(spec, waitLimit, onQueued, hold) : hold
@@ -329,11 +331,12 @@ export class QueueLocks implements Locks<FencedLease> {
     ttlMs: number,
     waitLimit: WaitLimit,
     onQueued: (() => void) | undefined,
+    waitedMs: number | undefined,
   ): Promise<Hold> {
     for (;;) {
       waitLimit.cancellation.throwIfCancelled()
       const session = this.#sessions.current(ttlMs) ?? (await waitLimit.await(this.#sessions.get(ttlMs)))
-      const entry = { id: newEntryId(), kind, permits }
+      const entry = { id: newEntryId(), kind, permits, ...(waitedMs !== undefined && { waitedMs }) }
       const granted = await acquire(session, { what, queue, entry, onQueued }, waitLimit, this.#world)
       if (granted === undefined) continue
       const { expiry } = granted

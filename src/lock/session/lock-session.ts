@@ -127,6 +127,8 @@ interface BaseSession {
   enqueue(queue: string, entry: QueueEntry, options?: EnqueueOptions): Promise<Enqueued>
   /** Reads the queue in FIFO order. The result is at least as new as the last reply to this session, or with `isCurrent` to any. */
   list(queue: string, isCurrent?: boolean): Promise<readonly QueueEntry[]>
+  /** Present if the engine has `rewritesQueues`. Reads the time since the request of each entry of the other clients, in ms. */
+  otherWaitsMs?(queue: string): Promise<readonly number[]>
   /** Marks a semaphore entry as granted, which notifies the waiter behind it. */
   markGranted(queue: string, entry: QueueEntry): Promise<void>
   /** Removes an entry, also one whose enqueue had an unknown outcome. Idempotent. */

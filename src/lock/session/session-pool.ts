@@ -37,6 +37,11 @@ export class SessionPool {
     return !this.#closed && session?.alive ? session : undefined
   }
 
+  /** A live session with any TTL, if there is one already. */
+  any(): KeepAliveSession | undefined {
+    return [...this.#opened.keys()].map((ttlMs) => this.current(ttlMs)).find(Boolean)
+  }
+
   /** Returns a live session. Fails with `LOCK_UNREACHABLE`, `LOCK_TABLE_UNUSABLE` or `ENGINE_TABLE_MISSING`. */
   async get(ttlMs: number): Promise<KeepAliveSession> {
     const known = this.#byTtl.get(ttlMs)

@@ -4,7 +4,7 @@ import type { RowChange } from '../sql/lock-rows.ts'
 
 /**
  * The statements on the lock tables of one schema. Each queue is one row, changed atomically. Its column `places` holds
- * the entries as `{ id, kind, token, ends, passed }`, plus `permits` for a semaphore; times are by the server's clock.
+ * the entries as `{ id, kind, token, ends, passed }`, plus `permits` for a semaphore and `waitedMs` after a backlog; times are by the server's clock.
  * A token is the time in microseconds since 1970, or the last token plus one, so tokens increase even if an unused row
  * was swept. Every column is read as text, which the application's type parsers leave alone.
  */

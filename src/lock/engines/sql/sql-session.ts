@@ -75,6 +75,15 @@ export class SqlLockSession implements PollingSession {
     return this.#queues.read(queue)
   }
 
+  /** A token is the server's time of the enqueue, in microseconds. */
+  async otherWaitsMs(queue: string): Promise<readonly number[]> {
+    const others = (await this.#queues.read(queue)).filter((entry) => !this.#queues.isOwn(entry))
+    if (others.length === 0) return []
+
+    const nowMs = await this.#queues.rows.serverMs(renewalLimit(this.ttlMs))
+    return others.map(({ token, waitedMs = 0 }) => nowMs - Number(token) / 1_000 + waitedMs)
+  }
+
   waitForTurn(
     queue: string,
     entry: QueueEntry,
