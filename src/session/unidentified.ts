@@ -49,7 +49,7 @@ export class UnidentifiedUsers {
 
     throw sessionError(
       'SESSION_USER_UNKNOWN',
-      `${done}, but may have missed others: sessions in this namespace hold a user object without an id, _id or sub that is a string or a number. Set the option userOf to a function that returns the user's id, and repeat the call`,
+      `${done}, but may have missed others: sessions in this namespace hold a user object without an id, _id or sub that is a string or a number. Add the option userOf with the field of the user's id, and repeat the call. Write userOf: (data) => data.user?.username if those objects are users, or for example userOf: (data) => data.userId if they belong to guests`,
     )
   }
 }

@@ -163,7 +163,10 @@ describe('a user with OpenID claims', () => {
 })
 
 describe('a user object without an id', () => {
-  const UNKNOWN = { code: 'SESSION_USER_UNKNOWN', message: expect.stringContaining('option userOf') }
+  const UNKNOWN = {
+    code: 'SESSION_USER_UNKNOWN',
+    message: expect.stringContaining('userOf: (data) => data.userId'),
+  }
   const ada = { user: { username: 'ada' } }
 
   test.each([ada, { passport: ada }, { passport: { name: 'ada' } }, { userId: { value: 'ada' } }])(
