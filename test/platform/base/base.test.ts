@@ -65,12 +65,13 @@ describe('options', () => {
     class Settings {
       timeoutMs = 1
     }
+    const emptyModule = 'data:text/javascript,'
     const accepted = [
       {},
       runInNewContext('({})'),
       Object.create(null),
       parse(''),
-      await import('data:text/javascript,'),
+      await import(emptyModule),
       new Proxy({}, {}),
       new Settings(),
     ]
