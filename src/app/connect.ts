@@ -19,6 +19,7 @@ import { waitForLimitStore, waitForRules } from './governance-stores.ts'
 import { openLocksAndIds } from './locks-and-ids.ts'
 import { mqUsable } from './mq-start.ts'
 import { type ConnectOptions, type ResolvedConnectOptions, resolveConnectOptions } from './options.ts'
+import { allowsEviction, isRedisUrl } from './redis-eviction.ts'
 import { openAppLimitStore, openAppRegistry, openAppRules } from './registry-engines.ts'
 import { isOutsideTree } from './registry-targets.ts'
 import { AppSessions } from './sessions.ts'
@@ -93,8 +94,15 @@ async function open(
   const limitStore = await openAppLimitStore(targets, embedded, options, tlsFor)
   if (limitStore) opened.push(() => limitStore.close())
 
-  const { locks, createIdSources } = await openLocksAndIds(targets, embedded, options, tlsFor)
-  if (locks) opened.push(() => locks.close())
+  const openLocks = async (allowEviction: boolean): ReturnType<typeof openLocksAndIds> => {
+    const both = await openLocksAndIds(targets, embedded, { ...options, allowEviction }, tlsFor)
+    const { locks } = both
+    if (locks) opened.push(() => locks.close())
+    return both
+  }
+  // Locks that only follow a registry on Redis are opened after it has answered, when its eviction policy can be read.
+  const early =
+    !targets.namesLock && isRedisUrl(targets.lock) ? undefined : await openLocks(options.allowEviction)
 
   const mq =
     targets.mq &&
@@ -109,18 +117,24 @@ async function open(
       ? undefined
       : await openDataSets(targets.kv, embedded, tlsFor('kv', targets.kv).tls)
 
-  const engines = {
-    dataSets,
-    sessions: new AppSessions(targets.session, embedded, options, tlsFor('session', targets.session).tls),
-    coordination,
-    registry,
-    hasRegistry: targets.hasRegistry,
-    limitStore,
-    locks,
-    createIdSources,
-    mq: mq || undefined,
+  const awaited = { coordination, registry, limitStore, locks: early?.locks, mq: mq || undefined }
+  await waitForAll(targets, awaited, options)
+
+  const allowsEvictionOf = async (module: 'lock' | 'session', isNamed: boolean): Promise<boolean> => {
+    const target = targets[module]
+    // A start from the registry's cache does not wait for that engine again.
+    if (target === targets.registry && registry.status().state !== 'connected') return options.allowEviction
+    return await allowsEviction({ module, target, isNamed, ...tlsFor(module, target) }, options)
   }
-  await waitForAll(targets, engines, options)
+  const locksAndIds = early ?? (await openLocks(await allowsEvictionOf('lock', false)))
+  const ofSessions = { ...options, allowEviction: await allowsEvictionOf('session', targets.namesSession) }
+  const engines = {
+    ...awaited,
+    ...locksAndIds,
+    dataSets,
+    sessions: new AppSessions(targets.session, embedded, ofSessions, tlsFor('session', targets.session).tls),
+    hasRegistry: targets.hasRegistry,
+  }
 
   // The rules are opened only now, so that their first read does not fail on an engine that is still starting.
   const rules = await openAppRules(targets, coordination, embedded, options, tlsFor)
@@ -164,7 +178,13 @@ function urlOf(target: LocksTarget): string {
 /** Waits for all engines concurrently; the error names the first that fails. */
 async function waitForAll(
   targets: ResolvedTargets,
-  { coordination, registry, locks, limitStore, mq }: Engines,
+  {
+    coordination,
+    registry,
+    locks,
+    limitStore,
+    mq,
+  }: Pick<Engines, 'coordination' | 'registry' | 'locks' | 'limitStore' | 'mq'>,
   options: ResolvedConnectOptions,
 ): Promise<void> {
   const { timeoutMs, signal } = options
@@ -179,13 +199,11 @@ async function waitForAll(
   if (mq && targets.awaitsMq) waits.push(waitForEngine('mq', mq.url, mqUsable(mq, options), options))
   await Promise.all(waits)
 
-  // A Redis that evicts keys is refused now, unless the application may only use it as its registry.
-  const isRedis = /^(?:redis|valkey)/i.test(targets.registry)
+  // A Redis that was named for the locks is refused now if it evicts keys.
   if (
     locks &&
-    targets.namesLock &&
     locksInRegistry(targets) &&
-    isRedis &&
+    isRedisUrl(targets.registry) &&
     registry.status().state === 'connected'
   )
     await waitForEngine('lock', urlOf(targets.registry), locks.ready(limits), options)

@@ -91,6 +91,8 @@ export interface ResolvedTargets extends RegistryTargets {
   readonly mq: string | undefined
   readonly kv: string | undefined
   readonly session: SessionsTarget | undefined
+  /** True if `session` was given, so that the application is known to use sessions. */
+  readonly namesSession: boolean
   /**
    * True if the broker was named explicitly and must answer. A broker implied by a single URL connects on first use.
    */
@@ -167,6 +169,7 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
     awaitsMq: mq !== undefined,
     kv: dataSetsTarget(given.kv, [coordination, registry, lock]),
     session: sessionsTarget(given.session, [given.kv, coordination, registry]),
+    namesSession: given.session !== undefined,
   }
 }
 
@@ -208,6 +211,7 @@ function targetsOfSingleUrl(url: string): ResolvedTargets {
     awaitsMq: false,
     kv: dataSetsTarget(undefined, [url]),
     session: sessionsTarget(undefined, [url]),
+    namesSession: false,
   }
 }
 

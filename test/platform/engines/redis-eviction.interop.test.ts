@@ -71,11 +71,18 @@ it('they work with an account that may not read the policy', async () => {
   expect(await useBoth({ redis })).toEqual([7, true])
 })
 
-it('an application is refused at its start if it names that Redis for locks, and may use it as a registry', async () => {
+it('an application is refused at its start if it names that Redis for locks or sessions, and may use it as a registry', async () => {
   await configure('1gb', 'volatile-lru')
   const { url } = server
   for (const to of [{ lock: url }, { registry: url, lock: url }])
     await expect(connect(to)).rejects.toMatchObject(refusal('second holder'))
+
+  for (const to of [
+    { session: url },
+    { registry: url, session: url },
+    { session: { redis: clientWith({}) } },
+  ])
+    await expect(connect(to)).rejects.toMatchObject(refusal('destroyAllOf'))
 
   await using app = await connect(url)
   await expect(app.lock('job')).rejects.toMatchObject(refusal('second holder'))
@@ -84,6 +91,19 @@ it('an application is refused at its start if it names that Redis for locks, and
   await using accepting = await connect({ lock: url, session: url }, { allowEviction: true })
   expect((await accepting.lock('job')).isHeld()).toBe(true)
   expect(await (await accepting.sessions({ namespace: 'shop' })).load('unknown')).toBeUndefined()
+})
+
+it('a change of the policy after the start of an application does not stop its first lock or its sessions', async () => {
+  await configure('1gb', 'noeviction')
+  const { url } = server
+  await using implied = await connect(url)
+  await using named = await connect({ lock: url, session: url })
+  await configure('1gb', 'volatile-lru')
+  for (const app of [implied, named]) {
+    await using lease = await app.lock('first')
+    expect(lease.isHeld()).toBe(true)
+    expect(await (await app.sessions({ namespace: 'shop' })).load('unknown')).toBeUndefined()
+  }
 })
 
 it('one evicting shard of a Cluster is refused, and fenbu doctor reports it', async () => {
