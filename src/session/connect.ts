@@ -1,4 +1,5 @@
-import { isFenbuError } from '../platform/base/index.ts'
+import { isFenbuError, normalizeUrl, optionError } from '../platform/base/index.ts'
+import { isUnencryptedScheme } from '../platform/engines/index.ts'
 import { checkTakesTls, openBackend, type SessionsTarget } from './backends/open-backend.ts'
 import { resolveSessionsOptions, type SessionData, type SessionsOptions } from './options.ts'
 import { unavailable } from './records.ts'
@@ -23,6 +24,11 @@ export async function connect<Data extends object = SessionData>(
   const resolved = resolveSessionsOptions(options as SessionsOptions)
   if (resolved.tls) checkTakesTls('sessions', target)
   if (resolved.takeOver?.tls) checkTakesTls('sessions: takeOver', resolved.takeOver.from ?? target)
+  if (resolved.tls && isUnencryptedScheme(normalizeUrl(resolved.takeOver?.from)))
+    throw optionError(
+      'OPTION_INVALID',
+      'sessions: tls does not encrypt the connection to takeOver.from; write rediss: or valkeys:, or pass { redis: client } if that Redis has no TLS',
+    )
   const backend = await openBackend(target, resolved)
   let legacy: LegacyStore | undefined
   try {

@@ -47,8 +47,26 @@ describe('one tls for all engines', () => {
     },
   )
 
+  const beside = (session) => () => tlsOf({ coordination: TREE, session }, { tls: FIRST })
+  it.each([
+    [
+      'mysql',
+      ['ssl-mode=DISABLED', 'ssl=false', 'useSSL=false', 'ssl-mode=PREFERRED', 'ssl=0', 'sslx=1'],
+      ['ssl-mode=REQUIRED', 'ssl=true', 'ssl={}', 'sslaccept=strict'],
+    ],
+    [
+      'postgres',
+      ['sslmode=disable', 'sslmode=prefer', 'sslmode=allow', 'ssl=0', 'ssl=true&sslmode=disable'],
+      ['sslmode=require', 'sslmode=no-verify', 'ssl=true'],
+    ],
+  ])('is accepted beside %s only if the URL requires TLS', (scheme, optional, required) => {
+    for (const query of optional)
+      expect(beside(`${scheme}://${AT}/shop?${query}`), query).toThrow('does not encrypt')
+    for (const query of required) expect(beside(`${scheme}://${AT}/shop?${query}`), query).not.toThrow()
+  })
+
   it('reaches each URL that takes it, and leaves a database its own parameters', () => {
-    const session = `postgres://${AT}/shop?sslmode=disable`
+    const session = `postgres://${AT}/shop?sslmode=require`
     const of = tlsOf(
       { coordination: TREE, lock: `rediss://${AT}`, ids: `rediss://${AT}`, mq: `amqps://${AT}`, session },
       { tls: FIRST },
@@ -64,7 +82,7 @@ describe('one tls for all engines', () => {
 
   it('gives way to registry.tls for the URL of the registry', () => {
     const of = tlsOf(
-      { registry: `rediss://${AT}`, mq: `amqps://${AT}` },
+      { registry: `rediss://${AT}`, mq: 'amqps://127.0.0.1:2' },
       { tls: FIRST, registry: { tls: SECOND } },
     )
     expect(['registry', 'lock', 'limits', 'session', 'mq'].map(of)).toEqual([
@@ -83,7 +101,7 @@ describe('tls by target', () => {
       coordination: `fenbu://${AT}`,
       lock: `rediss://${AT}`,
       ids: `rediss://${AT}`,
-      mq: `amqp://${AT}`,
+      mq: 'amqp://127.0.0.1:2',
     }
     const of = tlsOf(to, { tls: { coordination: FIRST, lock: SECOND } })
     expect(['registry', 'kv', 'session', 'ids', 'mq'].map(of)).toEqual([
@@ -93,6 +111,25 @@ describe('tls by target', () => {
       SECOND,
       undefined,
     ])
+  })
+
+  it.each([
+    ['fenbu://one', 'fenbu://shop:secret@ONE:7430/shop', FIRST],
+    ['zookeeper://one:7430,two:7430/shop', 'fenbu://two', FIRST],
+    ['fenbu://one', 'fenbu://one:7431', undefined],
+    ['fenbu://one', 'fenbu://two', undefined],
+  ])('of %s reaches %s only on the same host and port', (coordination, mq, tls) => {
+    expect(tlsOf({ coordination, mq }, { tls: { coordination: FIRST } })('mq')).toEqual(tls)
+  })
+
+  it('is refused beside an unencrypted connection to the same server', () => {
+    const tls = { coordination: FIRST }
+    expect(() => tlsOf({ coordination: TREE, mq: `amqp://${AT}` }, { tls })).toThrow(
+      'same server; write amqps:',
+    )
+    expect(() => tlsOf(TREE, { tls, transactions: { log: `${TREE}/log`, databases: {} } })).toThrow(
+      'same server; pass a client',
+    )
   })
 
   it.each([
@@ -113,6 +150,11 @@ it.each([
 ])('sessions on %s refuse %j', async (url, options) => {
   const connecting = connectSessions(url, { namespace: 'shop', ...options })
   await expect(connecting).rejects.toMatchObject(refusal('tls applies only to'))
+})
+
+it('sessions with tls refuse an unencrypted URL for their takeover', async () => {
+  const options = { namespace: 'shop', tls: FIRST, takeOver: { from: `redis://:secret@${AT}` } }
+  await expect(connectSessions(`rediss://${AT}`, options)).rejects.toMatchObject(refusal('takeOver.from'))
 })
 
 it('a registry refuses tls beside a client', async () => {

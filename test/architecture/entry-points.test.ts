@@ -18,7 +18,7 @@ const MODULES_MAX = {
   'fenbu/mq': 205,
   'fenbu/nestjs': 570,
   'fenbu/nestjs/microservices': 225,
-  'fenbu/registry': 135,
+  'fenbu/registry': 140,
   'fenbu/rpc': 420,
   'fenbu/server': 120,
   'fenbu/session': 155,

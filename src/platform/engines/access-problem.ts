@@ -174,26 +174,34 @@ export function serversOf({ url, tls }: AccessTarget): {
   readonly hosts: readonly Address[]
   readonly tls: TlsOptions | undefined
 } {
-  const [, name = 'fenbu', hosts = ''] = /^(?:(\w+):\/\/)?([^/?]*)/.exec(withoutCredentials(url)) ?? []
-  const scheme = name.toLowerCase()
-  const none = { hosts: [], tls }
+  const scheme = partsOf(url).scheme
   // The parameters of a broker or Redis URL can have TLS settings of their own, which the probe would lack.
   const hasOwnTls = /^(?:amqps|fenbu)$/.test(scheme) ? url.includes('?') : /[?&]tls=/.test(url)
-  if (!Object.hasOwn(PORTS, scheme) || hasOwnTls) return none
+  const hosts = hasOwnTls ? [] : addressesOf(url)
+  if (hosts.length === 0) return { hosts, tls }
 
   const isAlwaysPlain = /^(?:redis|valkey|http)$/.test(scheme)
   const isAlwaysSecure = /^(?:amqp|redis|valkey|http)s$/.test(scheme)
+  return {
+    hosts: scheme === 'nacos' ? hosts.map(grpcAddressOf) : hosts,
+    tls: isAlwaysPlain ? undefined : (tls ?? (isAlwaysSecure ? {} : undefined)),
+  }
+}
+
+/** The hosts of a URL, each with its port or the default one. There are none for a database or an invalid URL. */
+export function addressesOf(url: string): readonly Address[] {
+  const { scheme, hosts } = partsOf(url)
   try {
-    return {
-      hosts: parseHosts(hosts, PORTS[scheme]).map((host) =>
-        scheme === 'nacos' ? grpcAddressOf(host) : host,
-      ),
-      tls: isAlwaysPlain ? undefined : (tls ?? (isAlwaysSecure ? {} : undefined)),
-    }
+    return Object.hasOwn(PORTS, scheme) ? parseHosts(hosts, PORTS[scheme]) : []
   } catch (error) {
     if (!isFenbuError(error, 'HOST_ADDRESS_INVALID')) throw error
-    return none
+    return []
   }
+}
+
+function partsOf(url: string): { readonly scheme: string; readonly hosts: string } {
+  const [, name = 'fenbu', hosts = ''] = /^(?:(\w+):\/\/)?([^/?]*)/.exec(withoutCredentials(url)) ?? []
+  return { scheme: name.toLowerCase(), hosts }
 }
 
 function tlsProblem(fault: TlsFault): AccessProblem {

@@ -14,7 +14,13 @@ export {
   tlsFaultOf,
 } from '../host/index.ts'
 export { AbandonedStatements, LIST_TIMEOUT_MS, listRunningStatements } from './abandoned-statements.ts'
-export { type AccessTarget, accessProblemOf, findAccessProblem, loginRefusalOf } from './access-problem.ts'
+export {
+  type AccessTarget,
+  accessProblemOf,
+  addressesOf,
+  findAccessProblem,
+  loginRefusalOf,
+} from './access-problem.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole, SqlDialect } from './engine.ts'
 export { engineUrl } from './engine-url.ts'
 export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
@@ -38,6 +44,7 @@ export { mysqlDiskFindings, mysqlFindings, mysqlReplicationFindings } from './my
 export { ignoresReadOnly, mysqlGrants, mysqlPrivilegesIn } from './mysql/grants.ts'
 export { MYSQL_FAILS_IF_READ_ONLY, MYSQL_IS_READ_ONLY } from './mysql/read-only.ts'
 export { mysqlRows, mysqlStatement, mysqlTableOf } from './mysql/statements.ts'
+export { mysqlRequiresTls } from './mysql/url.ts'
 export { OwnedSockets } from './owned-sockets.ts'
 export { postgresFindings } from './postgres/findings.ts'
 export {
@@ -49,6 +56,7 @@ export {
 } from './postgres/fragments.ts'
 export { postgresLiteral, postgresStatement } from './postgres/literals.ts'
 export type { PostgresClient } from './postgres/postgres.ts'
+export { postgresRequiresTls } from './postgres/url.ts'
 export { checkRedisClient, type RedisClient } from './redis/client.ts'
 export {
   canServeAs,
@@ -56,6 +64,7 @@ export {
   isNacos,
   isPostgres,
   isSecureRedis,
+  isUnencryptedScheme,
   notRunning,
   type Scheme,
   schemeOf,

@@ -121,6 +121,11 @@ export function isSecureRedis(to: unknown): to is string {
   return typeof to === 'string' && /^(?:redis|valkey)s:/i.test(to)
 }
 
+/** True for the URLs of Redis, Valkey and AMQP that never use TLS. */
+export function isUnencryptedScheme(to: unknown): boolean {
+  return typeof to === 'string' && /^\s*(?:redis|valkey|amqp):/i.test(to)
+}
+
 /** The error for an `embedded:` URL where a server is needed. */
 export function notRunning(url: string): Error {
   return engineError(

@@ -229,7 +229,12 @@ it.each([
 
 it.each([
   [['doctor', 'amqp://shop:secret@127.0.0.1:1'], 'does not encrypt the connection to amqp://127.0.0.1:1'],
-  [['console', '--port', '0', '--url', 'redis://:secret@127.0.0.1:1'], 'applies to no URL'],
+  [['console', '--port', '0', '--url', 'postgres://127.0.0.1:1/shop'], 'applies to no URL'],
+  [['doctor', 'amqp://127.0.0.1:1', '--management', 'https://127.0.0.1:1'], 'does not encrypt'],
+  [
+    ['console', '--port', '0', '--url', 'zookeeper://127.0.0.1:1', '--mq', 'amqp://127.0.0.1:1'],
+    'does not encrypt',
+  ],
 ])('%j refuses TLS flags that it would not use', async (command, problem) => {
   const { stderr } = await fenbu(...command, '--tls-ca', 'test/platform/host/certificates/ca.crt')
   expect(stderr).toContain(problem)

@@ -67,6 +67,20 @@ export function parseMysqlUrl(given: string): MysqlUrl {
   }
 }
 
+/** True if the driver would refuse a server without TLS. Throws like `parseMysqlUrl`. */
+export function mysqlRequiresTls(url: string): boolean {
+  const { uri, ssl, isTlsOptional } = parseMysqlUrl(url)
+  if (ssl !== undefined) return !isTlsOptional
+
+  // mysql2 reads its own parameter as JSON, or else as the name of a profile.
+  const own = new URL(uri).searchParams.get('ssl') ?? ''
+  try {
+    return Boolean(JSON.parse(own))
+  } catch {
+    return own !== ''
+  }
+}
+
 function tlsMode(url: URL): TlsMode | undefined {
   // Any other value of `ssl` is a profile name or JSON of mysql2, and stays in the URL.
   const flag = /^(?:true|false)$/.test(url.searchParams.get('ssl') ?? '')

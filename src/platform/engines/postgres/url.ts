@@ -57,6 +57,17 @@ export function parsePostgresUrl(given: string): PostgresUrl {
   }
 }
 
+/** True if the URL makes `pg` refuse a server without TLS. Throws like `parsePostgresUrl`. */
+export function postgresRequiresTls(url: string): boolean {
+  const { config, withoutTls } = parsePostgresUrl(url)
+  // As in `pg`, the last value of a parameter counts.
+  const query = new URLSearchParams(/\?(.*)/s.exec(config.connectionString)?.[1])
+  const { ssl, sslmode, sslrootcert, sslcert, sslkey, sslnegotiation } = Object.fromEntries(query)
+  if (withoutTls !== undefined || sslmode === 'disable') return false
+  if (sslmode || sslrootcert || sslcert || sslkey) return true
+  return ssl === undefined ? sslnegotiation === 'direct' : !['', '0', 'false'].includes(ssl)
+}
+
 /** The options to connect with. If the URL makes TLS optional, a probe connection finds out whether the server has it. */
 export async function postgresConfig(
   { config, withoutTls }: PostgresUrl,

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { Command } from 'commander'
-import { isFenbuError, normalizeUrl } from '../../../platform/base/index.ts'
+import { isFenbuError, normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
+import { isUnencryptedScheme } from '../../../platform/engines/index.ts'
 import { nodeUnrefTimers } from '../../../platform/host/index.ts'
 import type { InspectSettings } from '../../inspect/index.ts'
 import {
@@ -189,9 +190,14 @@ async function checkTlsIsUsed(settings: InspectSettings): Promise<void> {
   if (settings.tls === undefined || settings.hasTlsProviders) return
   const { tlsFor } = await import('../../inspect/index.ts')
   const urls = Object.values(settings.urls).flat()
+  const unencrypted = urls.find(isUnencryptedScheme)
+  if (unencrypted !== undefined)
+    throw invalid(
+      `--tls-… does not encrypt the connection to ${withoutCredentials(unencrypted)}; write amqps: or rediss:, open that engine in a console without the flags, or add --tls-providers if they are for the providers`,
+    )
   if (settings.urls.cluster?.length || urls.some((url) => tlsFor(settings, url).tls)) return
   throw invalid(
-    '--tls-… applies to no URL; write amqps: or rediss:, put the TLS parameters of a database into its URL, or add --tls-providers',
+    '--tls-… applies to no URL; put the TLS parameters of a database into its URL, or add --tls-providers',
   )
 }
 

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import { normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
-import type { Finding } from '../../../platform/engines/index.ts'
+import { type Finding, isUnencryptedScheme } from '../../../platform/engines/index.ts'
 import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
 import type { Diagnosis } from '../diagnosis/diagnosis.ts'
 import { cliError } from '../errors.ts'
@@ -25,7 +25,6 @@ const HEADS: Readonly<Record<Finding['severity'], string>> = {
 }
 
 const AMQP = /^\s*amqps?:/i
-const UNENCRYPTED = /^\s*(?:amqp|redis|valkey):/i
 
 const EXAMPLES = `
 Examples:
@@ -77,12 +76,11 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     )
   if (flags.management !== undefined && !all.some((url) => AMQP.test(url)))
     throw cliError('CLI_ARGUMENT_INVALID', '--management needs the URL of its broker, such as amqp://rabbit')
-  const unencrypted = all.find((url) => UNENCRYPTED.test(url))
-  // The flags may be meant only for an `https:` URL in `--management`.
-  if (unencrypted !== undefined && readTls(flags) && !/^\s*https:/i.test(flags.management ?? ''))
+  const unencrypted = all.find(isUnencryptedScheme)
+  if (unencrypted !== undefined && readTls(flags))
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      `--tls-… does not encrypt the connection to ${withoutCredentials(unencrypted)}; write amqps: or rediss:, or check that engine in a command without the flags`,
+      `--tls-… does not encrypt the connection to ${withoutCredentials(unencrypted)}; write amqps: or rediss:, or check that engine in a command without the flags (NODE_EXTRA_CA_CERTS names the authority of an https: URL)`,
     )
   const examined = await Promise.all(
     all.map(async (url) => withPolicies(url, await examineOne(url, flags), flags)),
