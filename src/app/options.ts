@@ -3,6 +3,7 @@ import type { MqClientOptions } from '../mq/index.ts'
 import {
   booleanOption,
   checkKnownOptions,
+  checkOptionGroup,
   invalidOption,
   stringOption,
   TIMER_MS_MAX,
@@ -204,6 +205,6 @@ function checkAdvertisedHost(
 /** Checks only the type; the module that takes the object validates its fields. */
 function objectOption<Options extends object>(name: string, value: Options | undefined): Options {
   if (value === undefined) return {} as Options
-  if (typeof value !== 'object' || value === null) throw invalidOption('connect', name, value, 'an object')
+  checkOptionGroup('connect', name, value)
   return value
 }

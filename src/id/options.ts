@@ -1,6 +1,7 @@
 import {
   booleanOption,
   checkKnownOptions,
+  checkOptionGroup,
   invalidOption,
   oneOfOption,
   wholeNumberOption,
@@ -95,6 +96,7 @@ export function resolveSnowflakeOptions(
 ): ResolvedSnowflakeOptions {
   const d = SNOWFLAKE_DEFAULTS
   checkKnownOptions(where, options, [...COMMON, 'layout', ...Object.keys(d)])
+  checkOptionGroup(where, 'layout', options.layout ?? {})
   const isNumber = options.form === 'number'
   const layout = resolveLayout({ ...(isNumber && NUMBER_LAYOUT), ...options.layout })
   if (isNumber && bitsOf(layout) > NUMBER_BITS)

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
+import { checkKnownOptions, checkRecord, invalidOption } from '../platform/base/index.ts'
 import {
   INSTANCE_FIELDS,
   type Instance,
@@ -16,6 +16,7 @@ const DESCRIPTION_FIELDS = ['service', 'host', 'port', 'version', 'group', 'weig
 /** Validates a description and fills in its defaults. Throws `OPTION_INVALID` or `OPTION_UNKNOWN`. */
 export function newInstance(description: InstanceDescription): Instance {
   checkKnownOptions('register', description, DESCRIPTION_FIELDS)
+  checkRecord('register', 'metadata', description.metadata ?? {}, INSTANCE_FIELDS.metadata.allowed)
   return checked('register', {
     id: randomBytes(ID_BYTES).toString('hex'),
     service: description.service,

@@ -1,6 +1,7 @@
 import {
   booleanOption,
   checkKnownOptions,
+  checkOptionGroup,
   FENBU_PORT_DEFAULT,
   invalidOption,
   shown,
@@ -257,6 +258,7 @@ function definitionsOption(
     invalidOption('startServer', 'definitions', '(not shown)', expected)
   if (typeof definitions !== 'object' || definitions === null || Array.isArray(definitions))
     throw invalid('an object with lists such as "queues"')
+  checkOptionGroup('startServer', 'definitions', definitions)
   if (!only.includes('mq')) throw invalid('none for a server without mq')
   if (cluster?.waitForMajority === false)
     throw invalid(

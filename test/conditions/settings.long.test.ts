@@ -308,6 +308,26 @@ describe('a Set in the place of options', () => {
       'channel.get': async (set) => (await app.mq.channel()).get('q', set),
       lock: (set) => app.lock('l', set),
       ids: (set) => connectIds(shared.url, set),
+      'the layout of ids': (layout) => app.ids('layout', { layout }),
+      ...Object.fromEntries(
+        ['provide', 'consume', 'mq', 'registry', 'limits'].map((name) => [
+          `${name} of connect`,
+          (set) => connect(shared.url, { [name]: set }),
+        ]),
+      ),
+      ...Object.fromEntries(
+        ['http', 'tls', 'compression'].map((name) => [
+          `provide.${name} of connect`,
+          async (set) =>
+            closing(await connect(shared.url, { provide: { [name]: set } })).provide('s', { a() {} }),
+        ]),
+      ),
+      'the metadata of a service': (metadata) => app.provide('metadata', { a() {} }, { metadata }),
+      'the metadata of a registration': (metadata) =>
+        app.registry.register({ service: 's', host: '127.0.0.1', port: 2, metadata }),
+      definitions: (definitions) => startServer({ temporary: true, port: 0, definitions }),
+      'the permissions of a user': (permissions) =>
+        startServer({ temporary: true, port: 0, mq: { users: [{ name: 'a', password: 'b', permissions }] } }),
       sessions: (set) => app.sessions(set),
       'a znode': (set) => app.coordination.delete('/a', set),
       'a registration': async (set) =>

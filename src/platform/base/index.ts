@@ -63,6 +63,7 @@ export {
   booleanOption,
   checkFunction,
   checkKnownOptions,
+  checkOptionGroup,
   checkOptions,
   checkRecord,
   checkWaitOptions,

@@ -84,20 +84,30 @@ export function checkWaitOptions(where: string, options: object): void {
   checkKnownOptions(where, options, WAIT_OPTIONS)
 }
 
-/**
- * Checks the object and its `signal`, but not the option names, for callers that pass the options on. Options are the own
- * properties of an object. A `Set`, a promise or an `AbortSignal` has none, and would silently stand for the defaults.
- */
+/** Checks the object and its `signal`, but not the option names, for callers that pass the options on. */
 export function checkOptions(where: string, options: object, known: readonly string[] = WAIT_OPTIONS): void {
-  if (!isRecord(options))
-    throw invalidOption(where, 'options', options, `an object with any of ${known.join(', ')}`)
-  // An instance with fields, such as a configuration class of NestJS, is as good as its copy.
-  if (!isPlain(options) && !(isOrdinary(options) && hasKeys(options)))
-    throw instanceError(where, 'options', options, `a plain object with any of ${known.join(', ')}`)
+  checkOptionGroup(where, 'options', options, known)
 
   const { signal } = options as { readonly signal?: { readonly throwIfAborted?: unknown } | null }
   if (signal !== undefined && typeof signal?.throwIfAborted !== 'function')
     throw invalidOption(where, 'signal', signal, 'an AbortSignal, such as the signal of an AbortController')
+}
+
+/**
+ * Checks an object of options before it is copied or read. Options are the own properties of an object. A `Set`, a promise or
+ * an `AbortSignal` has none, and would silently stand for the defaults.
+ */
+export function checkOptionGroup(
+  where: string,
+  name: string,
+  value: unknown,
+  known?: readonly string[],
+): void {
+  const allowed = (kind: string): string => (known ? `${kind} with any of ${known.join(', ')}` : kind)
+  if (!isRecord(value)) throw invalidOption(where, name, value, allowed('an object'))
+  // An instance with fields, such as a configuration class of NestJS, is as good as its copy.
+  if (!isPlain(value) && !(isOrdinary(value) && (hasKeys(value) || !inheritsMembers(value))))
+    throw instanceError(where, name, value, allowed('a plain object'))
 }
 
 /** Checks an object whose keys the user chooses, such as headers. The entries of a `Map` or of `Headers` would be lost. */
@@ -129,6 +139,13 @@ function isPlain(value: object): boolean {
 /** False for the built-in classes, such as `Set`, `Date` and `URL`. */
 function isOrdinary(value: object): boolean {
   return Object.prototype.toString.call(value) === '[object Object]'
+}
+
+/** False for an instance of a class that has only fields, even if none of them is set. */
+function inheritsMembers(value: object): boolean {
+  if (isPlain(value)) return false
+  const prototype: object = Object.getPrototypeOf(value)
+  return Reflect.ownKeys(prototype).some((key) => key !== 'constructor') || inheritsMembers(prototype)
 }
 
 function hasKeys(value: object): boolean {

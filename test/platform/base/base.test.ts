@@ -109,6 +109,16 @@ describe('options', () => {
     checkRecord('participant', 'methods', new Getters(), 'an object')
   })
 
+  it('may be an instance without fields, unless its classes have getters or methods', () => {
+    class Query {}
+    class Loader {
+      load() {}
+    }
+    const check = (Base) => () => checkKnownOptions('list', new (class extends Base {})(), ['prefix'])
+    expect(check(Query)).not.toThrow()
+    expect(check(Loader)).toThrow('allowed: a plain object')
+  })
+
   it('fall back only where nothing was given', () => {
     expect(wholeNumberOption('x', 'y', undefined, 7, 0)).toBe(7)
     expect(() => wholeNumberOption('x', 'y', null, 7, 0)).toThrow('y is null')

@@ -1,5 +1,6 @@
 import {
   checkKnownOptions,
+  checkRecord,
   type FenbuError,
   invalidOption,
   shown,
@@ -74,6 +75,7 @@ export function makeProvidedService(
 ): ProvidedService {
   const where = `provide(${shown(service)})`
   checkKnownOptions(where, options, KNOWN)
+  checkRecord(where, 'metadata', options.metadata ?? {}, 'an object of strings')
   if (typeof service !== 'string' || service.length === 0 || service.length > 80)
     throw invalidOption('provide', 'service', service, 'a string of 1 to 80 characters')
   if (typeof implementation !== 'object' || implementation === null)

@@ -1,6 +1,7 @@
 import {
   booleanOption,
   checkKnownOptions,
+  checkRecord,
   invalidOption,
   PASSWORD_HASH,
   wholeNumberOption,
@@ -140,6 +141,12 @@ function checkUser(user: Partial<UserDefinition> | null): void {
   const tags: unknown = user?.tags ?? []
   if (!Array.isArray(tags) || tags.some((tag) => typeof tag !== 'string'))
     throw invalidOption(WHERE, `users: tags of ${name}`, tags, 'a list such as ["administrator"]')
+  checkRecord(
+    WHERE,
+    `users: permissions of ${name}`,
+    permissions ?? {},
+    'an object of patterns by virtual host',
+  )
   for (const [host, rights] of Object.entries(permissions ?? {}))
     for (const access of ['configure', 'write', 'read'] as const)
       if (!isPattern(rights?.[access]))

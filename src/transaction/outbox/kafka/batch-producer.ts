@@ -1,4 +1,4 @@
-import { invalidOption, optionError } from '../../../platform/base/index.ts'
+import { checkRecord, invalidOption, optionError } from '../../../platform/base/index.ts'
 import type { KafkaProducer } from './kafka-producer.ts'
 
 /** Marks the result of `kafkaBatchProducer`, because a producer does not expose its retry settings. */
@@ -26,7 +26,7 @@ export function kafkaBatchProducer<Settings extends object, Producer extends Kaf
     )
 
   const given = (settings ?? {}) as Record<string, unknown>
-  if (typeof given !== 'object') throw invalidOption(WHERE, 'settings', given, 'an object for kafka.producer')
+  checkRecord(WHERE, 'settings', given, 'an object for kafka.producer')
   for (const name of ['retry', 'idempotent'])
     if (given[name])
       throw invalidOption(WHERE, name, given[name], 'none, because only the relay may retry a batch')
