@@ -135,6 +135,8 @@ describe('fenbu mq', () => {
       exitCode: EXIT.USAGE,
       stderr: expect.stringContaining('add --management URL, or add --force'),
     })
+    const dryRun = await run('move', 'old', 'new', '--create', 'classic', '--delete-source', '--dry-run')
+    expect(dryRun.exitCode).toBe(EXIT.OK)
     expect(await readyIn(mq, 'old')).toBe(1)
   })
 

@@ -217,6 +217,7 @@ it.each([
   ['server', 'FENBU_SERVER_USERS'],
   ['server', 'FENBU_SERVER_REQUIRE_AUTH'],
   ['server', 'FENBU_SERVER_CLUSTER_SECRET_FILE'],
+  ['server', 'FENBU_SERVER_DEFINITIONS'],
   ['server', 'FENBU_SERVER_CONFIG'],
   ['console', 'FENBU_CONSOLE_TLS_CA'],
 ])('fenbu %s does not start with an empty %s', async (verb, variable) => {

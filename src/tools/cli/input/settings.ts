@@ -10,7 +10,7 @@ const SERVICE_LINK = /^(?:tcp|udp|sctp):\/\//
 const PATH_ARGUMENT = /<(?:file|folder)>/
 const KEY_FILE_OPTION = /^tls-|-secret-file$/
 /** Without one of these options, a server encrypts less or admits more. */
-const PROTECTING_OPTION = /^tls-|-secret-file$|users$|^require-auth$|^cluster-certificate-name$/
+const PROTECTING_OPTION = /^tls-|-secret-file$|users$|^definitions$|^require-auth$|^cluster-certificate-name$/
 
 export interface SettingSources {
   /** For each flag whose value came from a variable or from the file of `--config`, its name there. */

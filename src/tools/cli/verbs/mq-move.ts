@@ -132,7 +132,7 @@ async function replay(name: string, flags: TransferFlags): Promise<void> {
 async function move(name: string, names: readonly string[], flags: MoveFlags): Promise<void> {
   const { url, toUrl = url, create, deleteSource, dryRun } = flags
   if (toUrl === url && names.includes(name)) throw ownTargetError(name)
-  if (deleteSource && flags.management === undefined && !flags.force)
+  if (deleteSource && !dryRun && flags.management === undefined && !flags.force)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
       `--delete-source can lose the retries that wait for queue ${JSON.stringify(name)}, and AMQP cannot list their queues; add --management URL, or add --force and create the queue again at once`,
