@@ -100,6 +100,7 @@ export class ClusterServer extends BaseServer {
       coordination: this.#coordination,
       broker: () => this.#mq?.broker.statistics(),
       brokerDiskShortage: this.#mq?.broker.diskShortage,
+      isBrokerAtObjectLimit: this.#mq?.broker.store?.current.isAtObjectLimit,
       dataSets: this.#dataSets?.usage,
       cluster: this.#node?.report(),
       laggingGroups: this.#catchUp.lagging,

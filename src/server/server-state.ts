@@ -11,6 +11,8 @@ export interface FeatureState {
   readonly broker: () => BrokerStatistics | undefined
   /** Defined while the broker blocks publishers for lack of disk space. */
   readonly brokerDiskShortage: DiskSpace | undefined
+  /** True while a virtual host of the broker has reached `maxObjects`. */
+  readonly isBrokerAtObjectLimit: boolean | undefined
   readonly dataSets: { readonly bytes: number; readonly maxBytes: number } | undefined
   readonly cluster: NodeReport | undefined
   /** The replica groups of a cluster member that have not caught up since its start. */

@@ -19,12 +19,14 @@ export function alarmsOf({
   disk,
   coordination,
   dataSets,
+  isBrokerAtObjectLimit = false,
   pendingFileMs,
 }: ServerState): Readonly<Record<string, boolean>> {
   return {
     disk: disk !== undefined && disk.freeBytes < disk.reserveBytes,
     tree: coordination?.isTreeFull ?? false,
     data_sets: dataSets !== undefined && dataSets.bytes >= dataSets.maxBytes,
+    amqp_objects: isBrokerAtObjectLimit,
     hung_file: pendingFileMs >= HUNG_SYNC_MS,
   }
 }

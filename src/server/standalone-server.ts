@@ -78,6 +78,7 @@ export class StandaloneServer extends BaseServer {
       coordination: this.#coordination,
       broker: () => this.#mq?.statistics(),
       brokerDiskShortage: this.#mq?.diskShortage,
+      isBrokerAtObjectLimit: this.#mq?.instance.isAtObjectLimit,
       dataSets: this.#dataSets?.usage,
       cluster: undefined,
     }

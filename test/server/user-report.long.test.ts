@@ -79,6 +79,14 @@ it('keeps guest if the definitions have no users or name it, or if it has anothe
   await start({ definitions: { users: USERS } }, admits('guest:changed'))
 })
 
+it('deletes guest when it is taken out of the definitions', async () => {
+  const start = await serversOf(1)
+  const guest = { name: 'guest', password: 'guest', tags: ['administrator'] }
+  const answers = (status) => async (port) => expect((await apiAt(port)('GET whoami')).status).toBe(status)
+  await start({ definitions: { users: [...USERS, guest] } }, answers(200))
+  await start({ definitions: { users: USERS } }, answers(401))
+})
+
 it('refuses definitions that replace guest and give it permissions', async () => {
   const definitions = { users: USERS, permissions: [{ user: 'guest', vhost: '/', ...ALL }] }
   await expect(startServer({ temporary: true, port: 0, definitions })).rejects.toThrow(

@@ -29,6 +29,7 @@ import {
   withHashingAlgorithm,
 } from './definition-entries.ts'
 import { readUser } from './entries.ts'
+import { checkFirstPolicies } from './first-policies.ts'
 import { HeapBudget } from './heap-budget.ts'
 import {
   ACCOUNT_BYTES,
@@ -54,6 +55,7 @@ import {
   unsupported,
 } from './json.ts'
 import {
+  hasOnlyKeysWithoutEffect,
   keysWithoutEffect,
   OPERATOR_COMPONENT,
   onlyLiftsDeliveryLimit,
@@ -414,11 +416,9 @@ class ImportPlan {
 
   /** As in RabbitMQ, the users that a server imports at its start take the place of the default administrator. */
   #replaceDefaultGuest(): void {
-    const { users, state } = this.#call.broker
-    const { name, algorithm } = INITIAL_USER
-    const isDefault = !users.isConfigured(name) && state.accounts.users.get(name)?.algorithm === algorithm
-    this.deletesGuest =
-      this.#call instanceof ServerCall && isDefault && this.#users.size > 0 && !this.#users.has(name)
+    const { name } = INITIAL_USER
+    const isReplaced = this.#call instanceof ServerCall && this.#users.size > 0 && !this.#users.has(name)
+    this.deletesGuest = isReplaced && this.#call.broker.users.hasGuestLogin()
     if (this.deletesGuest) this.#changeAccounts({ type: 'delete-user', user: name })
   }
 
@@ -525,8 +525,7 @@ class ImportPlan {
   }
 
   #policy(entry: Fields, label: string, isOperator: boolean): void {
-    const plan = this.#hostOf(entry)
-    const policy = readPolicy(entry, isOperator)
+    const { plan, policy } = this.#readPolicy(entry, isOperator)
     plan.policies.push(policy)
     // The same import at the next start must find room beside this policy.
     this.#budget.addTemporary(policyBytes(policy))
@@ -536,9 +535,25 @@ class ImportPlan {
     if (keys.length > 0) this.#warn(`${label} has keys that fenbu does not apply: ${toJson(keys)}`)
   }
 
+  /** A policy that would set nothing here is skipped with a warning if it cannot be stored. */
+  #readPolicy(entry: Fields, isOperator: boolean): { plan: HostPlan; policy: Policy } {
+    try {
+      return { plan: this.#hostOf(entry), policy: readPolicy(entry, isOperator) }
+    } catch (error) {
+      if (!isFenbuError(error) || !hasOnlyKeysWithoutEffect(entry)) throw error
+      throw unsupported(
+        `${error.message}; fenbu applies none of its keys, but a policy of a lower priority may now match instead`,
+      )
+    }
+  }
+
   #checkPolicies(problem: string | undefined): void {
     const plans = [...this.#hosts.values()].filter(({ policies }) => policies.length > 0)
-    for (const { host, policies } of plans) policiesWith(host, policies)
+    const isFirstAtStart = this.#call instanceof ServerCall && !this.#call.broker.state.usesPolicies
+    for (const { host, policies } of plans) {
+      const all = policiesWith(host, policies)
+      if (all && isFirstAtStart && problem === undefined) checkFirstPolicies(host, all)
+    }
     if (problem === undefined) return
 
     const areNeeded = !plans.every(({ policies }) => policies.every(onlyLiftsDeliveryLimit))

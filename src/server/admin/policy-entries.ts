@@ -52,7 +52,18 @@ export function readPolicy(entry: Fields, isOperator: boolean): Policy {
 
 /** The keys of a policy that this broker stores and does not apply. */
 export function keysWithoutEffect({ definition }: Policy): string[] {
-  return Object.keys(definition).filter((key) => key !== 'alternate-exchange' && !QUEUE_POLICY_KEYS.has(key))
+  return Object.keys(definition).filter(isWithoutEffect)
+}
+
+/** True for an unchecked entry whose definition has keys, and none that this broker applies. */
+export function hasOnlyKeysWithoutEffect({ definition }: Fields): boolean {
+  const isObject = typeof definition === 'object' && !Array.isArray(definition)
+  const keys = isObject ? Object.keys(definition ?? {}) : []
+  return keys.length > 0 && keys.every(isWithoutEffect)
+}
+
+function isWithoutEffect(key: string): boolean {
+  return key !== 'alternate-exchange' && !QUEUE_POLICY_KEYS.has(key)
 }
 
 /** True for a policy like that of `mq.definitions`. This broker has no default limit to lift. */

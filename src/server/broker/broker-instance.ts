@@ -139,6 +139,12 @@ export class BrokerInstance {
     this.#failRequests()
   }
 
+  /** True if a virtual host has reached `maxObjects`, so that its clients can declare nothing new. */
+  get isAtObjectLimit(): boolean {
+    const { state, options } = this.broker
+    return [...state.hosts.values()].some(({ size }) => size >= options.maxObjects)
+  }
+
   statistics(): BrokerStatistics {
     return brokerStatistics(this.broker, this.#connections)
   }

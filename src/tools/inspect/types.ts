@@ -107,7 +107,7 @@ export type ProblemCause =
       readonly freeBytes?: number
       readonly reserveBytes?: number
     }
-  /** `resource` is `memory`, `tree`, `data_sets`, `hung_disk` or `hung_file`. */
+  /** `resource` is `memory`, `tree`, `data_sets`, `amqp_objects`, `hung_disk` or `hung_file`. */
   | { readonly code: 'resource-alarm'; readonly node: string; readonly resource: string }
   | ({ readonly code: 'queue-unavailable'; readonly queue: string } & QueueOutage)
   | {
@@ -703,7 +703,7 @@ export interface Member {
   >
   /** Absent if the member did not answer, or cannot measure its disk. */
   readonly disk?: { readonly freeBytes: number; readonly reserveBytes: number }
-  /** Exhausted resources: `disk`, `tree`, `data_sets`, `hung_disk`, `hung_file`. */
+  /** Exhausted resources: `disk`, `tree`, `data_sets`, `amqp_objects`, `hung_disk`, `hung_file`. */
   readonly alarms: readonly string[]
   readonly lastBackupMs?: number
   /** True if every group keeps a quorum of up-to-date voters without it, as in `fenbu cluster check-stop`. Never on a standalone server. */

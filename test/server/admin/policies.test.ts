@@ -116,3 +116,13 @@ it('lets only an administrator change policies, and deletes them with their virt
   await api('PUT vhosts/shop')
   expect((await api('GET policies')).body).toEqual([])
 })
+
+it.each([{ pattern: '(?>orders)' }, { vhost: 'other' }])(
+  'skips a policy without effect that has %j',
+  async (change) => {
+    const { api } = await startManaged()
+    const policies = [policy('ha', '', { 'ha-mode': 'all' }, change)]
+    const { body } = await api('POST definitions', { policies })
+    expect(body.warnings).toEqual([expect.stringContaining('policies[0] "ha" was ignored')])
+  },
+)

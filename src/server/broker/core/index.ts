@@ -40,6 +40,7 @@ export type { Exchange, ExchangeDeclaration } from './topology/exchange.ts'
 export {
   type AppliedPolicies,
   POLICY_TARGETS,
+  Policies,
   type Policy,
   type PolicyDefinition,
   QUEUE_POLICY_KEYS,

@@ -147,12 +147,15 @@ export class UserTable {
     return [...all].filter((name) => this.has(name))
   }
 
+  /** True if the well-known login `guest:guest` works, whether it is the initial one or an import has set it again. */
+  hasGuestLogin(): boolean {
+    if (this.isConfigured(GUEST.name)) return false
+    return this.byPassword(GUEST.name, GUEST.password!, { address: '', isLoopback: true }) !== undefined
+  }
+
   overview(): UserOverview {
     const isAdministrator = (name: string): boolean => this.tags(name).includes('administrator')
-    const hasDefaultGuest =
-      !this.isConfigured(GUEST.name) &&
-      isAdministrator(GUEST.name) &&
-      this.byPassword(GUEST.name, GUEST.password!, { address: '', isLoopback: true }) !== undefined
+    const hasDefaultGuest = isAdministrator(GUEST.name) && this.hasGuestLogin()
     const stored = this.names().filter(
       (name) => !this.isConfigured(name) && !(hasDefaultGuest && name === GUEST.name),
     )

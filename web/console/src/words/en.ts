@@ -52,6 +52,7 @@ export const ENGLISH = {
     memory: 'memory',
     tree: 'size of the znode tree',
     data_sets: 'size of the data sets',
+    amqp_objects: 'number of queues, exchanges and bindings',
     hung_disk: 'disk latency',
     hung_file: 'disk latency of snapshots and other files',
   } as Record<string, string>,

@@ -45,6 +45,7 @@ export const CHINESE: Words = {
     memory: '内存',
     tree: '节点树大小',
     data_sets: '数据集大小',
+    amqp_objects: '队列、交换器和绑定的数量',
     hung_disk: '磁盘延迟',
     hung_file: '快照等文件的磁盘延迟',
   },

@@ -94,6 +94,11 @@ export class Backlog {
     return this.#end
   }
 
+  /** Returns the size of the pages that have unsettled messages. It needs no read from disk. */
+  pageBytes(): number {
+    return this.#pages.from(0).reduce((sum, page) => sum + (page.unsettled > 0 ? page.content.length : 0), 0)
+  }
+
   /** Enables or disables `readyBytes`. The present messages count only once `measure` has read them. */
   setMeasured(isMeasured: boolean): void {
     if (isMeasured === (this.#sizes !== undefined)) return

@@ -29,6 +29,16 @@ export class Levels {
     return this.backlogs.findLastIndex((backlog) => backlog !== undefined && backlog.ready > 0)
   }
 
+  /** Returns the number of ready and unacknowledged messages, and an upper bound of their body size. */
+  stored(): { readonly messages: number; readonly bytesMax: number } {
+    const total = { messages: 0, bytesMax: 0 }
+    for (const backlog of this.backlogs) {
+      total.messages += backlog?.unsettled ?? 0
+      total.bytesMax += backlog?.pageBytes() ?? 0
+    }
+    return total
+  }
+
   open(level: number): Backlog {
     const present = this.backlogs[level]
     if (present) return present

@@ -108,16 +108,21 @@ export class Queue implements QueueDeclaration {
   /** Replaces the queue's policies. As in RabbitMQ, length limits apply at once, and a TTL only to later messages. */
   apply(applied: AppliedPolicies): void {
     if (applied === this.applied) return
-    const { type, expiresMs } = this.settings
-    const { name, isDurable, isExclusive, isAutoDelete } = this
-    const args = effectiveArguments(this.args, type, applied.definition)
+    const { expiresMs } = this.settings
     this.applied = applied
-    this.settings = readQueueSettings({ name, isDurable, isExclusive, isAutoDelete, args })
+    this.settings = this.settingsUnder(applied)
 
     this.capacity.setLimits(this.settings)
     for (const backlog of this.levels.backlogs) backlog?.setMeasured(this.settings.countsBytes)
     if (this.settings.expiresMs !== expiresMs) this.used()
     if (this.levels.backlogs.length > 0) this.#context.wake(this)
+  }
+
+  /** Returns the settings that the queue would have with these policies. */
+  settingsUnder({ definition }: AppliedPolicies): QueueSettings {
+    const { name, isDurable, isExclusive, isAutoDelete } = this
+    const args = effectiveArguments(this.args, this.settings.type, definition)
+    return readQueueSettings({ name, isDurable, isExclusive, isAutoDelete, args })
   }
 
   /** Calls `ready` once the next message is in memory. The queue must not be empty. */

@@ -1,0 +1,94 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { table } from '../broker/client.ts'
+import { startBrokerCluster } from '../broker/cluster-broker.ts'
+import { logged } from '../logged.ts'
+import { apiAt, channelAt, startManaged } from './api.ts'
+import { policy } from './policies.ts'
+
+const withPolicy = (definition) => ({
+  vhosts: [{ name: 'new' }],
+  policies: [policy('p', '^orders', definition)],
+})
+
+async function storeThreeOrders(port, args = {}) {
+  const channel = await channelAt(port)
+  await channel.call('confirm.select')
+  await channel.call('queue.declare', { queue: 'orders', durable: true, arguments: table(args) })
+  for (const body of ['aaaa', 'bbbb', 'cccc']) {
+    channel.publish('', 'orders', body, { deliveryMode: 2 })
+    await channel.confirmed()
+  }
+}
+
+/** Returns a function that starts a server whose directory has three messages and has never had a policy. */
+async function storedBroker(args?) {
+  const data = await mkdtemp(join(tmpdir(), 'fenbu-policies-'))
+  onTestFinished(() => rm(data, { recursive: true }))
+  const { server } = await startManaged({ data })
+  await storeThreeOrders(server.port, args)
+  await server.close()
+  return (definitions?) => startManaged({ data, ...(definitions && { definitions }) })
+}
+
+const ordersAt = async (port) => (await channelAt(port)).count('orders')
+
+it.each([{ 'max-length': 2 }, { 'max-length-bytes': 11 }, { expires: 60_000 }])(
+  'refuses a start whose first policy %j would discard stored data',
+  async (definition) => {
+    const start = await storedBroker()
+    await expect(start(withPolicy(definition))).rejects.toMatchObject({
+      code: 'OPTION_INVALID',
+      message: expect.stringMatching(/policy "p" .* queue "orders".* drain or purge/),
+    })
+    const { server, api } = await start()
+    expect(await ordersAt(server.port)).toBe(3)
+    expect((await api('GET vhosts/new')).status).toBe(404)
+  },
+)
+
+it.each([
+  [{ 'max-length': 3, 'max-length-bytes': 1_000 }],
+  [{ 'max-length': 1, overflow: 'reject-publish' }],
+  [{ 'message-ttl': 0 }],
+  [
+    { 'max-length-bytes': 13, expires: 60_000 },
+    { 'x-max-length-bytes': 12, 'x-expires': 60_000 },
+  ],
+])('starts with the first policy %j, which keeps the stored messages', async (definition, args?) => {
+  const start = await storedBroker(args)
+  await (await start(withPolicy(definition))).server.close()
+  const { server, api } = await start()
+  expect((await api('GET queues/%2F/orders')).body.policy).toBe('p')
+  expect(await ordersAt(server.port)).toBe(3)
+})
+
+it('applies a later limit to stored messages at the start', async () => {
+  const start = await storedBroker()
+  await (await start(withPolicy({ 'max-length': 3 }))).server.close()
+  const { server } = await start(withPolicy({ 'max-length': 1 }))
+  await expect.poll(() => ordersAt(server.port)).toBe(1)
+})
+
+it('a serving member keeps the messages, and stores its first policy once the queue is purged', async () => {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  onTestFinished(() => warnings.mockRestore())
+  const failures = logged('task.failed')
+  const cluster = await startBrokerCluster()
+  onTestFinished(() => cluster.stop())
+  const api = apiAt(cluster.port)
+  await storeThreeOrders(cluster.port)
+  await cluster.transferTo(1)
+  await cluster.stopMember(2)
+  await cluster.stopMember(0)
+  await cluster.startMember(0, { definitions: withPolicy({ 'max-length': 1 }) })
+  await cluster.startMember(2)
+
+  const reasons = () => failures.map(({ error }) => String(error?.message ?? error)).join()
+  await expect.poll(reasons, { timeout: 20_000 }).toContain('queue "orders"')
+  expect(await ordersAt(cluster.port)).toBe(3)
+  await api('DELETE queues/%2F/orders/contents')
+  await expect.poll(async () => (await api('GET policies')).body.length, { timeout: 20_000 }).toBe(1)
+})
