@@ -12,13 +12,14 @@ import { closeAll } from './close-all.ts'
 import { ConnectedApp, type Engines } from './connected-app.ts'
 import { openDataSets } from './data-sets.ts'
 import { EmbeddedServers } from './embedded-servers.ts'
-import { storeTls, tlsFor, warnOfUnencrypted } from './engine-tls.ts'
+import { resolveEngineTls } from './engine-tls.ts'
 import { targetsOfEnvironment } from './environment.ts'
 import { appError } from './errors.ts'
 import { waitForLimitStore, waitForRules } from './governance-stores.ts'
 import { openLocksAndIds } from './locks-and-ids.ts'
 import { mqUsable } from './mq-start.ts'
 import { type ConnectOptions, type ResolvedConnectOptions, resolveConnectOptions } from './options.ts'
+import { allowsEviction, isRedisUrl } from './redis-eviction.ts'
 import { openAppLimitStore, openAppRegistry, openAppRules } from './registry-engines.ts'
 import { isOutsideTree } from './registry-targets.ts'
 import { AppSessions } from './sessions.ts'
@@ -74,57 +75,69 @@ async function open(
   embedded: EmbeddedServers,
   opened: (() => Promise<void>)[],
 ): Promise<App> {
+  const tlsFor = resolveEngineTls(targets, options)
   const releaseLogger = options.logger && useLogger(options.logger)
   opened.push(async () => releaseLogger?.())
-  warnOfUnencrypted(targets, options)
   opened.push(() => embedded.close())
 
   const coordinationUrl = targets.coordination && (await embedded.resolve(targets.coordination))
   const coordination = coordinationUrl
     ? await openCoordinationEngine(coordinationUrl, {
         sessionTimeoutMs: options.sessionTimeoutMs,
-        ...tlsFor(targets.coordination, options.tls),
+        ...tlsFor('coordination', targets.coordination),
       })
     : undefined
   if (coordination) opened.push(() => coordination.close())
 
-  const registry = await openAppRegistry(targets, embedded, options)
+  const registry = await openAppRegistry(targets, embedded, options, tlsFor)
   opened.push(() => registry.close())
-  const limitStore = await openAppLimitStore(targets, embedded, options)
+  const limitStore = await openAppLimitStore(targets, embedded, options, tlsFor)
   if (limitStore) opened.push(() => limitStore.close())
 
-  const { locks, createIdSources } = await openLocksAndIds(targets, embedded, options)
-  if (locks) opened.push(() => locks.close())
+  const openLocks = async (allowEviction: boolean): ReturnType<typeof openLocksAndIds> => {
+    const both = await openLocksAndIds(targets, embedded, { ...options, allowEviction }, tlsFor)
+    const { locks } = both
+    if (locks) opened.push(() => locks.close())
+    return both
+  }
+  // Locks that only follow a registry on Redis are opened after it has answered, when its eviction policy can be read.
+  const early =
+    !targets.namesLock && isRedisUrl(targets.lock) ? undefined : await openLocks(options.allowEviction)
 
   const mq =
-    targets.mq && (await openMqEngine(await embedded.resolve(targets.mq), mqOptions(targets.mq, options)))
+    targets.mq &&
+    (await openMqEngine(await embedded.resolve(targets.mq), {
+      ...mqOptions(options),
+      ...tlsFor('mq', targets.mq),
+    }))
   if (mq) opened.push(() => mq.close())
 
   const dataSets =
     targets.kv === undefined
       ? undefined
-      : await openDataSets(targets.kv, embedded, storeTls(targets.kv, targets, options).tls)
+      : await openDataSets(targets.kv, embedded, tlsFor('kv', targets.kv).tls)
 
-  const engines = {
-    dataSets,
-    sessions: new AppSessions(
-      targets.session,
-      embedded,
-      options,
-      storeTls(targets.session, targets, options),
-    ),
-    coordination,
-    registry,
-    hasRegistry: targets.hasRegistry,
-    limitStore,
-    locks,
-    createIdSources,
-    mq: mq || undefined,
+  const awaited = { coordination, registry, limitStore, locks: early?.locks, mq: mq || undefined }
+  await waitForAll(targets, awaited, options)
+
+  const allowsEvictionOf = async (module: 'lock' | 'session', isNamed: boolean): Promise<boolean> => {
+    const target = targets[module]
+    // A start from the registry's cache does not wait for that engine again.
+    if (target === targets.registry && registry.status().state !== 'connected') return options.allowEviction
+    return await allowsEviction({ module, target, isNamed, ...tlsFor(module, target) }, options)
   }
-  await waitForAll(targets, engines, options)
+  const locksAndIds = early ?? (await openLocks(await allowsEvictionOf('lock', false)))
+  const ofSessions = { ...options, allowEviction: await allowsEvictionOf('session', targets.namesSession) }
+  const engines = {
+    ...awaited,
+    ...locksAndIds,
+    dataSets,
+    sessions: new AppSessions(targets.session, embedded, ofSessions, tlsFor('session', targets.session).tls),
+    hasRegistry: targets.hasRegistry,
+  }
 
   // The rules are opened only now, so that their first read does not fail on an engine that is still starting.
-  const rules = await openAppRules(targets, coordination, embedded, options)
+  const rules = await openAppRules(targets, coordination, embedded, options, tlsFor)
   const ownsRules = rules !== undefined && rules !== options.rules
   if (ownsRules) opened.push(() => rules.close())
   const isEngineDown = coordination
@@ -149,8 +162,8 @@ async function open(
   return new ConnectedApp({ options, releaseLogger, embedded, transactions, rules, ...engines })
 }
 
-function mqOptions(url: string, { name, tls, mq }: ResolvedConnectOptions): MqClientOptions {
-  return { ...mq, ...(name !== undefined && { name }), ...tlsFor(url, tls) }
+function mqOptions({ name, mq }: ResolvedConnectOptions): MqClientOptions {
+  return { ...mq, ...(name !== undefined && { name }) }
 }
 
 /** True if the locks are in the application's Redis, etcd or SQL registry, which may start from its cache. */
@@ -165,7 +178,13 @@ function urlOf(target: LocksTarget): string {
 /** Waits for all engines concurrently; the error names the first that fails. */
 async function waitForAll(
   targets: ResolvedTargets,
-  { coordination, registry, locks, limitStore, mq }: Engines,
+  {
+    coordination,
+    registry,
+    locks,
+    limitStore,
+    mq,
+  }: Pick<Engines, 'coordination' | 'registry' | 'locks' | 'limitStore' | 'mq'>,
   options: ResolvedConnectOptions,
 ): Promise<void> {
   const { timeoutMs, signal } = options
@@ -179,6 +198,15 @@ async function waitForAll(
     waits.push(waitForEngine('limits', limitStore.url, waitForLimitStore(limitStore, options), options))
   if (mq && targets.awaitsMq) waits.push(waitForEngine('mq', mq.url, mqUsable(mq, options), options))
   await Promise.all(waits)
+
+  // A Redis that was named for the locks is refused now if it evicts keys.
+  if (
+    locks &&
+    locksInRegistry(targets) &&
+    isRedisUrl(targets.registry) &&
+    registry.status().state === 'connected'
+  )
+    await waitForEngine('lock', urlOf(targets.registry), locks.ready(limits), options)
 }
 
 /** Resolves when the registry has answered, or when `cacheTimeoutMs` has passed and cached lists are available. */
@@ -208,6 +236,7 @@ async function waitForEngine(
     signal?.throwIfAborted()
     const missingTable = causesOf(cause).find((error) => isFenbuError(error, 'ENGINE_TABLE_MISSING'))
     if (missingTable) throw missingTable
+    if (isFenbuError(cause, 'ENGINE_EVICTS')) throw cause
     throw appError('APP_ENGINE_UNREACHABLE', `connect: ${engine} ${whyUnreachable(url, cause)}`, { cause })
   }
 }

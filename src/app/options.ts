@@ -3,6 +3,7 @@ import type { MqClientOptions } from '../mq/index.ts'
 import {
   booleanOption,
   checkKnownOptions,
+  checkOptionGroup,
   invalidOption,
   stringOption,
   TIMER_MS_MAX,
@@ -35,12 +36,12 @@ export interface ConnectOptions {
    */
   readonly drainTimeoutMs?: number
   /**
-   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:`, `nacos:`, `amqps:` and `rediss:` URLs. A database takes its TLS parameters from
-   * its URL. `connect` warns of each URL that stays unencrypted.
-   * `ca` verifies the server, `cert` and `key` identify the client.
+   * TLS for `zookeeper:`, `fenbu:`, `etcd:`, `consul:`, `nacos:`, `amqps:` and `rediss:` URLs: `ca` verifies the server, `cert` and
+   * `key` identify the client. `connect` refuses it if a URL would stay unencrypted, such as `amqp:` or a database without TLS parameters.
+   * If the engines differ, name the targets, as in `{ coordination: { ca }, mq: { ca } }`.
    * Calls between services use `provide.tls` and `consume.tls` instead.
    */
-  readonly tls?: TlsOptions
+  readonly tls?: TlsOptions | TargetTls
   /** Options of the RPC server, which the first `provide` opens. Default: a free port on 127.0.0.1. */
   readonly provide?: Omit<RpcServerOptions, 'registry'>
   /** Options of the RPC client. */
@@ -74,17 +75,28 @@ export interface ConnectOptions {
    * they are reported with `ENGINE_TABLE_MISSING`; `fenbu schema` creates them.
    */
   readonly createTables?: boolean
+  /**
+   * True to accept a Redis that evicts keys when it is full, and can then drop held locks and sessions. Default false: locks and
+   * sessions refuse such a Redis with `ENGINE_EVICTS`.
+   */
+  readonly allowEviction?: boolean
   /** Options of the store of cluster-wide rate limits. */
   readonly limits?: LimitStoreOptions
   /** Options of the registry: cache file and timeouts. */
   readonly registry?: Omit<RegistryOptions, 'app' | 'coordination' | 'sessionTimeoutMs'>
 }
 
-/** The TLS options of the store of locks, ids, data sets or sessions. */
-export interface StoreTls {
-  readonly tls?: TlsOptions
-  /** True for a Redis that is not the registry. `tls` may be meant only for other engines, so it goes through `sharedRedisTls`. */
-  readonly isShared: boolean
+/** TLS options by target of `connect`. A target that is left out has those of another one with the same URL, or none. */
+export type TargetTls = {
+  readonly [Target in
+    | 'coordination'
+    | 'registry'
+    | 'limits'
+    | 'lock'
+    | 'ids'
+    | 'mq'
+    | 'kv'
+    | 'session']?: TlsOptions
 }
 
 export interface ResolvedConnectOptions {
@@ -94,7 +106,7 @@ export interface ResolvedConnectOptions {
   readonly signal: AbortSignal | undefined
   readonly sessionTimeoutMs: number
   readonly drainTimeoutMs: number | undefined
-  readonly tls: TlsOptions | undefined
+  readonly tls: TlsOptions | TargetTls | undefined
   readonly provide: Omit<RpcServerOptions, 'registry'>
   readonly consume: Omit<RpcClientOptions, 'registry'>
   readonly rules: RuleSource | 'tree' | 'none'
@@ -103,6 +115,7 @@ export interface ResolvedConnectOptions {
   readonly requireMq: boolean
   readonly transactions: AppTransactionsOptions | undefined
   readonly createTables: boolean
+  readonly allowEviction: boolean
   readonly registry: Omit<RegistryOptions, 'app' | 'coordination' | 'sessionTimeoutMs'>
 }
 
@@ -122,6 +135,7 @@ export const CONNECT_DEFAULTS: ResolvedConnectOptions = {
   requireMq: true,
   transactions: undefined,
   createTables: true,
+  allowEviction: false,
   registry: {},
 }
 
@@ -150,6 +164,7 @@ export function resolveConnectOptions(options: ConnectOptions = {}): ResolvedCon
     transactions:
       options.transactions === undefined ? undefined : objectOption('transactions', options.transactions),
     createTables: booleanOption(where, 'createTables', options.createTables, d.createTables),
+    allowEviction: booleanOption(where, 'allowEviction', options.allowEviction, d.allowEviction),
     registry: objectOption('registry', options.registry),
   }
 }
@@ -190,6 +205,6 @@ function checkAdvertisedHost(
 /** Checks only the type; the module that takes the object validates its fields. */
 function objectOption<Options extends object>(name: string, value: Options | undefined): Options {
   if (value === undefined) return {} as Options
-  if (typeof value !== 'object' || value === null) throw invalidOption('connect', name, value, 'an object')
+  checkOptionGroup('connect', name, value)
   return value
 }

@@ -1,8 +1,9 @@
 import { checkRecord, normalizeUrl } from '../platform/base/index.ts'
+import type { TlsOptions } from '../platform/engines/index.ts'
 import type { Sessions, SessionsOptions, SessionsTarget } from '../session/index.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
-import type { ResolvedConnectOptions, StoreTls } from './options.ts'
+import type { ResolvedConnectOptions } from './options.ts'
 
 /** The store of `app.sessions`: the given one, or else the first fenbu server, Redis, PostgreSQL or MySQL among the application's other engines. */
 export function sessionsTarget(
@@ -24,7 +25,7 @@ export class AppSessions {
   readonly #target: SessionsTarget | undefined
   readonly #embedded: EmbeddedServers
   readonly #options: ResolvedConnectOptions
-  readonly #tls: StoreTls
+  readonly #tls: TlsOptions | undefined
   readonly #clients = new Set<Promise<Pick<Sessions, 'close' | 'callsFinished'>>>()
   #isClosed = false
 
@@ -32,7 +33,7 @@ export class AppSessions {
     target: SessionsTarget | undefined,
     embedded: EmbeddedServers,
     options: ResolvedConnectOptions,
-    tls: StoreTls,
+    tls: TlsOptions | undefined,
   ) {
     this.#target = target
     this.#embedded = embedded
@@ -40,7 +41,7 @@ export class AppSessions {
     this.#tls = tls
   }
 
-  open<Data extends object>(options: SessionsOptions<Data> = {}): Promise<Sessions<Data>> {
+  open<Data extends object>(options: SessionsOptions<Data>): Promise<Sessions<Data>> {
     const opening = this.#connect(options)
     this.#clients.add(opening)
     const forget = (): void => void this.#clients.delete(opening)
@@ -61,7 +62,8 @@ export class AppSessions {
   }
 
   async #connect<Data extends object>(options: SessionsOptions<Data>): Promise<Sessions<Data>> {
-    checkRecord('app.sessions', 'options', options, 'an object')
+    // Without options, the session module explains the required one.
+    if (options !== undefined) checkRecord('app.sessions', 'options', options, 'an object')
     const target = this.#target
     if (this.#isClosed) throw appError('APP_CLOSED', 'this application was closed and cannot open sessions')
     if (target === undefined)
@@ -70,13 +72,9 @@ export class AppSessions {
         'this application has no session store: name it in connect({ session: URL, … })',
       )
     const to = typeof target === 'string' ? await this.#embedded.resolve(target) : target
-    const { createTables } = this.#options
+    const { createTables, allowEviction } = this.#options
     const { connect } = await import('../session/index.ts')
-    let { tls } = this.#tls
-    if (tls && this.#tls.isShared && !('tls' in options)) {
-      const { sharedRedisTls } = await import('../platform/engines/redis/index.ts')
-      tls = await sharedRedisTls(to as string, tls)
-    }
-    return connect(to, { createTables, ...(tls && { tls }), ...options })
+    const tls = this.#tls
+    return connect(to, { createTables, allowEviction, ...(tls && { tls }), ...options })
   }
 }

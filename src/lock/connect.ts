@@ -3,7 +3,6 @@ import {
   checkRedisClient,
   engineError,
   engineUrl,
-  type PostgresClient,
   parseEtcdUrl,
   type RedisClient,
   type Scheme,
@@ -14,26 +13,17 @@ import { checkSchemaName, schemaParameterOf } from '../platform/sql/index.ts'
 import { LazyEngine } from './engines/lazy-engine.ts'
 import type { FencedLease, Lease } from './lease.ts'
 import type { Locks } from './locks.ts'
-import { type LocksOptions, resolveLocksOptions } from './options.ts'
+import { type LocksOptions, type ResolvedLocksOptions, resolveLocksOptions } from './options.ts'
 import { QueueLocks } from './recipes/queue-locks.ts'
-import type { LockEngine } from './session/lock-session.ts'
+import type { LockDriver, LockEngine } from './session/lock-session.ts'
 
-/** The engine that stores the locks: a URL, or an existing client, which fenbu never closes. */
-export type LocksTarget =
-  | string
-  | URL
-  | { readonly redis: RedisClient }
-  | {
-      readonly postgres: PostgresClient
-      /** Schema of the lock tables. Needed only in a database that has them in several schemas. */
-      readonly schema?: string
-    }
+/** The engine that stores the locks: a URL, or an `ioredis` client, which fenbu never closes. */
+export type LocksTarget = string | URL | { readonly redis: RedisClient }
 
 /** Targets whose type shows that they issue fencing tokens. */
 type Fencing =
   | `${'zookeeper' | 'fenbu' | 'etcd' | 'postgres' | 'postgresql' | 'mysql' | 'mariadb'}://${string}`
   | `embedded:${string}`
-  | { readonly postgres: PostgresClient }
 
 /** Type of an exclusive lock on a target. A URL that is known only at run time gives a `Lease`; see `fenced`. */
 export type LeaseOf<To> = [To] extends [Fencing] ? FencedLease : Lease
@@ -56,7 +46,7 @@ export function connect<const To extends LocksTarget>(
   const resolved = resolveLocksOptions(options)
   // The cast hides `token` for engines that issue none.
   return new QueueLocks(
-    openEngine(normalizeUrl<LocksTarget>(to), resolved.tls, resolved.createTables),
+    openEngine(normalizeUrl<LocksTarget>(to), resolved),
     resolved,
   ) as Locks<Lease> as Locks<LeaseOf<To>>
 }
@@ -64,8 +54,7 @@ export function connect<const To extends LocksTarget>(
 /** Checks the target at once. The driver and the engine's client are loaded for the first session. */
 export function openEngine(
   to: Exclude<LocksTarget, URL>,
-  tls: TlsOptions | undefined,
-  createTables = true,
+  { tls, createTables = true, allowEviction = false }: Partial<ResolvedLocksOptions> = {},
 ): LockEngine {
   if (tls !== undefined && !/^(?:zookeeper|fenbu|etcd|rediss|valkeys):/i.test(String(to)))
     throw invalidOption(
@@ -75,9 +64,14 @@ export function openEngine(
       'with zookeeper:, fenbu:, etcd: and rediss:; other engines enable TLS in the URL',
     )
   if (typeof to === 'object' && to !== null && 'redis' in to)
-    return redisEngine(checkRedisClient('lock', to.redis))
-  if (typeof to === 'object' && to !== null && 'postgres' in to)
-    return postgresEngine(to.postgres, to.schema, createTables)
+    return redisEngine(checkRedisClient('lock', to.redis), undefined, allowEviction)
+  if ('postgres' in Object(to))
+    throw invalidOption(
+      'lock',
+      'postgres',
+      Object(to).postgres,
+      'none, because a rollback on a pg client would free held locks; pass its URL instead, with ?fenbu_schema=NAME for a schema',
+    )
   const scheme: Scheme = schemeOf(to, 'lock')
   switch (scheme) {
     case 'zookeeper':
@@ -87,7 +81,7 @@ export function openEngine(
       return etcdEngine(engineUrl(to), tls)
     case 'postgres':
     case 'postgresql':
-      return postgresEngine(engineUrl(to), undefined, createTables)
+      return postgresEngine(engineUrl(to), createTables)
     case 'mysql':
     case 'mariadb':
       return mysqlEngine(engineUrl(to), createTables)
@@ -95,7 +89,7 @@ export function openEngine(
     case 'rediss':
     case 'valkey':
     case 'valkeys':
-      return redisEngine(engineUrl(to), tls)
+      return redisEngine(engineUrl(to), tls, allowEviction)
     default:
       throw engineError(
         'ENGINE_WRONG_ROLE',
@@ -121,32 +115,31 @@ function etcdEngine(url: string, tls: TlsOptions | undefined): LockEngine {
 }
 
 /** A URL names its schema with the parameter `fenbu_schema`. */
-function postgresEngine(
-  to: string | PostgresClient,
-  givenSchema: string | undefined,
-  createTables: boolean,
-): LockEngine {
-  const schema = checkSchemaName('lock', givenSchema === undefined ? schemaParameterOf(to) : givenSchema)
-  return new LazyEngine(shownTarget('postgres', to), async () => {
+function postgresEngine(url: string, createTables: boolean): LockEngine {
+  const schema = checkSchemaName('lock', schemaParameterOf(url))
+  const load = async (): Promise<LockDriver> => {
     const { PostgresLocks } = await import('./engines/postgres/postgres-locks.ts')
-    return new PostgresLocks(to, schema, createTables)
-  })
+    return new PostgresLocks(url, schema, createTables)
+  }
+  return new LazyEngine(withoutCredentials(url), load, { rewritesQueues: true })
 }
 
 function mysqlEngine(url: string, createTables: boolean): LockEngine {
-  return new LazyEngine(withoutCredentials(url), async () => {
+  const load = async (): Promise<LockDriver> => {
     const { MysqlLocks } = await import('./engines/mysql/mysql-locks.ts')
     return new MysqlLocks(url, createTables)
-  })
+  }
+  return new LazyEngine(withoutCredentials(url), load, { rewritesQueues: true })
 }
 
-function redisEngine(to: string | RedisClient, tls?: TlsOptions): LockEngine {
-  return new LazyEngine(shownTarget('redis', to), async () => {
+function redisEngine(
+  to: string | RedisClient,
+  tls: TlsOptions | undefined,
+  allowEviction: boolean,
+): LockEngine {
+  const shown = typeof to === 'string' ? withoutCredentials(to) : 'redis: a client that was handed in'
+  return new LazyEngine(shown, async () => {
     const { RedisLocks } = await import('./engines/redis/redis-locks.ts')
-    return new RedisLocks(to, tls)
+    return new RedisLocks(to, tls, allowEviction)
   })
-}
-
-function shownTarget(engine: string, to: string | object): string {
-  return typeof to === 'string' ? withoutCredentials(to) : `${engine}: a client that was handed in`
 }

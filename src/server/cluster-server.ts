@@ -13,7 +13,6 @@ import {
   nodeRandom,
   nodeTimers,
   purposeProblem,
-  requiresClientCertificate,
   type Service,
   type TlsOptions,
 } from '../platform/host/index.ts'
@@ -101,6 +100,7 @@ export class ClusterServer extends BaseServer {
       coordination: this.#coordination,
       broker: () => this.#mq?.broker.statistics(),
       brokerDiskShortage: this.#mq?.broker.diskShortage,
+      isBrokerAtObjectLimit: this.#mq?.broker.store?.current.isAtObjectLimit,
       dataSets: this.#dataSets?.usage,
       cluster: this.#node?.report(),
       laggingGroups: this.#catchUp.lagging,
@@ -117,7 +117,7 @@ export class ClusterServer extends BaseServer {
   protected override purposeProblem(tls: TlsOptions): string | undefined {
     const { members, certificateName } = this.#cluster
     const hasPeers = members.length > 1 || Boolean(this.#node?.peers.status().length)
-    const isChecked = hasPeers && (requiresClientCertificate(tls) || certificateName !== undefined)
+    const isChecked = hasPeers && (tls?.requireClientCertificate || certificateName !== undefined)
     const problem = isChecked ? purposeProblem(tls.cert!, 'clientAuth') : undefined
     if (problem === undefined) return super.purposeProblem(tls)
     return `the other members will refuse this member: its ${problem}; issue one with both serverAuth and clientAuth`
@@ -129,7 +129,7 @@ export class ClusterServer extends BaseServer {
 
   protected useUsers(): void {
     this.#coordination?.setUsers(this.options.coordination)
-    this.#mq?.broker.setUsers(this.brokerOptions)
+    this.#mq?.broker.setUsers(this.options.mq)
     this.#dataSets?.setUsers(this.options.coordination)
   }
 
@@ -217,6 +217,7 @@ export class ClusterServer extends BaseServer {
     this.#hasJoined = true
     if (this.#cluster.waitForMajority) await this.#caughtUp(node, isNew)
     if (definitions) await this.#import(definitions)
+    this.#mq?.importPoliciesLater()
     if (this.#mq) await this.#reportUsers(this.#mq)
   }
 
@@ -328,6 +329,7 @@ export class ClusterServer extends BaseServer {
         ],
         files: this.folder.files,
       },
+      usesPolicies: () => this.#mq?.broker.usesPolicies ?? false,
       written: () => log.status().batches,
       pendingSyncMs: () => log.pendingSyncMs,
       onGroup: (name, replica) => this.#catchUp.add(name, replica),

@@ -1,6 +1,7 @@
 import {
   booleanOption,
   checkKnownOptions,
+  checkOptionGroup,
   FENBU_PORT_DEFAULT,
   invalidOption,
   shown,
@@ -12,6 +13,7 @@ import {
   type ConnectionOptions,
   checkServerSecret,
   checkServerTls,
+  limitForHeap,
   type TlsOptions,
 } from '../platform/host/index.ts'
 import type { MqServerOptions } from './broker/index.ts'
@@ -75,14 +77,14 @@ export interface ServerOptions {
   /**
    * Definitions in the format of RabbitMQ's `definitions.json`, imported at each start before the server is ready. Invalid
    * ones fail the start and change nothing; entries that only RabbitMQ supports are skipped with a warning. At most 32 MiB as
-   * JSON. A cluster member waits for the broker's leader.
+   * JSON. A cluster member waits for the broker's leader. If they have users, `guest` is deleted unless it is one of them.
    */
   readonly definitions?: object
   /** Limits of the data sets. Their clients authenticate as the users of `coordination.requireAuth`. */
   readonly kv?: {
     /**
-     * Approximate memory of all data sets, in bytes, above which writes that add data fail with `KV_FULL`. Default 1 GiB.
-     * Keep it below half of Node's heap limit, and the same on all members.
+     * Approximate memory of all data sets, in bytes, above which writes that add data fail with `KV_FULL`. Default a third of
+     * Node's heap, at most 1 GiB. Keep it below half of Node's heap limit, and the same on all members.
      */
     readonly maxBytes?: number
   }
@@ -256,6 +258,7 @@ function definitionsOption(
     invalidOption('startServer', 'definitions', '(not shown)', expected)
   if (typeof definitions !== 'object' || definitions === null || Array.isArray(definitions))
     throw invalid('an object with lists such as "queues"')
+  checkOptionGroup('startServer', 'definitions', definitions)
   if (!only.includes('mq')) throw invalid('none for a server without mq')
   if (cluster?.waitForMajority === false)
     throw invalid(
@@ -266,9 +269,8 @@ function definitionsOption(
 
 function kvOption(kv: ServerOptions['kv'] = {}): ResolvedServerOptions['kv'] {
   checkKnownOptions('startServer: kv', kv, ['maxBytes'])
-  return {
-    maxBytes: wholeNumberOption('startServer', 'kv.maxBytes', kv.maxBytes, SERVER_DEFAULTS.kv.maxBytes, 1),
-  }
+  const fallback = limitForHeap(SERVER_DEFAULTS.kv.maxBytes, 3)
+  return { maxBytes: wholeNumberOption('startServer', 'kv.maxBytes', kv.maxBytes, fallback, 1) }
 }
 
 function connectionsOption(name: string, count: number | undefined): number | undefined {

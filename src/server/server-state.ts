@@ -11,6 +11,8 @@ export interface FeatureState {
   readonly broker: () => BrokerStatistics | undefined
   /** Defined while the broker blocks publishers for lack of disk space. */
   readonly brokerDiskShortage: DiskSpace | undefined
+  /** True while a virtual host of the broker has reached `maxObjects`. */
+  readonly isBrokerAtObjectLimit: boolean | undefined
   readonly dataSets: { readonly bytes: number; readonly maxBytes: number } | undefined
   readonly cluster: NodeReport | undefined
   /** The replica groups of a cluster member that have not caught up since its start. */
@@ -26,6 +28,8 @@ export interface ServerState extends FeatureState {
   /** Start of the last good backup from this server, as Unix time; 0 if there is none. */
   readonly lastBackupMs: number | undefined
   readonly disk: DiskSpace | undefined
+  /** Age of the running file operation other than a sync of the log, such as a write of a snapshot, or 0. */
+  readonly pendingFileMs: number
   readonly listeners: readonly Listener[]
   readonly tls: TlsOptions | undefined
 }

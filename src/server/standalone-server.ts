@@ -69,7 +69,7 @@ export class StandaloneServer extends BaseServer {
 
   protected useUsers(): void {
     this.#coordination?.setUsers(this.options.coordination)
-    this.#mq?.setUsers(this.brokerOptions)
+    this.#mq?.setUsers(this.options.mq)
     this.#dataSets?.setUsers(this.options.coordination)
   }
 
@@ -78,6 +78,7 @@ export class StandaloneServer extends BaseServer {
       coordination: this.#coordination,
       broker: () => this.#mq?.statistics(),
       brokerDiskShortage: this.#mq?.diskShortage,
+      isBrokerAtObjectLimit: this.#mq?.instance.isAtObjectLimit,
       dataSets: this.#dataSets?.usage,
       cluster: undefined,
     }

@@ -1,5 +1,6 @@
-import { isFenbuError } from '../platform/base/index.ts'
-import { openBackend, type SessionsTarget, warnOfUnusedTls } from './backends/open-backend.ts'
+import { isFenbuError, normalizeUrl, optionError } from '../platform/base/index.ts'
+import { isUnencryptedScheme } from '../platform/engines/index.ts'
+import { checkTakesTls, openBackend, type SessionsTarget } from './backends/open-backend.ts'
 import { resolveSessionsOptions, type SessionData, type SessionsOptions } from './options.ts'
 import { unavailable } from './records.ts'
 import { Sessions } from './sessions.ts'
@@ -9,20 +10,26 @@ import type { LegacyStore } from './take-over.ts'
 const PROBE = 'fenbu-probe'
 
 /**
- * Connects to a session store. Fails with `SESSION_STORE_UNAVAILABLE` if it does not answer.
+ * Connects to a session store. Fails with `SESSION_STORE_UNAVAILABLE` if it does not answer, or is a replica.
  *
  * ```ts
- * const sessions = await connect('redis://cache')
+ * const sessions = await connect('redis://cache', { namespace: 'shop' })
  * web.use(session({ store: sessions.store(), secret }))
  * ```
  */
 export async function connect<Data extends object = SessionData>(
   target: SessionsTarget,
-  options: SessionsOptions<Data> = {},
+  options: SessionsOptions<Data>,
 ): Promise<Sessions<Data>> {
   const resolved = resolveSessionsOptions(options as SessionsOptions)
+  if (resolved.tls) checkTakesTls('sessions', target)
+  if (resolved.takeOver?.tls) checkTakesTls('sessions: takeOver', resolved.takeOver.from ?? target)
+  if (resolved.tls && isUnencryptedScheme(normalizeUrl(resolved.takeOver?.from)))
+    throw optionError(
+      'OPTION_INVALID',
+      'sessions: tls does not encrypt the connection to takeOver.from; write rediss: or valkeys:, or pass { redis: client } if that Redis has no TLS',
+    )
   const backend = await openBackend(target, resolved)
-  if (resolved.tls) warnOfUnusedTls([target, resolved.takeOver?.from])
   let legacy: LegacyStore | undefined
   try {
     if (resolved.takeOver) {
@@ -31,7 +38,7 @@ export async function connect<Data extends object = SessionData>(
       await legacy.probe(PROBE)
     }
     await (backend.probe?.(PROBE) ?? backend.read(PROBE)).catch((cause) => {
-      throw isFenbuError(cause, 'ENGINE_TABLE_MISSING')
+      throw isFenbuError(cause, 'ENGINE_TABLE_MISSING') || isFenbuError(cause, 'ENGINE_EVICTS')
         ? cause
         : unavailable(backend.name, cause, 'not-executed')
     })

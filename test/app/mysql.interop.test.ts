@@ -46,9 +46,10 @@ it.each([
   const [one, other] = [await shop.ids('order'), await warehouse.ids('order')]
   expect(one.inspect(one.next()).worker).not.toBe(other.inspect(other.next()).worker)
 
-  const onPrimary = { requirePrimary: true }
-  const session = await (await shop.sessions(onPrimary)).create({ userId: 'ada' })
-  expect((await (await warehouse.sessions(onPrimary)).load(session.id)).data).toEqual({ userId: 'ada' })
+  const session = await (await shop.sessions({ namespace: 'shop' })).create({ userId: 'ada' })
+  expect((await (await warehouse.sessions({ namespace: 'shop' })).load(session.id)).data).toEqual({
+    userId: 'ada',
+  })
 
   const takeOne = shop.transactions.step('take one', {
     action: () => stock.change(-1),
@@ -67,13 +68,13 @@ it.each([
   expect([shop.status.notes, warehouse.status.notes]).toEqual([[], []])
 })
 
-it('continues a sequence of fenbu/id, whether the URL is given as ids, as lock or alone', async () => {
+it('continues a sequence of fenbu/id, whether the URL is given as ids, also as lock, or alone', async () => {
   const { url } = await sharedMariaDb()
   const sources = connectIds(url)
   const taken = [await sources.strict('invoice').take()]
   await sources.close()
 
-  for (const to of [{ ids: url }, { lock: url }, url, { lock: 'embedded:', ids: new URL(url) }])
+  for (const to of [{ ids: url }, { lock: url, ids: url }, url, { lock: 'embedded:', ids: new URL(url) }])
     taken.push(await (await open(to)).idSources.strict('invoice').take())
   expect(taken).toEqual([1n, 2n, 3n, 4n, 5n])
 })

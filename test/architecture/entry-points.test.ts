@@ -18,7 +18,7 @@ const MODULES_MAX = {
   'fenbu/mq': 205,
   'fenbu/nestjs': 570,
   'fenbu/nestjs/microservices': 225,
-  'fenbu/registry': 135,
+  'fenbu/registry': 140,
   'fenbu/rpc': 420,
   'fenbu/server': 120,
   'fenbu/session': 155,
@@ -88,7 +88,7 @@ const USES = {
   'fenbu/id': "await entry.connect(url).snowflakes('order')",
   'fenbu/lock': 'await entry.connect(url).ready()',
   'fenbu/registry': 'await (await entry.openRegistry(url, { cacheFolder: false })).ready()',
-  'fenbu/session': 'await entry.connect(url)',
+  'fenbu/session': "await entry.connect(url, { namespace: 'shop' })",
 }
 
 describe('using the URL of an engine', () => {

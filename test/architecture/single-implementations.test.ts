@@ -52,6 +52,7 @@ const REPEATING_TIMERS = {
   'retries of an operation for which a caller or an accepted write waits': [
     'lock/engines/sql/queue-poller.ts',
     'lock/engines/sql/row-batcher.ts',
+    'lock/recipes/backlog.ts',
     'tools/cli/verbs/mq-watch.ts',
     'platform/engines/redis/redis.ts',
     'server/cluster/peers/cluster-node.ts',
@@ -225,8 +226,10 @@ describe('the source', () => {
 
   it('lets only the documented listeners cause an uncaught exception', () => {
     expect(filesWith(/callOrThrowLater\(\(/)).toEqual([
-      'src/coordination/watch/one-shot-watches.ts',
+      'src/coordination/listeners.ts',
       'src/governance/guard/guard.ts',
+      'src/server/base-server.ts',
+      'src/server/embedded-server.ts',
     ])
   })
 

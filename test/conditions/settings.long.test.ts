@@ -11,13 +11,14 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { createDubboServer } from '../../src/dubbo/index.ts'
 import { govern, rulesFromCode } from '../../src/governance/index.ts'
 import { ruleStore } from '../../src/governance/rules/rule-store.ts'
-import { connect } from '../../src/index.ts'
+import { connect as connectIds } from '../../src/id/index.ts'
+import { type App, connect } from '../../src/index.ts'
 import { Consume, FenbuModule } from '../../src/nestjs/index.ts'
 import { invalidOption, shown } from '../../src/platform/base/index.ts'
 import { checkExposure } from '../../src/platform/host/index.ts'
-import { useLogger } from '../../src/platform/telemetry/index.ts'
 import { createRpcClient, createRpcServer } from '../../src/rpc/index.ts'
 import { createBackup, type FenbuServer, startServer, verifyBackup } from '../../src/server/index.ts'
+import { createSpringClient, openSpringRegistry } from '../../src/spring-cloud/index.ts'
 import { connect as connectTransactions, openSqlite } from '../../src/transaction/index.ts'
 
 const pem = (name) => readFileSync(new URL(`../platform/host/certificates/${name}`, import.meta.url), 'utf8')
@@ -40,14 +41,6 @@ function temporaryFile() {
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-settings-'))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
   return join(folder, 'file')
-}
-
-/** The warnings of the running test. */
-function warnings() {
-  const problems = []
-  const warn = (_message, { problem }) => problem && problems.push(problem)
-  onTestFinished(useLogger({ info() {}, error() {}, warn }))
-  return problems
 }
 
 const openApp = async (options) => closing(await connect(shared.url, options))
@@ -84,36 +77,25 @@ describe('requireClientCertificate', () => {
     })
   }
 
-  describe.each(Object.entries(LISTENERS))('of the %s listener', (name, listen) => {
-    it.each(['true', '1', 1])('requires a certificate if it is %j', async (value) => {
-      const problems = warnings()
+  const NOT_BOOLEAN = ['true', '1', 1, 'yes', 'false', '', 0, null]
+  const refusal = { code: 'OPTION_INVALID', message: expect.stringContaining('requireClientCertificate') }
+
+  describe.each(Object.entries(LISTENERS))('of the %s listener', (_name, listen) => {
+    it.each([true, false])('decides whether a client needs a certificate: %j', async (value) => {
       const port = await listen({ ...SERVER, requireClientCertificate: value })
-      expect([await isAdmitted(port), await isAdmitted(port, CLIENT)]).toEqual([false, true])
-      expect(problems.join()).not.toContain('requireClientCertificate')
+      expect([await isAdmitted(port), await isAdmitted(port, CLIENT)]).toEqual([!value, true])
     })
 
-    it.each(['yes', 'false'])('warns that no certificate is required if it is %j', async (value) => {
-      const problems = warnings()
-      expect(await isAdmitted(await listen({ ...SERVER, requireClientCertificate: value }))).toBe(true)
-      expect(problems.join()).toContain(`is "${value}", so no client certificate is required`)
-    })
-
-    it('reports the effect of an empty text', async () => {
-      const problems = warnings()
-      const isOpen = name === 'HTTP'
-      expect(await isAdmitted(await listen({ ...SERVER, requireClientCertificate: '' }))).toBe(isOpen)
-      expect(problems.join()).toContain(isOpen ? 'no client certificate' : 'requires a client certificate')
+    it.each(NOT_BOOLEAN)('is refused if it is %j', async (value) => {
+      await expect(listen({ ...SERVER, requireClientCertificate: value })).rejects.toMatchObject(refusal)
     })
   })
 
-  it('allows an address beyond loopback, with a warning if the text requires no certificate', () => {
-    const problems = warnings()
+  it('allows an address beyond loopback only if it is true', () => {
     const check = (value) => checkExposure('0.0.0.0', { tls: { ...SERVER, requireClientCertificate: value } })
-    check('true')
-    expect(problems).toEqual([])
-    check('yes')
-    expect(problems).toEqual([expect.stringContaining('nothing authenticates the peers')])
+    check(true)
     expect(() => check(false)).toThrow('refusing to listen')
+    for (const value of NOT_BOOLEAN) expect(() => check(value)).toThrow(expect.objectContaining(refusal))
   })
 })
 
@@ -288,5 +270,87 @@ describe('an empty option', () => {
     const service = app.service('limited', { retries: 0 })
     const results = await Promise.allSettled([service.count(), service.count(), service.count()])
     expect(results.map(({ reason }) => reason?.code)).toContain('GOVERNANCE_LIMITED')
+  })
+})
+
+describe('a Set in the place of options', () => {
+  let app: App
+  beforeAll(async () => {
+    app = await connect(shared.url)
+  })
+  afterAll(() => app.close())
+
+  function consumerWith(options) {
+    class Jobs {
+      handle() {}
+    }
+    Injectable()(Jobs)
+    Consume('jobs', options)(
+      Jobs.prototype,
+      'handle',
+      Object.getOwnPropertyDescriptor(Jobs.prototype, 'handle'),
+    )
+    return openNest([FenbuModule.forRoot({ url: shared.url })], [Jobs])
+  }
+
+  it.each(
+    Object.entries({
+      connect: (set) => openApp(set),
+      startServer: (set) => startServer(set),
+      queue: (set) => app.queue('q', set),
+      topic: (set) => app.topic('t', set),
+      send: (set) => app.queue('q').send(1, set),
+      headers: (set) => app.queue('q').send(1, { headers: set }),
+      consume: (set) => app.queue('q').consume(() => {}, set),
+      subscribe: (set) => app.topic('t').subscribe('s', () => {}, set),
+      dropDead: (set) => app.queue('q').dropDead(set),
+      replayDead: (set) => app.queue('q').replayDead(set),
+      'channel.get': async (set) => (await app.mq.channel()).get('q', set),
+      lock: (set) => app.lock('l', set),
+      ids: (set) => connectIds(shared.url, set),
+      'the layout of ids': (layout) => app.ids('layout', { layout }),
+      ...Object.fromEntries(
+        ['provide', 'consume', 'mq', 'registry', 'limits'].map((name) => [
+          `${name} of connect`,
+          (set) => connect(shared.url, { [name]: set }),
+        ]),
+      ),
+      ...Object.fromEntries(
+        ['http', 'tls', 'compression'].map((name) => [
+          `provide.${name} of connect`,
+          async (set) =>
+            closing(await connect(shared.url, { provide: { [name]: set } })).provide('s', { a() {} }),
+        ]),
+      ),
+      'the metadata of a service': (metadata) => app.provide('metadata', { a() {} }, { metadata }),
+      'the metadata of a registration': (metadata) =>
+        app.registry.register({ service: 's', host: '127.0.0.1', port: 2, metadata }),
+      definitions: (definitions) => startServer({ temporary: true, port: 0, definitions }),
+      'the permissions of a user': (permissions) =>
+        startServer({ temporary: true, port: 0, mq: { users: [{ name: 'a', password: 'b', permissions }] } }),
+      sessions: (set) => app.sessions(set),
+      'a znode': (set) => app.coordination.delete('/a', set),
+      'a registration': async (set) =>
+        (await app.registry.register({ service: 's', host: '127.0.0.1', port: 1 })).update(
+          { weight: 2 },
+          set,
+        ),
+      'an RPC server': (set) => createRpcServer(set),
+      'a service': (set) => app.service('s', set),
+      'a Spring service': (set) => closing(createSpringClient({ registry: app.registry })).service('s', set),
+      'a Spring registry': (set) => openSpringRegistry('eureka://127.0.0.1:1', set),
+      govern: (set) => govern(set),
+      'new rules': (set) => ruleStore(app.coordination).set({ format: 1, rules: [] }, set),
+      'ready of rules': (set) => rulesFromCode({ format: 1, rules: [] }).ready(set),
+      transactions: (set) => connectTransactions(set),
+      forRoot: (set) => openNest([FenbuModule.forRoot(set)]),
+      'a decorator': consumerWith,
+      'the factory of a decorator': (set) => consumerWith({ useFactory: () => set }),
+    }),
+  )('is refused by %s', async (_place, call) => {
+    await expect(async () => await call(new Set(['a']))).rejects.toMatchObject({
+      code: 'OPTION_INVALID',
+      message: expect.stringContaining('an instance of Set'),
+    })
   })
 })

@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { it } from 'vitest'
 import { connect, useLogger } from '../../src/index.ts'
 import { openConsul } from '../../src/platform/engines/consul/index.ts'
-import { openRedisDatabase, redisScript } from '../../src/platform/engines/redis/index.ts'
+import { openRedis, redisScript } from '../../src/platform/engines/redis/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { examine } from '../../src/tools/cli/diagnosis/diagnosis.ts'
 import { freePort } from '../free-port.ts'
@@ -73,7 +73,7 @@ it.concurrent.for(Object.keys(SECURED))(
     expect((await app.registry.watch('order').ready()).instances).toEqual([instance])
     await until(() => app.status.governance.rules?.version === 0)
     if (name !== 'consul') await (await app.lock('sku')).close()
-    if (name === 'redis') await (await app.sessions()).create({})
+    if (name === 'redis') await (await app.sessions({ namespace: 'shop' })).create({})
     expect((await examine(url, options)).version).toMatch(new RegExp(name, 'i'))
     const untrusting = await openRegistry(url, {
       tls: { ca: readFileSync(file('untrusted-ca.crt'), 'utf8') },
@@ -93,7 +93,7 @@ it('explains a missing database, missing permissions and an outage of Redis', as
   const address = `127.0.0.1:${server.port}`
   const options = { timeoutMs: 60_000 }
   await expect(connect(`redis://${address}/99`, options)).rejects.toThrow('DB index is out of range')
-  const missing = await openRedisDatabase(`redis://${address}/99`)
+  const missing = await openRedis(`redis://${address}/99`)
   onTestFinished(() => missing.close())
   const write = redisScript(`return redis.call('set', KEYS[1], '')`)
   await expect(missing.run(write, ['a'], [], options)).rejects.toMatchObject({ code: 'ENGINE_REFUSED' })

@@ -4,6 +4,8 @@ import type { EntryEvent, QueueEntry, RecordStore } from '../core/index.ts'
 export interface LockEngine extends LockDriver {
   /** Without credentials. */
   readonly url: string
+  /** True if each change stores the whole queue again, so that a client enqueues only its first waiters. */
+  readonly rewritesQueues?: boolean
 }
 
 /** The access to one kind of engine. Each folder in `engines/` implements this and `LockSession`. */
@@ -125,6 +127,8 @@ interface BaseSession {
   enqueue(queue: string, entry: QueueEntry, options?: EnqueueOptions): Promise<Enqueued>
   /** Reads the queue in FIFO order. The result is at least as new as the last reply to this session, or with `isCurrent` to any. */
   list(queue: string, isCurrent?: boolean): Promise<readonly QueueEntry[]>
+  /** Present if the engine has `rewritesQueues`. Reads the time since the request of each entry of the other clients, in ms. */
+  otherWaitsMs?(queue: string): Promise<readonly number[]>
   /** Marks a semaphore entry as granted, which notifies the waiter behind it. */
   markGranted(queue: string, entry: QueueEntry): Promise<void>
   /** Removes an entry, also one whose enqueue had an unknown outcome. Idempotent. */

@@ -65,6 +65,7 @@ export {
   booleanOption,
   checkFunction,
   checkKnownOptions,
+  checkOptionGroup,
   checkOptions,
   checkRecord,
   checkWaitOptions,

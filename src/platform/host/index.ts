@@ -43,7 +43,6 @@ export {
   materialNames,
   purposeProblem,
   renewedTls,
-  requiresClientCertificate,
   type TlsOptions,
   validityProblem,
   withServerName,
@@ -65,6 +64,7 @@ export {
 
 /** @internal */
 export { readCertificate } from './certificate-reader.ts'
+export { limitForHeap, oldSpaceBytes } from './heap.ts'
 /** @internal */
 export { checkKeyMaterial } from './key-material.ts'
 /** @internal */

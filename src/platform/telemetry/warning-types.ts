@@ -156,14 +156,6 @@ export const WARNING_TYPES = {
       'A subquery in raw SQL may aggregate a column of the outer query, which gives one result for each shard.',
     remedy: 'Move the aggregate into the outer query, or qualify the column.',
   },
-  FenbuRedisDatabase: {
-    meaning: 'Redis refused the database number of the URL, so the keys are in database 0.',
-    remedy: 'Correct the database number.',
-  },
-  FenbuRedisEviction: {
-    meaning: 'Redis evicts keys when it is full, so it can lose locks or sessions.',
-    remedy: 'Set `maxmemory-policy` to `noeviction`.',
-  },
   FenbuRegistry: {
     meaning: 'The registry refuses a listing or a change, or has a record that cannot be used.',
     remedy: 'Correct the permission or the record that the message names.',
@@ -196,32 +188,25 @@ export const WARNING_TYPES = {
     remedy: 'Use the results of those statements.',
   },
   FenbuSessionWarning: {
-    meaning: 'A session could not be saved, extended or destroyed, or cannot be assigned to its user.',
+    meaning: 'A session could not be saved, extended or destroyed, or `userOf` has failed on it.',
     remedy: 'Check the store, or set the option that the message names.',
   },
   FenbuShardSettings: {
     meaning: 'The sources of a sharded database differ in a setting, or could not be compared.',
     remedy: 'Give all sources the same setting.',
   },
-  FenbuSharedClient: {
-    meaning: 'The `pg` client that holds locks is in a transaction, whose rollback would undo them.',
-    remedy: 'Pass a URL, or a client that runs no transactions.',
-  },
   FenbuStreams: {
     meaning: 'Calls wait because open streams take the slots of their connection.',
     remedy: 'Raise `maxInFlight` of the provider, or open the streams with a client of their own.',
   },
   FenbuSubscription: {
-    meaning: 'Another subscription uses the same queue, or the client cannot check that.',
-    remedy: 'Choose another subscriber name, or grant the permission that the message names.',
+    meaning:
+      'The client cannot check that no other subscription uses the same queue, or finds one after a reconnect.',
+    remedy: 'Grant the permission that the message names, or choose another subscriber name.',
   },
   FenbuTelemetry: {
     meaning: '`@opentelemetry/api` cannot be loaded, so nothing is recorded.',
     remedy: 'Install it where fenbu is installed.',
-  },
-  FenbuTls: {
-    meaning: 'The option `tls` does not apply to a connection.',
-    remedy: 'Use `rediss:` or `amqps:`, or put the TLS parameters into the URL of the database.',
   },
   FenbuTopology: {
     meaning: 'The client uses a queue or an exchange that exists, although it differs or cannot be checked.',

@@ -7,6 +7,8 @@ import {
   type Changed,
   type ExchangeDeclaration,
   exchangeTypeOf,
+  INITIAL_USER,
+  type Policy,
   Queue,
   type QueueDeclaration,
   type QueueType,
@@ -15,7 +17,7 @@ import {
   VirtualHost,
   withDefaultQueueType,
 } from '../broker/core/index.ts'
-import { hostChanges, permissionRecords, userChanges } from './account-routes.ts'
+import { disconnectDeleted, hostChanges, permissionRecords, userChanges } from './account-routes.ts'
 import { type Call, type ManagementResponse, NO_CONTENT, ok, type Route, ServerCall } from './call.ts'
 import {
   checkNewQueue,
@@ -27,12 +29,14 @@ import {
   withHashingAlgorithm,
 } from './definition-entries.ts'
 import { readUser } from './entries.ts'
+import { checkFirstPolicies } from './first-policies.ts'
 import { HeapBudget } from './heap-budget.ts'
 import {
   ACCOUNT_BYTES,
   bindingBytes,
   exchangeBytes,
   HOST_BYTES,
+  policyBytes,
   queueBytes,
   TRIE_NODE_BYTES,
   warningBytes,
@@ -40,6 +44,7 @@ import {
 import {
   choice,
   type Fields,
+  fieldsOf,
   invalid,
   isUnsupported,
   nameIn,
@@ -49,6 +54,16 @@ import {
   toJson,
   unsupported,
 } from './json.ts'
+import {
+  hasOnlyKeysWithoutEffect,
+  keysWithoutEffect,
+  OPERATOR_COMPONENT,
+  onlyLiftsDeliveryLimit,
+  operatorParameter,
+  policiesWith,
+  readPolicy,
+} from './policy-entries.ts'
+import { policyRecords, whyPoliciesMustWait } from './policy-routes.ts'
 import {
   bindingDefinition,
   bindingsOf,
@@ -60,8 +75,6 @@ import {
 import { RABBITMQ_VERSION } from './status-routes.ts'
 import { topicPermissionRecords } from './topic-permission-routes.ts'
 
-/** Sections that have no effect in this broker. */
-const UNSUPPORTED = ['policies', 'operator_policies', 'parameters']
 /** Number of warnings of one import that also go to the server's log. */
 const LOGGED_WARNINGS_MAX = 20
 
@@ -91,8 +104,8 @@ function exportDefinitions(call: Call): ManagementResponse {
       topic_permissions: topicPermissionRecords(call),
       global_parameters: [],
     }),
-    parameters: [],
-    policies: [],
+    parameters: policyRecords(hosts, true, operatorParameter).map(scoped),
+    policies: policyRecords(hosts, false).map(scoped),
     queues: queuesOf(hosts)
       .filter(isExported)
       .map((queue) => exportedQueue(call, queue))
@@ -142,8 +155,9 @@ export function importDefinitions(call: Call): Promise<ManagementResponse> {
 async function beginImport(call: Call): Promise<ImportPlan> {
   const budget = new HeapBudget(call.server)
   const document = call.fields(budget)
+  const policyProblem = policySections(document) && (await whyPoliciesMustWait(call))
   return await call.change((track) => {
-    const checked = new ImportPlan(call, budget, document)
+    const checked = new ImportPlan(call, budget, document, policyProblem)
     for (const change of checked.accounts.splice(0)) call.broker.changes.changeAccount(change, track())
     return checked
   })
@@ -151,13 +165,27 @@ async function beginImport(call: Call): Promise<ImportPlan> {
 
 async function runImport(call: Call): Promise<ManagementResponse> {
   const plan = await beginImport(call)
+  if (plan.deletesGuest) disconnectDeleted(call, INITIAL_USER.name)
   await call.change((track) => plan.declare(track))
   await call.change((track) => plan.bind(track))
+  // A length limit acts at once, so its dead-letter exchange must be bound before.
+  await call.change((track) => plan.putPolicies(track))
   const { warnings } = plan
   // A server that imports at its start logs the warnings itself, and it need not be the leader.
   const logged = call instanceof ServerCall ? [] : warnings.slice(0, LOGGED_WARNINGS_MAX)
   for (const warning of logged) call.server.warn(`Import of definitions: ${warning}`)
   return warnings.length === 0 ? NO_CONTENT : ok({ warnings })
+}
+
+/** Returns the part of a definitions file that has its policies and operator policies, or undefined if it has none. */
+export function policySections({ policies, parameters }: Fields): Fields | undefined {
+  const ordinary = Array.isArray(policies) ? policies : []
+  const operator = Array.isArray(parameters) ? parameters.filter(isOperatorPolicy) : []
+  return ordinary.length + operator.length > 0 ? { policies: ordinary, parameters: operator } : undefined
+}
+
+function isOperatorPolicy(parameter: Fields | null): boolean {
+  return parameter?.['component'] === OPERATOR_COMPONENT
 }
 
 interface PlannedBinding {
@@ -177,6 +205,7 @@ interface HostPlan {
   readonly exchanges: Map<string, ExchangeDeclaration>
   readonly queues: Map<string, QueueDeclaration>
   readonly bindings: PlannedBinding[]
+  readonly policies: Policy[]
 }
 
 /**
@@ -186,6 +215,7 @@ interface HostPlan {
 class ImportPlan {
   readonly accounts: AccountChange[] = []
   readonly warnings: string[] = []
+  deletesGuest = false
   readonly #call: Call
   readonly #budget: HeapBudget
   /** Stands for each new virtual host. */
@@ -197,7 +227,8 @@ class ImportPlan {
   /** The `keyOf` each skipped entry. */
   readonly #skipped = new Set<string>()
 
-  constructor(call: Call, budget: HeapBudget, document: Fields) {
+  /** `policyProblem` is the reason why no policy can be stored now. */
+  constructor(call: Call, budget: HeapBudget, document: Fields, policyProblem: string | undefined) {
     this.#call = call
     this.#budget = budget
     const each = (section: string, read: (entry: Fields, label: string) => unknown): void =>
@@ -206,6 +237,7 @@ class ImportPlan {
     if (call.path.vhost === undefined) {
       each('vhosts', (entry, label) => this.#host(entry, label))
       each('users', (entry, label) => this.#user(withHashingAlgorithm(entry, document), label))
+      this.#replaceDefaultGuest()
       // The restrictions come first, so that an interrupted import grants no access without them.
       each('topic_permissions', (entry, label) => this.#topicPermissions(entry, label))
       each('permissions', (entry, label) => this.#permissions(entry, label))
@@ -214,11 +246,21 @@ class ImportPlan {
     each('queues', (entry, label) => this.#queue(entry, label))
     each('bindings', (entry) => this.#binding(entry))
     this.#trieNodes.clear()
+    each('policies', (entry, label) => this.#policy(entry, label, false))
+    each('parameters', (entry, label) => {
+      if (isOperatorPolicy(entry))
+        this.#policy(
+          { ...fieldsOf(entry['value'], "'value'"), name: entry['name'], vhost: entry['vhost'] },
+          label,
+          true,
+        )
+    })
+    this.#checkPolicies(policyProblem)
 
     const ignore = (section: string, effect = '', reason = ''): void => {
       const labels: string[] = []
       each(section, (entry, label) => {
-        if (onlyLiftsDeliveryLimit(entry)) return
+        if (section === 'parameters' && isOperatorPolicy(entry)) return
         budget.addTemporary(warningBytes(label))
         labels.push(label)
       })
@@ -227,7 +269,12 @@ class ImportPlan {
           `${section} are not supported, and were ignored${effect}: ${labels.join(', ')}${reason}`,
         )
     }
-    for (const section of UNSUPPORTED) ignore(section)
+    ignore('parameters')
+    ignore(
+      'operator_policies',
+      ', as RabbitMQ does',
+      `; list them in 'parameters', with the component ${OPERATOR_COMPONENT}`,
+    )
     if (call.path.vhost !== undefined && Array.isArray(document['topic_permissions']))
       ignore(
         'topic_permissions',
@@ -263,6 +310,14 @@ class ImportPlan {
         if (!host.findBinding(from, to, routingKey, args))
           changes.bind(host, from, to, routingKey, args, track())
       }
+  }
+
+  putPolicies(track: () => Changed): void {
+    const { changes, state } = this.#call.broker
+    for (const [host, plan] of this.#hosts) {
+      const policies = plan.policies.length > 0 && policiesWith(stillThere(state.hosts, host), plan.policies)
+      if (policies) changes.changeAccount({ type: 'put-policies', host, policies }, track())
+    }
   }
 
   #each(section: string, entries: unknown, read: (entry: Fields, label: string) => unknown): void {
@@ -302,6 +357,7 @@ class ImportPlan {
       exchanges: new Map(),
       queues: new Map(),
       bindings: [],
+      policies: [],
     })
   }
 
@@ -313,7 +369,7 @@ class ImportPlan {
   }
 
   #checkObjectLimit({ name, host, exchanges, queues, bindings }: HostPlan): void {
-    const { maxObjects } = this.#call.broker.options
+    const maxObjects = this.#call.server.maxImportedObjects
     if (host.size + exchanges.size + queues.size + bindings.length > maxObjects)
       throw invalid(
         `vhost '${name}' would exceed ${maxObjects} queues, exchanges and bindings (${settingOf('maxObjects')})`,
@@ -358,6 +414,20 @@ class ImportPlan {
     this.#warn(`${label} has no password or password_hash, and ${result}`)
   }
 
+  /** As in RabbitMQ, the users that a server imports at its start take the place of the default administrator. */
+  #replaceDefaultGuest(): void {
+    const { name } = INITIAL_USER
+    const isReplaced = this.#call instanceof ServerCall && this.#users.size > 0 && !this.#users.has(name)
+    this.deletesGuest = isReplaced && this.#call.broker.users.hasGuestLogin()
+    if (this.deletesGuest) this.#changeAccounts({ type: 'delete-user', user: name })
+  }
+
+  /** True if the user will exist after the import. */
+  #hasUser(name: string): boolean {
+    if (this.deletesGuest && name === INITIAL_USER.name) return false
+    return this.#users.has(name) || this.#call.broker.users.has(name)
+  }
+
   /** A hash that cannot be used still replaces the present password, which the definitions no longer allow. */
   #readUser(entry: Fields, label: string): StoredUser {
     const { server } = this.#call
@@ -376,7 +446,7 @@ class ImportPlan {
     const user = nameIn(entry, 'user')
     const host = this.#hostOf(entry).name
     const permissions = importedPermissions(entry, (problem) => this.#warn(`${label} ${problem}`))
-    if (!users.has(user) && !this.#users.has(user)) throw this.#missing('user', undefined, user)
+    if (!this.#hasUser(user)) throw this.#missing('user', undefined, user)
     if (users.hasConfiguredPermissions(user, host) || (users.isConfigured(user) && !users.has(user)))
       this.#warn(`${label} was ignored: the server's configuration sets these permissions`)
     else this.#changeAccounts({ type: 'put-permissions', user, host, permissions })
@@ -387,8 +457,7 @@ class ImportPlan {
       const permissions = importedTopicPermissions(entry, (problem) => this.#warn(`${label} ${problem}`))
       const { user, host } = permissions
       if (!this.#hosts.has(host)) throw this.#missing('vhost', undefined, host)
-      if (!this.#call.broker.users.has(user) && !this.#users.has(user))
-        throw this.#missing('user', undefined, user)
+      if (!this.#hasUser(user)) throw this.#missing('user', undefined, user)
       this.#changeAccounts({ type: 'put-topic-permissions', ...permissions })
     } catch (error) {
       // Such an entry restricts nobody, so it is skipped with a warning and does not fail the import.
@@ -455,6 +524,46 @@ class ImportPlan {
       )
   }
 
+  #policy(entry: Fields, label: string, isOperator: boolean): void {
+    const { plan, policy } = this.#readPolicy(entry, isOperator)
+    plan.policies.push(policy)
+    // The same import at the next start must find room beside this policy.
+    this.#budget.addTemporary(policyBytes(policy))
+    if (plan.host.policies.all.length === 0) this.#budget.addStored(policyBytes(policy))
+
+    const keys = keysWithoutEffect(policy)
+    if (keys.length > 0) this.#warn(`${label} has keys that fenbu does not apply: ${toJson(keys)}`)
+  }
+
+  /** A policy that would set nothing here is skipped with a warning if it cannot be stored. */
+  #readPolicy(entry: Fields, isOperator: boolean): { plan: HostPlan; policy: Policy } {
+    try {
+      return { plan: this.#hostOf(entry), policy: readPolicy(entry, isOperator) }
+    } catch (error) {
+      if (!isFenbuError(error) || !hasOnlyKeysWithoutEffect(entry)) throw error
+      throw unsupported(
+        `${error.message}; fenbu applies none of its keys, but a policy of a lower priority may now match instead`,
+      )
+    }
+  }
+
+  #checkPolicies(problem: string | undefined): void {
+    const plans = [...this.#hosts.values()].filter(({ policies }) => policies.length > 0)
+    const isFirstAtStart = this.#call instanceof ServerCall && !this.#call.broker.state.usesPolicies
+    for (const { host, policies } of plans) {
+      const all = policiesWith(host, policies)
+      if (all && isFirstAtStart && problem === undefined) checkFirstPolicies(host, all)
+    }
+    if (problem === undefined) return
+
+    const areNeeded = !plans.every(({ policies }) => policies.every(onlyLiftsDeliveryLimit))
+    for (const { policies } of plans) policies.length = 0
+    if (!areNeeded) return
+    // A refused start would stop the rolling upgrade that removes the problem. That member imports its policies later.
+    if (this.#call instanceof ServerCall) this.#warn(`the policies are not in effect yet: ${problem}`)
+    else throw invalid(`${problem}. Nothing was imported`)
+  }
+
   /** Counts the last `newNodes` words of a pattern, except those that an earlier binding of the import shares. */
   #countTrieNodes(exchange: string, pattern: string, newNodes: number = pattern.split('.').length): void {
     const path = `${exchange}.${pattern}`
@@ -478,12 +587,6 @@ class ImportPlan {
   #kept(label: string): void {
     this.#warn(`${label} exists with other properties, which were kept`)
   }
-}
-
-/** True for a policy like that of `mq.definitions`. This broker has no default limit, so it needs no warning. */
-function onlyLiftsDeliveryLimit({ definition }: Fields): boolean {
-  const { 'delivery-limit': limit, ...others } = Object(definition)
-  return typeof limit === 'number' && (limit < 0 || limit >= 2 ** 31 - 1) && Object.keys(others).length === 0
 }
 
 function keyOf(section: string, host: unknown, name: unknown): string {

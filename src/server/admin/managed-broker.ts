@@ -5,6 +5,8 @@ export interface ManagedBroker {
   readonly broker: Broker
   /** The heap that long-lived objects can use. */
   readonly heapBytes: number
+  /** `maxObjects`, except that its default does not follow the heap: an import has its own, closer estimate of the heap. */
+  readonly maxImportedObjects: number
   /** The clients that have completed the handshake. */
   connections(): readonly ManagedConnection[]
   readonly rates: {
@@ -13,6 +15,8 @@ export interface ManagedBroker {
   }
   /** Measures free disk space now, and raises or clears the alarm. */
   measureDisk(): Promise<void>
+  /** Resolves with the addresses of the members that keep the first policy from being stored. */
+  membersWithoutPolicies(): Promise<readonly string[]>
   hashPassword(password: string): PasswordHash
   /** Writes a warning to the server's log. */
   warn(message: string): void

@@ -1,11 +1,12 @@
 import type { FenbuError, Timer, World } from '../../platform/base/index.ts'
-import { type Connection, verifyPasswordHash } from '../../platform/host/index.ts'
+import { type Connection, oldSpaceBytes, verifyPasswordHash } from '../../platform/host/index.ts'
 import { PACKAGE_VERSION } from '../../platform/installation/index.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import { mqError } from '../../protocols/amqp/index.ts'
 import { type BrokerStatistics, brokerStatistics } from './broker-statistics.ts'
 import { ClientConnection, type ConnectionListing } from './client-connection.ts'
 import {
+  BROKER_DEFAULTS,
   Broker,
   BrokerMachine,
   type BrokerOptions,
@@ -14,7 +15,6 @@ import {
   type Peer,
   type Queue,
 } from './core/index.ts'
-import { oldSpaceBytes } from './heap-limit.ts'
 import { MessageRates } from './message-rates.ts'
 import { hashPassword, verifyPassword } from './passwords.ts'
 import { ReplicaAdapter } from './replica-adapter.ts'
@@ -38,9 +38,12 @@ export class BrokerInstance {
   readonly rates: MessageRates
   /** Measures free disk space now, and raises or clears the alarm. */
   measureDisk: () => Promise<void> = async () => undefined
+  /** Resolves with the addresses of the members that keep the first policy from being stored. */
+  membersWithoutPolicies: () => Promise<readonly string[]> = async () => []
   readonly warn: (message: string) => void
   readonly hashPassword: (password: string) => PasswordHash = hashPassword
   readonly heapBytes: number = oldSpaceBytes()
+  maxImportedObjects: number = BROKER_DEFAULTS.maxObjects
   readonly #world: World
   /** The management requests in progress, by the function that fails each. */
   readonly #requests = new Set<(error: Error) => void>()
@@ -53,6 +56,9 @@ export class BrokerInstance {
     this.#world = world
     this.warn = warn
     this.log = new ReplicaAdapter(world.timers)
+    // A nack would tell a publisher that its message is not stored.
+    this.log.onUnknown = (reason) =>
+      this.disconnect(mqError('MQ_CONNECTION_FORCED', `the broker's log has stopped: ${reason}`))
     const environment = {
       log: this.log,
       pages,
@@ -131,6 +137,12 @@ export class BrokerInstance {
   disconnect(reason: FenbuError): void {
     for (const client of [...this.#connections]) client.refused(reason)
     this.#failRequests()
+  }
+
+  /** True if a virtual host has reached `maxObjects`, so that its clients can declare nothing new. */
+  get isAtObjectLimit(): boolean {
+    const { state, options } = this.broker
+    return [...state.hosts.values()].some(({ size }) => size >= options.maxObjects)
   }
 
   statistics(): BrokerStatistics {

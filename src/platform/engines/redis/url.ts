@@ -46,7 +46,10 @@ export function parseRedisUrl(url: string): RedisUrl {
 /** Throws `ENGINE_URL_INVALID` if the path is not a database number. */
 export function checkRedisDatabase(url: string): void {
   if (!/^\d*\/?$/.test(PARTS.exec(url)?.[3] ?? ''))
-    throw invalidEngineUrl(url, 'the path must be a database number; for a namespace write ?namespace=shop')
+    throw invalidEngineUrl(
+      url,
+      'the path must be a database number; for a namespace write ?namespace=shop, and to keep the locks, ids and sessions of this URL, leave the path out',
+    )
 }
 
 function topologyOf(

@@ -116,6 +116,7 @@ export class ClusterBroker {
         ...this.#setup,
         network: node.peers,
         agreement: agreementOf(firstMembers, LOG_OPTIONS),
+        membersWithoutPolicies: () => node.membersWithoutPolicies(),
         onTick: () => this.#routeAll(),
       })
       this.#member.store.setUsers(this.#options)
@@ -162,6 +163,11 @@ export class ClusterBroker {
     return this.#member?.diskShortage
   }
 
+  /** True if this member has applied a log entry with policies. */
+  get usesPolicies(): boolean {
+    return this.#member?.store.current.broker.state.usesPolicies ?? false
+  }
+
   /** The stored state, for a backup. Undefined until the group is open. */
   get store(): BrokerReplica['store'] | undefined {
     return this.#member?.store
@@ -170,7 +176,7 @@ export class ClusterBroker {
   /** The users in this member's copy of the state. Undefined until the group is open. */
   users(): UserOverview | undefined {
     if (this.#setup.lockedBecause === undefined) return this.#member?.store.current.broker.users.overview()
-    return { configured: 0, stored: [], storedAdministrators: [], shadowed: [], hasDefaultGuest: false }
+    return { configured: 0, stored: [], storedAdministrators: [], hasDefaultGuest: false }
   }
 
   /** Undefined unless this member serves the broker's clients. */

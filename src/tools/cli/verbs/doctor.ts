@@ -1,6 +1,6 @@
 import { Command } from 'commander'
-import { normalizeUrl } from '../../../platform/base/index.ts'
-import type { Finding } from '../../../platform/engines/index.ts'
+import { normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
+import { type Finding, isUnencryptedScheme } from '../../../platform/engines/index.ts'
 import { hasTlsParameters, isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
 import type { Diagnosis } from '../diagnosis/diagnosis.ts'
 import { cliError } from '../errors.ts'
@@ -50,7 +50,7 @@ export function doctorCommand(): Command {
     .option('--config <file>', 'JSON file that contains engine URLs')
     .option(
       '--management <url>',
-      "URL of RabbitMQ's management API, to check the policies and queues of the amqp: URLs",
+      "URL of the broker's management API, to check the policies and queues of the amqp: URLs",
     )
     .option('--json', 'print JSON')
     .option('--timeout-ms <ms>', 'timeout for each request', duration(1, 600_000), 5_000)
@@ -76,6 +76,12 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     )
   if (flags.management !== undefined && !all.some((url) => AMQP.test(url)))
     throw cliError('CLI_ARGUMENT_INVALID', '--management needs the URL of its broker, such as amqp://rabbit')
+  const unencrypted = all.find(isUnencryptedScheme)
+  if (unencrypted !== undefined && readTls(flags))
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `--tls-… does not encrypt the connection to ${withoutCredentials(unencrypted)}; write amqps: or rediss:, or check that engine in a command without the flags (NODE_EXTRA_CA_CERTS names the authority of an https: URL)`,
+    )
   const examined = await Promise.all(
     all.map(async (url) => withPolicies(url, await examineOne(url, flags), flags)),
   )
@@ -89,35 +95,25 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     )
 }
 
-/**
- * The `--tls-*` flags may be meant for another engine of the same command. A database that fails with them is therefore
- * examined as its URL says, and the diagnosis reports that.
- */
 async function examineOne(url: string, flags: Flags): Promise<Diagnosis> {
   const { examine } = await import('../diagnosis/diagnosis.ts')
   const tls = readTls(flags)
+  const takesFlags = isDatabaseServer(url) && !hasTlsParameters(url)
   const options = { timeoutMs: flags.timeoutMs, ...(tls && { tls }) }
-  if (tls === undefined || !isDatabaseServer(url) || hasTlsParameters(url)) return examine(url, options)
-  const secure = await examine(withDatabaseTls(url, flags), options)
-  if (secure.version !== undefined) return secure
-  const plain = await examine(url, options)
-  if (plain.version === undefined) return secure
-  const unverified: Finding = {
-    severity: 'advice',
-    what: `it was checked without the --tls-… flags, because it fails with them: ${secure.findings[0]!.what}`,
-    todo: 'if it should use TLS, correct the flags or the server; TLS parameters in its URL are never dropped',
-  }
-  return { ...plain, findings: [...plain.findings, unverified] }
+  return await examine(takesFlags ? withDatabaseTls(url, flags) : url, options)
 }
 
-/** AMQP does not reveal policies, and a fenbu broker has none. */
+/** AMQP does not reveal policies. */
 async function withPolicies(url: string, diagnosis: Diagnosis, flags: Flags): Promise<Diagnosis> {
-  if (!AMQP.test(url) || !diagnosis.version?.startsWith('RabbitMQ')) return diagnosis
+  if (!AMQP.test(url) || diagnosis.version === undefined) return diagnosis
+  const isRabbitMq = diagnosis.version.startsWith('RabbitMQ')
+  if (!isRabbitMq && flags.management === undefined) return diagnosis
+
   const { parseMqUrl } = await import('../../../mq/internal.ts')
   const more =
     flags.management === undefined
       ? [POLICIES_UNCHECKED]
-      : await policyFindings(flags.management, parseMqUrl(normalizeUrl(url)).virtualHost, flags)
+      : await policyFindings(flags.management, parseMqUrl(normalizeUrl(url)).virtualHost, flags, isRabbitMq)
   return { ...diagnosis, findings: [...diagnosis.findings, ...more] }
 }
 

@@ -12,7 +12,16 @@ async function openEveryModule(url, reach, topics = []) {
   const [fenbu, postgres, amqp] = await Promise.all([given.fenbu, given.postgres, given.amqp].map(reach))
   const log = url.startsWith('mysql') ? url : postgres
   const app = await connect(
-    { registry: url, lock: url, session: url, coordination: fenbu, kv: fenbu, limits: fenbu, mq: amqp },
+    {
+      registry: url,
+      lock: url,
+      ids: url,
+      session: url,
+      coordination: fenbu,
+      kv: fenbu,
+      limits: fenbu,
+      mq: amqp,
+    },
     {
       registry: { cacheFolder: false },
       transactions: { log, databases: { [NAME]: await applicationPool(postgres) }, topics },
@@ -27,7 +36,7 @@ async function openEveryModule(url, reach, topics = []) {
   await new Promise((resolve, reject) => {
     app.locks.lead(uniqueName(), (term) => Promise.all([resolve(), untilAborted(term)])).catch(reject)
   })
-  const sessions = await app.sessions()
+  const sessions = await app.sessions({ namespace: 'shop' })
   const use = () => Promise.all([sessions.create({}), app.kv(NAME).put('key', 1), app.lock(uniqueName())])
   return { handle: app, use, verify: (direct) => assertFree(direct, NAME) }
 }
