@@ -95,8 +95,10 @@ describe.each([
     const [call, term] = [new AbortController(), new AbortController()]
 
     await app.provide('stock', { wait: endless('call', call) })
-    await expect(app.service('stock').with({ signal: call.signal }).wait()).rejects.toThrow()
-    await expect(app.locks.lead('job', endless('term', term), { signal: term.signal })).rejects.toThrow()
+    await expect(app.service('stock').with({ signal: call.signal }).wait()).rejects.toThrow('aborted')
+    await expect(app.locks.lead('job', endless('term', term), { signal: term.signal })).rejects.toThrow(
+      'aborted',
+    )
     await app
       .queue('slow')
       .consume(endless('message'), { handlerTimeoutMs: 20, retryDelaysMs: [], onDead() {} })

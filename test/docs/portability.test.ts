@@ -39,7 +39,7 @@ describe('docs/reference/engines.md', () => {
 
   it('names the errors for the features that Redis does not support', async () => {
     const redis = { ping: async () => 'PONG', duplicate: () => ({ ...redis }), on() {}, disconnect() {} }
-    const locks = connect({ redis: redis as unknown as RedisClient })
+    const locks = connect({ redis: redis as unknown as RedisClient }, { allowEviction: true })
     onTestFinished(() => locks.close())
     const documented = (capability: string) => ({
       code: table('Locks')

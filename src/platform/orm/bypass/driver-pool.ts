@@ -58,7 +58,7 @@ function observePool(checkout: Method, currentCheck: CurrentCheck): Restore {
     const [others, callback] = withoutCallback(values)
     if (refusal) return callback ? process.nextTick(callback, refusal) : Promise.reject(refusal)
 
-    // A new socket keeps the context of its checkout, and a pool calls back in that of whoever has released the connection.
+    // A new socket keeps the context of its checkout, and a pool calls back in that of the caller that has released the connection.
     const check = currentCheck()
     const scopes = currentScopes()
     if (callback) {
