@@ -14,7 +14,7 @@ export function configurationPage(project) {
 
 The options of every entry point. \`connect(url, options)\` takes [\`ConnectOptions\`](#connectoptions). An unknown option is refused
 with \`OPTION_UNKNOWN\`, and an invalid value with \`OPTION_INVALID\`. Options are the own properties of an object, so a \`Set\`, a promise or an instance with
-only getters is invalid. Names that end in \`Ms\` are milliseconds.
+methods or getters is invalid. Names that end in \`Ms\` are milliseconds.
 
 The flags, environment variables and configuration file of \`fenbu server\` are in the [command-line reference](cli.md#fenbu-server).
 The other types are in the [API reference](api/README.md).

@@ -41,6 +41,8 @@ export async function allowsEviction(
 ): Promise<boolean> {
   const to = isRedisUrl(target) ? target : (target as { readonly redis?: RedisClient } | undefined)?.redis
   if (allowEviction || to === undefined) return allowEviction
+  // A command would connect a client with `lazyConnect`, and the application's own `connect()` would then throw.
+  if (typeof to !== 'string' && to.status === 'wait') return false
 
   const { openRedis, refuseEviction } = await import('../platform/engines/redis/index.ts')
   const limit = { timeoutMs: Math.min(timeoutMs, READ_TIMEOUT_MS), ...(signal && { signal }) }

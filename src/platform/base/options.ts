@@ -105,8 +105,8 @@ export function checkOptionGroup(
 ): void {
   const allowed = (kind: string): string => (known ? `${kind} with any of ${known.join(', ')}` : kind)
   if (!isRecord(value)) throw invalidOption(where, name, value, allowed('an object'))
-  // An instance with fields, such as a configuration class of NestJS, is as good as its copy.
-  if (!isPlain(value) && !(isOrdinary(value) && (hasKeys(value) || !inheritsMembers(value))))
+  // An instance with only fields, such as a configuration class of NestJS, is as good as its copy. A copy lacks methods and getters.
+  if (!isPlain(value) && (!isOrdinary(value) || inheritsMembers(value)))
     throw instanceError(where, name, value, allowed('a plain object'))
 }
 

@@ -550,10 +550,8 @@ class ImportPlan {
   #checkPolicies(problem: string | undefined): void {
     const plans = [...this.#hosts.values()].filter(({ policies }) => policies.length > 0)
     const isFirstAtStart = this.#call instanceof ServerCall && !this.#call.broker.state.usesPolicies
-    for (const { host, policies } of plans) {
-      const all = policiesWith(host, policies)
-      if (all && isFirstAtStart && problem === undefined) checkFirstPolicies(host, all)
-    }
+    const changes = plans.map(({ host, policies }) => ({ host, all: policiesWith(host, policies) ?? [] }))
+    if (isFirstAtStart && problem === undefined) checkFirstPolicies(changes)
     if (problem === undefined) return
 
     const areNeeded = !plans.every(({ policies }) => policies.every(onlyLiftsDeliveryLimit))

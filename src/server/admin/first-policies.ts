@@ -6,17 +6,23 @@ import { invalid, toJson } from './json.ts'
 /** Number of queues that one error names. */
 const QUEUES_MAX = 5
 
-/** Throws the error for status 400 if the policies would discard messages or queues that the virtual host has. */
-export function checkFirstPolicies(host: VirtualHost, all: readonly Policy[]): void {
-  const policies = new Policies(all)
-  const losses = [...host.queues.values()].flatMap((queue) => lossOf(queue, policies) ?? [])
+/** Throws the error for status 400 if the policies would discard messages or queues that their virtual hosts have. */
+export function checkFirstPolicies(
+  changes: readonly { readonly host: VirtualHost; readonly all: readonly Policy[] }[],
+): void {
+  const losses = changes.flatMap(({ host, all }) => {
+    const policies = new Policies(all)
+    return [...host.queues.values()]
+      .flatMap((queue) => lossOf(queue, policies) ?? [])
+      .map((loss) => `in vhost ${toJson(host.name)}, ${loss}`)
+  })
   if (losses.length === 0) return
 
   const others = losses.length > QUEUES_MAX ? `; and so on for ${losses.length - QUEUES_MAX} more queues` : ''
   throw invalid(
-    `the broker's first policies would discard stored data in vhost ${toJson(host.name)}: ${losses.slice(0, QUEUES_MAX).join('; ')}${others}. ` +
+    `the broker's first policies would discard stored data: ${losses.slice(0, QUEUES_MAX).join('; ')}${others}. ` +
       'Nothing was imported. Change the policy in the definitions; or run the server without them, and then drain or purge ' +
-      'the queue (delete it, for expires), or accept the loss by setting the policy through the management API',
+      'the queue (delete it, for expires), or accept all these losses by setting any policy through the management API',
   )
 }
 

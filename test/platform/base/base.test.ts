@@ -109,9 +109,10 @@ describe('options', () => {
     checkRecord('participant', 'methods', new Getters(), 'an object')
   })
 
-  it('may be an instance without fields, unless its classes have getters or methods', () => {
+  it('may be an instance, unless its classes have getters or methods', () => {
     class Query {}
     class Loader {
+      prefix = 'a'
       load() {}
     }
     const check = (Base) => () => checkKnownOptions('list', new (class extends Base {})(), ['prefix'])

@@ -106,6 +106,14 @@ it('a change of the policy after the start of an application does not stop its f
   }
 })
 
+it('an application leaves a lazy client unconnected, and its sessions then refuse the policy', async () => {
+  await configure('1gb', 'volatile-lru')
+  const redis = clientWith({ lazyConnect: true })
+  await using app = await connect({ session: { redis } })
+  await redis.connect()
+  await expect(app.sessions({ namespace: 'shop' })).rejects.toMatchObject(refusal('destroyAllOf'))
+})
+
 it('one evicting shard of a Cluster is refused, and fenbu doctor reports it', async () => {
   const { ports, stop } = await startRealRedisCluster()
   onTestFinished(stop)

@@ -65,6 +65,17 @@ it.each([
   expect(await ordersAt(server.port)).toBe(3)
 })
 
+it('names the losses of every virtual host in one refusal', async () => {
+  const start = await storedBroker()
+  const queues = [{ vhost: 'logs', name: 'debug', durable: true, auto_delete: false, arguments: {} }]
+  await (await start({ vhosts: [{ name: 'logs' }], queues })).server.close()
+  const policies = [
+    { ...policy('p', '^debug', { expires: 60_000 }), vhost: 'logs' },
+    policy('p', '^orders', { 'max-length': 2 }),
+  ]
+  await expect(start({ policies })).rejects.toThrow(/vhost "\/", .*"orders".*vhost "logs", .*"debug"/)
+})
+
 it('applies a later limit to stored messages at the start', async () => {
   const start = await storedBroker()
   await (await start(withPolicy({ 'max-length': 3 }))).server.close()

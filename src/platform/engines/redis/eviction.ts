@@ -30,7 +30,7 @@ export async function refuseEviction(
   if (policy === undefined) return
 
   const remedy =
-    'Set maxmemory-policy to noeviction, use a Redis that is not a cache, or accept that risk with the option allowEviction: true.'
+    'Set maxmemory-policy to noeviction, use a Redis that is not a cache, or accept that risk with the option allowEviction: true of connect.'
   throw engineError(
     'ENGINE_EVICTS',
     `${engine.url} evicts keys when it is full (maxmemory-policy ${policy}). ${effect} ${remedy}`,
