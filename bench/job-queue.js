@@ -1,136 +1,129 @@
-// A backlog of plain jobs on PostgreSQL, in fenbu, graphile-worker and pg-boss, and `startAll` beside single starts.
-import { openWorkflows } from 'fenbu/workflow'
-import mysql from 'mysql2/promise'
-import pg from 'pg'
-import { startMariaDb } from './distance/mariadb.js'
-import { Child } from './harness/child.js'
-import { ratioCell, table } from './harness/page.js'
+// Workflows as a job queue, beside graphile-worker and pg-boss: the rates of storing and executing a backlog, and the latency of one job.
+import { condaPrefix } from '../test/interop/conda-packages.js'
+import { CURRENT } from '../test/release/released-build.js'
+import { Environment } from './distance/environment.js'
+import { buildCommit } from './harness/against.js'
 import { peers } from './harness/peers.js'
-import { compareRates, median, rounded } from './harness/statistics.js'
+import { median, rounded } from './harness/statistics.js'
+import { compareSides } from './job-queue/comparisons.js'
+import { baselineTable, section } from './job-queue/report.js'
+import { Side } from './job-queue/side.js'
 import { startPostgres } from './transaction/postgres.js'
 
+/** graphile-worker needs Node 22.18 or newer. The processes of all sides run on this version, from conda-forge. */
+const NODE_VERSION = '22.22.3'
+
+/** A backlog has the jobs that its side last executed in `drainMs`, within `jobsMin` and `jobsMax`, so that slow sides take little time. */
+const FULL = { rounds: 5, jobsMin: 2_000, jobsMax: 10_000, drainMs: 2_000, singles: 7, largeJobs: 1_000_000 }
+const QUICK = { rounds: 1, jobsMin: 20, jobsMax: 50, drainMs: 2_000, singles: 1, largeJobs: 200 }
+
+/** Each build of fenbu has these sides. `--only` selects them by `part`, and `plain` always runs. */
+const FENBU_SIDES = {
+  plain: { system: 'fenbu', hasLatency: true },
+  distant: { part: 'distant', system: 'fenbu', isDistant: true },
+  step: { part: 'step', system: 'fenbuStep' },
+  mariadb: { part: 'mariadb', system: 'fenbu', isMariaDb: true, hasLatency: true },
+  workers: { part: 'workers', system: 'fenbu', workers: 3 },
+}
+const PEER_SIDES = {
+  batching: { part: 'peers', system: 'batching', hasLatency: true },
+  graphile: { part: 'peers', system: 'graphile', hasLatency: true },
+  boss: { part: 'peers', system: 'boss', hasLatency: true },
+  distantBatching: { part: 'distant', system: 'batching', isDistant: true },
+  distantGraphile: { part: 'distant', system: 'graphile', isDistant: true },
+  distantBoss: { part: 'distant', system: 'boss', isDistant: true },
+}
+const PARTS = ['peers', 'distant', 'step', 'mariadb', 'workers']
+
 export const title = 'Job queue'
-export const help = '--only backlog,starts   one of its two parts'
+export const options = { baseline: { type: 'string' }, million: { type: 'boolean' } }
+export const help = `--only A,B     beside fenbu's plain jobs, only these parts: ${PARTS.join(', ')}
+--baseline REV adds the build of that commit to the rounds; --write leaves it out
+--million      also drains a million jobs, once, with the working tree`
 
-const FULL = { jobs: 5_000, rounds: 5, starts: 20_000, startRounds: 3 }
-const QUICK = { jobs: 50, rounds: 1, starts: 50, startRounds: 1 }
-const NAMES = { fenbu: 'fenbu', graphile: 'graphile-worker', boss: 'pg-boss' }
-/** Number of loops that make the single starts. */
-const STARTERS = 4
+export async function run({ log, quick, only = PARTS, flags }) {
+  const unknown = only.find((part) => !PARTS.includes(part))
+  if (unknown !== undefined) throw new Error(`no part ${unknown}; there are ${PARTS.join(', ')}`)
 
-export async function run({ log, quick, only = ['backlog', 'starts'] }) {
-  const versions = await peers(['pg', 'graphile-worker', 'pg-boss'], log)
   const plan = quick ? QUICK : FULL
-  const postgres = await startPostgres()
+  const versions = { ...(await peers(['pg', 'graphile-worker', 'pg-boss'], log)), node: NODE_VERSION }
+  const node = `${condaPrefix('nodejs', NODE_VERSION)}/bin/node`
+  const builds = { fenbu: CURRENT }
+  if (flags.baseline !== undefined) builds.baseline = await buildCommit(flags.baseline, log)
+  const setups = setupsOf(builds).filter(({ part }) => part === undefined || only.includes(part))
+
+  const postgres = await startPostgres(['max_connections=400'])
+  const environment = new Environment(postgres)
+  const open = (setup) => Side.open(environment, node, setup)
   try {
-    const url = postgres.urlOf('postgres')
-    const backlog = only.includes('backlog') ? await measureBacklog(url, plan, log) : []
-    const starts = only.includes('starts') ? await measureStartsOnBoth(url, plan, log) : []
-    return { bench: 'job-queue', plan, backlog, starts, versions }
-  } finally {
-    await postgres.stop()
-  }
-}
-
-async function measureBacklog(url, { jobs, rounds }, log) {
-  const variants = []
-  try {
-    for (const way of Object.keys(NAMES)) {
-      const worker = new Child(new URL('./workflow/job-worker.js', import.meta.url), [way, url])
-      variants.push({ way, worker, stored: [], drained: [] })
-      await worker.answer()
-      await worker.ask({ jobs: Math.ceil(jobs / 2) })
-    }
-
-    for (let round = 1; round <= rounds; round++) {
-      log(`backlog: round ${round} of ${rounds}`)
-      for (const { worker, stored, drained } of variants) {
-        const { storeMs, drainMs } = await worker.ask({ jobs })
-        stored.push((jobs * 1_000) / storeMs)
-        drained.push((jobs * 1_000) / drainMs)
-      }
-    }
-    return variants.map(({ way, stored, drained }) => ({
-      way,
-      storedPerSecond: rounded(median(stored)),
-      drainedPerSecond: rounded(median(drained)),
-      drained: compareRates(variants[0].drained, drained),
-    }))
-  } finally {
-    for (const { worker } of variants) await worker.stop()
-  }
-}
-
-async function measureStartsOnBoth(postgresUrl, plan, log) {
-  const onPostgres = await measureStarts(
-    'PostgreSQL',
-    new pg.Pool({ connectionString: postgresUrl }),
-    plan,
-    log,
-  )
-  const mariadb = await startMariaDb()
-  try {
-    const admin = await mysql.createConnection(mariadb.urlOf(''))
-    await admin.query('create database jobs').finally(() => admin.end())
-    return [onPostgres, await measureStarts('MariaDB', mysql.createPool(mariadb.urlOf('jobs')), plan, log)]
-  } finally {
-    await mariadb.stop()
-  }
-}
-
-async function measureStarts(database, pool, { starts, startRounds }, log) {
-  const workflows = await openWorkflows(pool)
-  const mail = workflows.handle('mail')
-  const ways = {
-    all: (pairs) => mail.startAll(pairs),
-    async single(pairs) {
-      const pending = pairs.values()
-      async function startPending() {
-        for (const [id, input] of pending) await mail.start(id, input)
-      }
-      await Promise.all(Array.from({ length: STARTERS }, startPending))
-    },
-  }
-
-  const rates = { all: [], single: [] }
-  try {
-    for (let round = 1; round <= startRounds; round++) {
-      log(`starts on ${database}: round ${round} of ${startRounds}`)
-      for (const [way, start] of Object.entries(ways)) {
-        await pool.query('truncate table fenbu_workflow')
-        const startedMs = performance.now()
-        await start(Array.from({ length: starts }, (_, user) => [`monday-${user}`, { user }]))
-        rates[way].push((starts * 1_000) / (performance.now() - startedMs))
-      }
+    const rounds = await measureRounds(setups, open, plan, log)
+    // It comes last, because its vacuum and checkpoints would slow down the other sides.
+    if (flags.million) rounds.fenbu.million = await measureLarge(open, plan, log)
+    return {
+      bench: 'job-queue',
+      plan,
+      baseline: flags.baseline,
+      figures: mapValues(rounds, (sides) => mapValues(sides, mediansOf)),
+      comparisons: mapValues(builds, (_, build) => compareSides({ ...rounds.peers, ...rounds[build] })),
+      versions,
     }
   } finally {
-    await workflows.close()
-    await pool.end()
+    await environment.close().finally(() => postgres.stop())
   }
-  const [all, single] = [rates.all, rates.single].map((each) => rounded(median(each)))
-  return { database, all, single, gain: compareRates(rates.all, rates.single) }
 }
 
-export function report({ plan, backlog, starts, versions }) {
-  const count = (number) => number.toLocaleString('en')
-  const backlogRows = backlog.map(({ way, storedPerSecond, drainedPerSecond, drained }) => [
-    NAMES[way],
-    drainedPerSecond,
-    ratioCell(drained),
-    storedPerSecond,
-  ])
-  const startRows = starts.map(({ database, all, single, gain }) => [database, all, single, ratioCell(gain)])
+export function sections(result) {
+  return [{ name: 'job-queue', title, text: section(result) }]
+}
 
-  return `${table(['', 'jobs executed/s', 'fenbu ÷ this', 'jobs stored/s'], backlogRows)}
+export function report(result) {
+  return result.baseline === undefined ? section(result) : `${section(result)}\n\n${baselineTable(result)}`
+}
 
-One process executes a backlog of ${count(plan.jobs)} empty jobs, 16 at a time with a pool of ten, on one PostgreSQL with fsync on. The figures are medians of alternating rounds.
-fenbu stores the result of each job with a commit of its own, and graphile-worker deletes it. pg-boss fetches and completes 16 jobs with each statement, in a loop
-without the pause of its own worker.
+function setupsOf(builds) {
+  const listOf = (sides, more) => Object.entries(sides).map(([name, side]) => ({ name, ...side, ...more }))
+  return [
+    ...Object.entries(builds).flatMap(([group, directory]) => listOf(FENBU_SIDES, { group, directory })),
+    ...listOf(PEER_SIDES, { group: 'peers' }),
+  ]
+}
 
-${table([`${count(plan.starts)} runs`, '`startAll`, runs/s', `\`start\` in ${STARTERS} loops, runs/s`, 'ratio'], startRows)}
+/** Returns the figures of each round, by group and side. */
+async function measureRounds(setups, open, { rounds, jobsMin, jobsMax, drainMs, singles }, log) {
+  const sides = []
+  for (const setup of setups) {
+    log(`warming up ${setup.group}: ${setup.name}`)
+    const side = await open(setup)
+    sides.push({ ...setup, side, warmUp: await side.drain(jobsMin), measured: [] })
+  }
 
-A run's row has four indexes, and each statement is planned anew because none is prepared. A claim without the poll before it gained less than the spread of the rounds.
-\`startAll\` sends one statement at a time, so the process and the server alternate, while the loops use both cores.
+  for (let round = 1; round <= rounds; round++) {
+    log(`round ${round} of ${rounds}`)
+    for (const { side, hasLatency, warmUp, measured } of round % 2 === 1 ? sides : sides.toReversed()) {
+      const fitting = Math.round(((measured.at(-1) ?? warmUp).executed * drainMs) / 1_000)
+      const jobs = Math.min(jobsMax, Math.max(jobsMin, fitting))
+      const figures = { jobs, ...(await side.drain(jobs)) }
+      if (hasLatency) figures.latencyMs = await side.latencyMs(singles)
+      measured.push(figures)
+    }
+  }
 
-Versions: pg ${versions.pg}, graphile-worker ${versions['graphile-worker']}, pg-boss ${versions['pg-boss']}; the newest versions of both need Node 22.`
+  const groups = {}
+  for (const { group, name, measured } of sides) groups[group] = { ...groups[group], [name]: measured }
+  return groups
+}
+
+async function measureLarge(open, { jobsMax, largeJobs }, log) {
+  log(`draining ${largeJobs} jobs`)
+  const side = await open({ system: 'fenbu', directory: CURRENT })
+  await side.drain(jobsMax)
+  return [{ jobs: largeJobs, ...(await side.drain(largeJobs)) }]
+}
+
+function mediansOf(rounds) {
+  return mapValues(rounds[0], (_, figure) => rounded(median(rounds.map((round) => round[figure]))))
+}
+
+function mapValues(object, map) {
+  return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, map(value, key)]))
 }

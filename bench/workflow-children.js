@@ -1,4 +1,5 @@
 // A parent with many children on PostgreSQL, in fenbu and in DBOS, and a run without children beside release 0.4.0.
+import { buildCommit } from './harness/against.js'
 import { Child } from './harness/child.js'
 import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
@@ -10,16 +11,18 @@ export const title = 'Workflows with children'
 
 const FULL = { sizes: [100, 1_000], rounds: 3, orders: { warmUp: { 16: 1_000 }, rounds: 21, roundMs: 400 } }
 const QUICK = { sizes: [2, 20], rounds: 1, orders: { warmUp: { 16: 1 }, rounds: 1, roundMs: 100 } }
+const RELEASE_0_4_0 = '89c729c9'
 const NAMES = { fenbu: 'fenbu', dbos: 'DBOS' }
 
 export async function run({ log, quick }) {
   const versions = await peers(['pg', '@dbos-inc/dbos-sdk'], log)
   const plan = quick ? QUICK : FULL
+  const released = await buildCommit(RELEASE_0_4_0, log)
   const postgres = await startPostgres()
   try {
     const ms = await measureParents(postgres.urlOf('postgres'), plan, log)
-    const ways = { fenbu: 'workflowSteps', released: 'releasedWorkflowSteps' }
-    const { figures, compare } = await measureOrders(postgres, ways, plan.orders, log)
+    const ways = { fenbu: 'workflowSteps', released: 'baselineWorkflowSteps' }
+    const { figures, compare } = await measureOrders(postgres, ways, plan.orders, log, released)
     const twoSteps = compare('released', 16)
     return { bench: 'workflow-children', sizes: plan.sizes, ms, twoSteps, ...figures, versions }
   } finally {

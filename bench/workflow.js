@@ -1,4 +1,5 @@
 // A workflow of two steps on PostgreSQL, in fenbu and in DBOS, and what waiting runs cost an idle worker.
+import { buildCommit } from './harness/against.js'
 import { Child } from './harness/child.js'
 import { ratioCell, table } from './harness/page.js'
 import { peers } from './harness/peers.js'
@@ -7,8 +8,11 @@ import { measureOrders } from './saga/measure.js'
 import { startPostgres } from './transaction/postgres.js'
 
 export const title = 'Workflows'
+export const options = { baseline: { type: 'string' } }
+export const help =
+  '--baseline REV adds two steps on the build of that commit to the rounds; --write leaves them out'
 
-const FULL = { warmUp: { 16: 3_000 }, rounds: 21, roundMs: 1_000, runs: 100_000, idleMs: 60_000 }
+const FULL = { warmUp: { 16: 3_000 }, rounds: 21, roundMs: 500, runs: 100_000, idleMs: 60_000 }
 const QUICK = { warmUp: { 16: 1 }, rounds: 1, roundMs: 100, runs: 100, idleMs: 300 }
 const WAYS = { fenbu: 'workflowSteps', transactions: 'workflowTransactions', dbos: 'dbos', plain: 'plain' }
 const NAMES = {
@@ -18,15 +22,26 @@ const NAMES = {
   plain: 'two plain commits, without a workflow',
 }
 
-export async function run({ log, quick }) {
+export async function run({ log, quick, flags }) {
   const versions = await peers(['pg', '@dbos-inc/dbos-sdk'], log)
   const plan = quick ? QUICK : FULL
+  const directory = flags.baseline === undefined ? undefined : await buildCommit(flags.baseline, log)
+  const ways = directory === undefined ? WAYS : { ...WAYS, baseline: 'baselineWorkflowSteps' }
   const postgres = await startPostgres()
   try {
-    const { figures, compare } = await measureOrders(postgres, WAYS, plan, log)
-    const comparisons = Object.fromEntries(Object.keys(WAYS).map((way) => [way, compare(way, 16)]))
+    const { figures, compare } = await measureOrders(postgres, ways, plan, log, directory)
+    const comparisons = Object.fromEntries(Object.keys(ways).map((way) => [way, compare(way, 16)]))
+    const baseline = directory && { commit: flags.baseline, dbos: compare('dbos', 16, 'baseline') }
     const idle = await measureIdle(postgres, plan, log)
-    return { bench: 'workflow', ratios: ratiosIn(comparisons), comparisons, idle, ...figures, versions }
+    return {
+      bench: 'workflow',
+      ratios: ratiosIn(comparisons),
+      comparisons,
+      baseline,
+      idle,
+      ...figures,
+      versions,
+    }
   } finally {
     await postgres.stop()
   }
@@ -58,7 +73,22 @@ async function measureIdle(postgres, { runs, idleMs }, log) {
   }
 }
 
-export function report({ comparisons, idle, perSecond, nodeUs, postgresUs, versions }) {
+export function sections(result) {
+  return [{ name: 'workflow', title, text: section(result) }]
+}
+
+export function report(result) {
+  const { baseline, comparisons, perSecond } = result
+  if (baseline === undefined) return section(result)
+
+  const rows = [
+    [baseline.commit, perSecond.baseline[16], ratioCell(baseline.dbos)],
+    ['working tree', perSecond.fenbu[16], ratioCell(comparisons.dbos)],
+  ]
+  return `${section(result)}\n\n${table(['two steps', 'runs/s', 'this ÷ DBOS'], rows)}`
+}
+
+function section({ comparisons, idle, perSecond, nodeUs, postgresUs, versions }) {
   const head = ['', 'runs/s, 16 at a time', 'fenbu ÷ this', 'CPU µs in Node', 'CPU µs in PostgreSQL']
   const rows = Object.entries(NAMES).map(([way, name]) => [
     name,

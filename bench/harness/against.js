@@ -9,10 +9,8 @@ import { median, rounded } from './statistics.js'
  * since. Returns the median of each figure on both sides, and the median and the range of their ratio within a round.
  */
 export async function compareWithCommit(name, { commit, rounds, args, log }) {
-  const hash = hashOf(commit)
-  log(`building ${hash}, unless it has been built before`)
   const sides = [
-    { label: commit, directory: await build(hash), runs: [] },
+    { label: commit, directory: await build(commit, log), runs: [] },
     { label: 'the working tree', directory: CURRENT, runs: [] },
   ]
 
@@ -58,9 +56,16 @@ The figures are medians over the rounds, of which there were ${rounds}. A ratio 
 the noise of the machine, because their code is the same on both sides.`
 }
 
-/** `buildRelease` only compiles. A benchmark that starts the published server also needs the rest of the commit's build. */
-async function build(hash) {
-  const directory = await buildRelease(hash)
+/** Compiles a commit, once for each machine, and returns the directory of that package. */
+export function buildCommit(commit, log) {
+  const hash = hashOf(commit)
+  log(`building ${hash}, unless it has been built before`)
+  return buildRelease(hash)
+}
+
+/** `buildCommit` only compiles. A benchmark that starts the published server also needs the rest of the commit's build. */
+async function build(commit, log) {
+  const directory = await buildCommit(commit, log)
   execFileSync('npm', ['run', '--silent', 'build'], { cwd: directory, stdio: ['ignore', 2, 2] })
   return directory
 }
@@ -72,7 +77,7 @@ function hashOf(commit) {
     const hash = execFileSync('git', args, { cwd: CURRENT, encoding: 'utf8' }).trim()
     return RELEASES.find((release) => hash.startsWith(release)) ?? hash
   } catch (cause) {
-    throw new Error(`--against ${commit} is not a commit of this repository`, { cause })
+    throw new Error(`${commit} is not a commit of this repository`, { cause })
   }
 }
 

@@ -5,8 +5,9 @@ import { once } from 'node:events'
 export class Child {
   #process
 
-  constructor(program, args) {
-    this.#process = fork(program, args)
+  /** `options` are those of `fork`. */
+  constructor(program, args, options) {
+    this.#process = fork(program, args, options)
   }
 
   ask(question) {

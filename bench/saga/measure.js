@@ -15,8 +15,11 @@ const TABLES = `create table shelf (item int primary key, remaining bigint);
 const AUDIT = `select (select sum(${STOCK} - remaining) from shelf) as deducted, count(*) as orders,
   count(taken.id || placed.id) as complete from taken full join placed using (id)`
 
-/** `ways`: by the name of each variant in the result, its function in `orders.js`. */
-export async function measureOrders(postgres, ways, plan, log) {
+/**
+ * `ways`: by the name of each variant in the result, its function in `orders.js`. `baseline`: the directory of the build that
+ * `baselineWorkflowSteps` uses.
+ */
+export async function measureOrders(postgres, ways, plan, log, baseline) {
   const { default: pg } = await import('pg')
   const url = postgres.urlOf('postgres')
   const admin = new pg.Client(url)
@@ -25,7 +28,7 @@ export async function measureOrders(postgres, ways, plan, log) {
     await admin.connect()
     await admin.query(TABLES)
     for (const [name, way] of Object.entries(ways)) {
-      const setup = JSON.stringify({ way, url, items: ITEMS, connections: 16 })
+      const setup = JSON.stringify({ way, url, items: ITEMS, connections: 16, baseline })
       workers.push([name, new Child(new URL('./orders.js', import.meta.url), [setup])])
       await workers.at(-1)[1].answer()
     }

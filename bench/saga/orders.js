@@ -1,13 +1,13 @@
 // Places the orders of one variant: one local transaction takes the stock, and another writes the order.
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { buildRelease, importFrom } from '../../test/release/released-build.js'
+import { importFrom } from '../../test/release/released-build.js'
 import { answerRounds } from '../transaction/turns.js'
 
 /** Interval at which the variant by hand deletes its finished sagas, in ms, as fenbu does. */
 const FORGET_MS = 100
 
-const { way, url, items, connections } = JSON.parse(process.argv[2])
+const { way, url, items, connections, baseline } = JSON.parse(process.argv[2])
 const pools = [1, 2, 3].map(
   () => new pg.Pool({ connectionString: url, max: connections, idleTimeoutMillis: 0 }),
 )
@@ -18,7 +18,7 @@ const { place, close } = await {
   dbos,
   plain,
   workflowSteps,
-  releasedWorkflowSteps,
+  baselineWorkflowSteps,
   workflowTransactions,
 }[way]()
 
@@ -74,15 +74,20 @@ async function fenbu() {
   }
 }
 
-async function releasedWorkflowSteps() {
-  return workflowSteps(await importFrom(await buildRelease('89c729c9'), 'fenbu/workflow'))
+/** Its runs have a database of their own, so that neither build reads or changes the table of the other. */
+async function baselineWorkflowSteps() {
+  await log.query('create database baseline')
+  const module = importFrom(baseline, 'fenbu/workflow')
+  return workflow(twoSteps, module, new URL('/baseline', url).href)
 }
 
-function workflowSteps(module) {
-  return workflow(async (flow, line) => {
-    await flow.step('take', () => commit(stock, (client) => take(client, line)))
-    await flow.step('write', () => commit(orders, (client) => write(client, line)))
-  }, module)
+function workflowSteps() {
+  return workflow(twoSteps)
+}
+
+async function twoSteps(flow, line) {
+  await flow.step('take', () => commit(stock, (client) => take(client, line)))
+  await flow.step('write', () => commit(orders, (client) => write(client, line)))
 }
 
 function workflowTransactions() {
@@ -93,9 +98,9 @@ function workflowTransactions() {
 }
 
 /** As in DBOS, the runs have a pool of their own, with the driver's default size. */
-async function workflow(run, module = import('fenbu/workflow')) {
+async function workflow(run, module = import('fenbu/workflow'), runsUrl = url) {
   const { openWorkflows } = await module
-  pools.push(new pg.Pool({ connectionString: url }))
+  pools.push(new pg.Pool({ connectionString: runsUrl }))
   const workflows = await openWorkflows(pools.at(-1))
   const order = workflows.define(way, run)
   return {

@@ -31,8 +31,8 @@ export async function measureInTurns(workers, postgres, { warmUp, rounds, roundM
       nodeUs: medians('nodeUs'),
       postgresUs: medians('postgresUs'),
     },
-    /** Compares fenbu's rates with those of another variant. */
-    compare: (way, atATime) => compareRates(ratesOf('fenbu', atATime), ratesOf(way, atATime)),
+    /** Compares the rates of `ours` with those of another variant. */
+    compare: (way, atATime, ours = 'fenbu') => compareRates(ratesOf(ours, atATime), ratesOf(way, atATime)),
   }
 }
 
