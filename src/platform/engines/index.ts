@@ -21,6 +21,7 @@ export {
   findAccessProblem,
   loginRefusalOf,
 } from './access-problem.ts'
+/** @internal */
 export { loadPostgresJs } from './driver.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole, SqlDialect } from './engine.ts'
 export { engineUrl } from './engine-url.ts'
