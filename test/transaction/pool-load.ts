@@ -28,9 +28,9 @@ export async function openShop(log: string, first, second, options = {}) {
 }
 
 /** Provides a service in this process, and returns its client on a real socket. */
-export async function provideHere(service: object) {
+export async function provideHere(service: object, onHandlerFailure = () => {}) {
   const registry = new MemoryRegistry()
-  await (await serve(registry, { onHandlerFailure() {} })).provide('own', service)
+  await (await serve(registry, { onHandlerFailure })).provide('own', service)
   return callFrom(registry).service('own', { timeoutMs: 60_000 })
 }
 
@@ -172,11 +172,9 @@ export const KINDS = [
     kind: 'a call to the own process, through a second service',
     size: 2,
     rows: 2,
-    async prepare({ transactions, write }) {
-      const own = await provideHere({
-        forward: () => own.write(),
-        write: () => transactions.run((tx) => write(tx)),
-      })
+    async prepare({ transactions, write, onHandlerFailure }) {
+      const service = { forward: () => own.write(), write: () => transactions.run((tx) => write(tx)) }
+      const own = await provideHere(service, onHandlerFailure)
       return () => transactions.run((tx) => write(tx).then(() => own.forward()))
     },
   },

@@ -116,11 +116,12 @@ describe('a pool of one connection', () => {
     'refuses $kind, and names the pool',
     async ({ prepare }) => {
       const shop = await shopOn('PostgreSQL', 1, { timeoutMs: 3_600_000 })
-      const refusal = {
-        code: 'TX_POOL_EXHAUSTED',
-        message: expect.stringContaining('the pool of first (size 1)'),
-      }
-      expect(await failuresOf(1, await prepare(shop))).toMatchObject([refusal])
+      // A provider keeps the message from its caller.
+      const ofProvider = []
+      const onHandlerFailure = (failure) => ofProvider.push(failure.error)
+      const failures = await failuresOf(1, await prepare({ ...shop, onHandlerFailure }))
+      expect(failures).toMatchObject([{ code: 'TX_POOL_EXHAUSTED' }])
+      expect((ofProvider[0] ?? failures[0]).message).toContain('the pool of first (size 1)')
       expect(await itemsIn(shop.first)).toBe(0)
     },
   )
