@@ -14,7 +14,7 @@ import { rulesOf } from './core/index.ts'
 import { KYSELY_ENGINES } from './engines/kysely-engines.ts'
 import { withMigrationLock, withPolledLock, withWaitWarning } from './migration-lock.ts'
 import { DIALECT_OPTIONS, type DialectOptions, resolveOptions, type SourceOption } from './options.ts'
-import { Cluster } from './runtime/cluster.ts'
+import type { Cluster } from './runtime/cluster.ts'
 import type { Router } from './runtime/connection.ts'
 import { databaseGroupOf } from './runtime/database-group.ts'
 import { DalDriver } from './runtime/driver.ts'
@@ -46,12 +46,8 @@ export interface DalDialect extends Dialect {
  */
 export function dialect(source: SourceOption | undefined, options: DialectOptions = {}): DalDialect {
   checkKnownOptions('dialect', options, DIALECT_OPTIONS)
-  const resolved = resolveOptions('dialect', [[undefined, source]], options, KYSELY_ENGINES)
-
-  // With one server, `db.connection()` keeps its session, so a program may end its writes with a raw `commit` or `rollback`.
-  const keepsAutocommit = resolved.sources[0]!.replicas.length === 0
-  const cluster = new Cluster({ ...resolved, keepsAutocommit })
-  return new FenbuDialect(cluster, new SingleRouter(cluster))
+  const router = new SingleRouter(resolveOptions('dialect', [[undefined, source]], options, KYSELY_ENGINES))
+  return new FenbuDialect(router.cluster, router)
 }
 
 /**

@@ -35,7 +35,7 @@ export interface DialectOptions {
   readonly lockTimeoutMs?: number
   /**
    * MySQL and MariaDB only: the fixed offset of the times in `datetime` and `date` columns, such as `'+08:00'`.
-   * The default is `'+00:00'`. Give every process the same value. Changing it converts no stored time.
+   * A server outside UTC requires it; otherwise the default is `'+00:00'`. Give every process the same value. Changing it converts no stored time.
    */
   readonly utcOffset?: string
 }
@@ -62,6 +62,8 @@ export interface ResolvedOptions<Kind extends BaseEngine = Engine> {
   readonly poolSize: number
   readonly connectTimeoutMs: number
   readonly lockTimeoutMs: number | undefined
+  /** The engine takes `utcOffset` and none is given, so the server must be in UTC. */
+  readonly assumesUtc: boolean
 }
 
 const ALIASES = new Map(Object.entries({ postgresql: 'postgres', mariadb: 'mysql' }))
@@ -87,6 +89,7 @@ export function resolveOptions<Kind extends BaseEngine>(
         withoutCredentials(other),
         `a ${engine.name} URL, like the first`,
       )
+    for (const url of [primary, ...replicas]) engine.checkUrl?.(where, url)
     if (replicas.length > 0 && !engine.replication)
       throw invalidOption(
         where,
@@ -117,6 +120,7 @@ export function resolveOptions<Kind extends BaseEngine>(
     poolSize: wholeNumberOption(where, 'poolSize', options.poolSize, 10, 1),
     connectTimeoutMs: timeOf('connectTimeoutMs'),
     lockTimeoutMs: options.lockTimeoutMs === undefined ? undefined : timeOf('lockTimeoutMs'),
+    assumesUtc: engine.atOffset !== undefined && options.utcOffset === undefined,
   }
 }
 

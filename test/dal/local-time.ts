@@ -6,7 +6,6 @@ import pg from 'pg'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { dialect } from '../../src/dal/index.ts'
 import { adopt, verify } from '../../src/dal/internal.ts'
-import { examine } from '../../src/tools/cli/diagnosis/diagnosis.ts'
 import { databases, failure, streamed } from './databases.ts'
 
 const TIME = '2026-03-01 02:30:40.123'
@@ -50,6 +49,7 @@ const COLUMNS = {
     ['timestamptz[]', `{"${TIME}"}`],
     ['text[]', '{"a,b",NULL}'],
     ['bigint[]', '{4611686018427387905}'],
+    ['numeric[]', '{{0.12345678901234567890,NULL},{19.90,NaN}}'],
     ['jsonb', '{"a":1}'],
     ['bytea', '\\x00ff'],
     ['interval', '1 day 02:00'],
@@ -101,25 +101,13 @@ export function localTime(engine) {
       await plain(`insert into t values (${COLUMNS[engine].map(([, text]) => `'${text}'`)})`)
       const before = await plain('select * from t')
 
-      for (const utcOffset of isMysql ? [undefined, '+08:00', '-03:30'] : [undefined]) {
+      for (const utcOffset of isMysql ? ['+00:00', '+08:00', '-03:30'] : [undefined]) {
         const db = made.plain(url, { utcOffset })
         const row = await db.selectFrom('t').selectAll().executeTakeFirst()
         expect(row.c4).toBe(true)
         await db.updateTable('t').set(row).execute()
         expect(await plain('select * from t')).toEqual(before)
       }
-    })
-
-    it('writes a Decimal object as JSON, and its string as a number', async () => {
-      const { url, plain } = await existing()
-      const price = { toJSON: () => '19.9', toString: () => '19.9' }
-      await plain('create table t (note text, price decimal(3, 1))')
-      await made
-        .plain(url)
-        .insertInto('t')
-        .values({ note: price, price: String(price) })
-        .execute()
-      expect((await plain('select * from t'))[0].map(String)).toEqual(['"19.9"', '19.9'])
     })
 
     it('refuses an offset that it cannot apply', async () => {
@@ -130,16 +118,43 @@ export function localTime(engine) {
 
     if (!isMysql) return
 
-    it('names utcOffset in adopt and doctor, and with it writes local times', async () => {
+    it('needs utcOffset at the start, but not at a reconnect', async () => {
       const { url, plain } = await existing()
-      const advice = async () =>
-        (await examine(url, {})).findings.filter(({ todo }) => todo.includes('utcOffset'))
-      await plain('create table stamps (at timestamp default current_timestamp, paid datetime)')
-      expect(await advice()).toEqual([])
+      const ask = (db) => sql`select 1`.execute(db)
+      const refused = {
+        code: 'OPTION_INVALID',
+        message: expect.stringMatching(/utcOffset: '\+08:00'.*utcOffset: '\+00:00'/),
+      }
+      const dbs = [made.plain(url), made.sharded({ sources: { ds0: url }, tables: {} })]
+      for (const db of dbs) expect(await failure(() => ask(db))).toMatchObject(refused)
+      expect(await failure(() => dbs[1].connection().execute(async () => {}))).toMatchObject(refused)
+
+      await plain(`set global time_zone = '+00:00'`)
+      for (const db of dbs) await ask(db)
+      await plain(`set global time_zone = '+08:00'`)
+      for (const db of dbs)
+        await db.connection().execute(async (own) => {
+          await ask(own)
+          // The pool has to open a second connection.
+          expect((await sql`select @@time_zone as zone`.execute(db)).rows).toEqual([{ zone: '+00:00' }])
+        })
+    })
+
+    it('refuses the parameters of a URL that would change times or text', async () => {
+      const url = await made.url()
+      for (const parameter of ['resetOnRelease=true', 'charset=latin1', 'noBackslashEscapes=true']) {
+        const open = () => made.plain(`${url}?${parameter}`, { utcOffset: '+00:00' })
+        const error = await failure(() => sql`select 1`.execute(open()))
+        expect(error.message).toContain(`${parameter.split('=')[0]} `)
+      }
+      await sql`select 1`.execute(
+        made.plain(`${url}?resetOnRelease=false&charset=utf8mb4`, { utcOffset: '+00:00' }),
+      )
+    })
+
+    it('needs utcOffset in adopt, and with it writes local times', async () => {
+      const { url, plain } = await existing()
       await plain('create table orders (id int primary key, at datetime default current_timestamp)')
-      expect(await advice()).toMatchObject([
-        { severity: 'advice', what: expect.stringContaining('orders.at') },
-      ])
 
       const inUtc = {
         sources: { ds0: url },
@@ -147,10 +162,8 @@ export function localTime(engine) {
         transactions: { log: made.file() },
       }
       const local = { ...inUtc, utcOffset: '+08:00', columns: { text: 'timestamp' } }
-      const warnings = []
-      await adopt(inUtc, { dryRun: true, onWarning: (each) => warnings.push(each) })
-      await adopt(local, { onWarning: (each) => warnings.push(each) })
-      expect(warnings).toEqual([expect.stringContaining("utcOffset: '+08:00'")])
+      expect((await failure(() => adopt(inUtc))).message).toContain("utcOffset: '+08:00'")
+      await adopt(local)
 
       const db = made.sharded(local)
       const at = new Date('2026-02-28T18:00Z')

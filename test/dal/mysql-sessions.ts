@@ -26,34 +26,42 @@ export function mysqlSessions(engine) {
         return () => sql`set global autocommit = 1`.execute(admin)
       })
 
-      it('dialect() leaves commit and rollback to the program, and warns once of a write without either', async () => {
-        const warnings = warningsOf('FenbuUncommittedWrite')
+      it('dialect() commits a write outside of a transaction, also after raw SQL has turned autocommit off', async () => {
         const url = await made.url()
-        const db = made.plain(url)
+        const db = made.plain(url, { poolSize: 1 })
         await create(db)
-        await db.transaction().execute((tx) => add(tx, 1))
-        await db.connection().execute(async (connection) => {
-          await add(connection, 2)
-          await sql`rollback`.execute(connection)
-          await add(connection, 3)
-          await sql`commit`.execute(connection)
-        })
-        expect(await stored(made.plain(url))).toEqual([1, 3])
-        expect(warnings()).toEqual([])
+        await add(db, 1)
 
+        const withoutAutocommit = (work) =>
+          db.connection().execute((own) => sql`set autocommit = 0`.execute(own).then(() => work(own)))
+        const lost = (own) => own.insertInto('orders').values({ user_id: 2 }).execute()
+        expect(await failure(() => withoutAutocommit(lost))).toMatchObject({ code: 'DAL_UNCOMMITTED' })
+        await withoutAutocommit((own) => add(own, 3).then(() => sql`commit`.execute(own)))
         await add(db, 4)
-        await add(db, 5)
-        expect(warnings()).toEqual([expect.stringContaining('has autocommit = 0')])
+        expect(
+          await failure(() => db.transaction().execute((tx) => sql`set autocommit = 0`.execute(tx))),
+        ).toMatchObject({ code: 'DAL_UNSUPPORTED' })
+        expect(await stored(made.plain(url))).toEqual([1, 3, 4])
+      })
+
+      it('commits the write after a transaction under completion_type = CHAIN', async () => {
+        const url = await made.url()
+        const db = made.plain(url, { poolSize: 1 })
+        await create(db)
+        await sql`set completion_type = 'CHAIN'`.execute(db)
+        await db.transaction().execute((tx) => add(tx, 1))
+        await add(db, 2)
+        await failure(() => db.transaction().execute(() => Promise.reject(new Error('rolled back'))))
+        await add(db, 3)
+        expect(await stored(made.plain(url))).toEqual([1, 2, 3])
       })
 
       it('sharded() commits a write outside of a transaction', async () => {
-        const warnings = warningsOf('FenbuUncommittedWrite')
         const options = { sources: await made.sources(), tables: { orders: tables.orders } }
         const db = made.sharded(options)
         await create(db)
         await add(db, 1)
         expect(await stored(made.sharded(options))).toEqual([1])
-        expect(warnings()).toEqual([])
       })
     })
 

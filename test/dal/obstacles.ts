@@ -7,7 +7,6 @@ import { describe, expect, it } from 'vitest'
 import { adopt, rebalance } from '../../src/dal/internal.ts'
 import { shards } from '../../src/dal/shards/index.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
-import { emittedWarnings } from '../mq/emitted-warnings.ts'
 import { load } from '../platform/orm/clients.mjs'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { databases } from './databases.ts'
@@ -131,53 +130,54 @@ export function obstacles(engine) {
       expect((await dryRun('rebalance', { sources, tables })).exitCode).toBe(0)
     })
 
-    it('rebalance and the start of a process name a setting that differs, until its SQL has run', async () => {
+    it('rebalance refuses a new source only for a setting that the sessions cannot take', async () => {
       const sources = await made.sources()
-      const [first, second] = Object.values(sources).map((url) => new URL(url).pathname.slice(1))
+      const first = new URL(sources.ds0).pathname.slice(1)
       const change = isPostgres ? `set timezone = 'Asia/Shanghai'` : 'collate utf8mb4_bin'
       await runSql(made, sources.ds0, `alter database ${first} ${change}`)
-      const warned = emittedWarnings()
-      const start = () => sql`select 1`.execute(made.sharded({ sources, tables }))
+      await sql`select 1`.execute(made.sharded({ sources: { ds0: sources.ds0 }, tables }))
 
-      await start()
-      const { exitCode, warnings } = await dryRun('rebalance', { sources, tables })
-      expect([exitCode, warnings]).toEqual([
-        0,
-        matching(
-          `(TimeZone is "Asia/Shanghai"|collation_database is "utf8mb4_bin") in ds0, .* in ds1.*${second}`,
-        ),
-      ])
-
-      await solve(sources.ds1, warnings)
-      await start()
-      expect(warned).toEqual([{ type: 'FenbuShardSettings', problem: warnings[0] }])
+      if (!isPostgres) {
+        const { problems } = await dryRun('rebalance', { sources, tables })
+        expect(problems).toEqual(matching('collation_database is "utf8mb4_bin" in ds0, .* in ds1'))
+        await solve(sources.ds1, problems)
+      }
+      expect(await dryRun('rebalance', { sources, tables })).toMatchObject({ exitCode: 0, warnings: [] })
     })
 
-    it('shards() warns at its start too', async () => {
+    it('rebalance refuses a new source of shards() for any setting, and the start refuses none', async () => {
       const sources = { ds0: await made.url(), ds1: await onOtherServer.url() }
-      for (const url of Object.values(sources)) await runSql(made, url, USERS[0])
-      const change = isPostgres
-        ? `alter database ${new URL(sources.ds0).pathname.slice(1)} set timezone`
-        : 'set global time_zone'
-      await runSql(made, sources.ds0, `${change} = '-03:15'`)
-      const warned = emittedWarnings()
+      const single = { ds0: await made.url() }
+      const grown = { ...single, ds1: await onOtherServer.url() }
+      for (const url of [...Object.values(sources), ...Object.values(grown)])
+        await runSql(made, url, USERS[0])
+      for (const url of [sources.ds0, grown.ds0]) {
+        const change = isPostgres
+          ? `alter database ${new URL(url).pathname.slice(1)} set timezone`
+          : 'set global time_zone'
+        await sql
+          .raw(`${change} = '-03:15'`)
+          .execute(made.plain(url, isPostgres ? {} : { utcOffset: '+00:00' }))
+      }
 
       await thirdPartyPackage('drizzle-orm')
       const { drizzle } = load(isPostgres ? 'drizzle-orm/node-postgres' : 'drizzle-orm/mysql2')
-      const client = (url) => drizzle(url)
-      const db = await shards({ sources, tables: { users: tables.users }, client, createTables: true })
-      await db.close()
-      expect(warned.map(({ problem }) => problem)).toEqual(matching(/time_?zone is "-03:15" in ds0/i))
+      const options = { tables: { users: tables.users }, createTables: true }
+      for (const each of [sources, single])
+        await (await shards({ ...options, sources: each, client: (url) => drizzle(url) })).close()
+
+      const { problems } = await dryRun('rebalance', { ...options, sources: grown })
+      expect(problems).toEqual(matching(/time_?zone is "-03:15" in ds0/i))
     })
 
     if (!isPostgres) return
     const inSwedish = databases(engine, { locale: 'sv-SE' })
 
-    it('rebalance names another locale of a new source', async () => {
+    it('rebalance refuses another locale of a new source', async () => {
       const ds0 = await inSwedish.url()
       await sql`select 1`.execute(inSwedish.sharded({ sources: { ds0 }, tables }))
-      const { warnings } = await dryRun('rebalance', { sources: { ds0, ds1: await made.url() }, tables })
-      expect(warnings).toEqual(matching(/setting locale .* SQL: create database .* icu_locale 'sv-SE';$/))
+      const { problems } = await dryRun('rebalance', { sources: { ds0, ds1: await made.url() }, tables })
+      expect(problems).toEqual(matching(/setting locale .* SQL: create database .* icu_locale 'sv-SE';$/))
     })
 
     it('both name the objects that a new source needs, with SQL that creates them', async () => {

@@ -8,6 +8,7 @@ import { nodeTimers } from '../../src/platform/engines/index.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { databases, failure } from './databases.ts'
 import { contentsOf, twoFullSources } from './rebalance.ts'
+import { fillEvents, groupedBy } from './source-settings.ts'
 
 describe('behind PgBouncer', () => {
   const made = databases('postgres')
@@ -39,6 +40,24 @@ describe('behind PgBouncer', () => {
         and database = (select oid from pg_database where datname = current_database())`.execute(admin)
     ).rows
   const MIGRATION_KEY = sql`hashtext('fenbu_dal.public')`
+
+  it("sharded() gives its own statements the first source's time zone, and notices an open raw transaction", async () => {
+    const [first, second] = [await database(), await database()]
+    const name = new URL(first.url).pathname.slice(1)
+    await sql`alter database ${sql.id(name)} set timezone = 'Asia/Shanghai'`.execute(first.admin)
+    const db = made.sharded({ sources: { ds0: first.url, ds1: second.url }, tables: { events: { key: 'id' } } })
+    await fillEvents(db)
+
+    const days = (each) => groupedBy(sql`cast(at as date)`)(each).execute()
+    const expected = [{ x: new Date('2026-03-02'), n: '6' }]
+    expect([await days(db), await db.transaction().execute(days)]).toEqual([expected, expected])
+    const zone = sql`show timezone`
+    expect((await zone.execute(made.plain(second.url))).rows).toEqual((await zone.execute(second.admin)).rows)
+
+    const plain = made.plain(first.url, { lockTimeoutMs: 50 })
+    await sql`begin; commit`.execute(plain)
+    expect(await failure(() => sql`begin`.execute(plain))).toMatchObject({ code: 'DAL_UNCOMMITTED' })
+  })
 
   for (const [name, open] of Object.entries(OPENERS)) {
     it(`${name}() runs a migration once among more migrators than server connections, and leaves no lock`, async () => {

@@ -5,6 +5,7 @@ import { orderApplication } from './order-application.ts'
 import { portability } from './portability.ts'
 import { rebalancing } from './rebalance.ts'
 import { schemaChanges } from './schema-changes.ts'
+import { sessionRefusals } from './sessions.ts'
 import { transactionSettings } from './settings.ts'
 import { sharding } from './sharding.ts'
 import { transactionsAcrossShards } from './transactions.ts'
@@ -12,6 +13,7 @@ import { sameValues } from './values.ts'
 
 portability('postgres')
 sameValues('postgres')
+sessionRefusals('postgres')
 sharding('postgres')
 merges('postgres')
 orderApplication('postgres')

@@ -13,6 +13,7 @@ export type DalErrorCode =
   | 'DAL_CONNECTION_LOST'
   | 'DAL_UNAVAILABLE'
   | 'DAL_TRANSACTION_ABORTED'
+  | 'DAL_UNCOMMITTED'
   | 'DAL_UNSUPPORTED'
   | 'DAL_KEY_MISSING'
   | 'DAL_KEY_INVALID'
@@ -20,6 +21,7 @@ export type DalErrorCode =
   | 'DAL_CROSS_SHARD_QUERY'
   | 'DAL_MERGE_UNSUPPORTED'
   | 'DAL_COLLATION'
+  | 'DAL_SETTINGS_DIFFER'
   | 'DAL_ROW_BUDGET'
   | 'DAL_RAW_SQL'
   | 'DAL_BROADCAST_WRITE'
@@ -73,6 +75,12 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
     meaning: 'An earlier statement aborted the transaction, so it can neither continue nor commit.',
     remedy: 'Let the error of that statement end the transaction, or roll back to a savepoint.',
   },
+  DAL_UNCOMMITTED: {
+    outcome: 'unknown',
+    meaning:
+      'Raw SQL began a transaction and left it open, so it was rolled back. Statements before that transaction have taken effect.',
+    remedy: 'Use `db.transaction()`, or send `commit` within the same `db.connection()`.',
+  },
   DAL_UNSUPPORTED: {
     outcome: 'not-executed',
     meaning: 'The statement uses a feature that cannot be provided exactly on this engine or on shards.',
@@ -108,6 +116,12 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
     meaning:
       'Text from several shards would be compared under a collation that fenbu cannot reproduce, or that differs between them.',
     remedy: 'Give the column or the expression a binary collation, such as "C" or utf8mb4_bin.',
+  },
+  DAL_SETTINGS_DIFFER: {
+    outcome: 'not-executed',
+    meaning:
+      'The statement depends on a setting in which a source differs from the first, and fenbu cannot set it there.',
+    remedy: 'Give all sources the same value of the setting that the message names.',
   },
   DAL_ROW_BUDGET: {
     outcome: 'not-executed',

@@ -13,8 +13,6 @@ export interface PoolOptions {
   readonly size: number
   readonly connectTimeoutMs: number
   readonly lockTimeoutMs: number | undefined
-  /** MySQL's sessions keep the `autocommit` of the server. By default they turn it on. */
-  readonly keepsAutocommit?: boolean
   /** Receives the socket of each connection to a server, perhaps more than once. */
   readonly onSocket?: (socket: Socket) => void
   /** Unlike `onSocket`, it gets each socket before the handshake. */
@@ -57,6 +55,8 @@ export interface BaseEngine extends EngineSyntax {
   readonly replication?: ReplicationSupport
   /** The time zone that the engine gives its sessions. Undefined if it sets none. */
   readonly utcOffset?: UtcOffset
+  /** Throws for a URL with which the values of a dialect would not come back as they were stored. */
+  checkUrl?(where: string, url: string): void
   /** The same engine, with all its members, for a database in another time zone. Only an engine with `utcOffset` has it. */
   atOffset?(offset: UtcOffset): BaseEngine
 }

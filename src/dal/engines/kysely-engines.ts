@@ -10,7 +10,7 @@ import { compilePostgres, compileSqlite, mysqlCompilerAt } from '../compile/comp
 import { createUnlessExists } from './concurrent-create.ts'
 import type { Engine, Engines, UtcOffset } from './engine.ts'
 import { mssql } from './mssql.ts'
-import { mysqlAt, UTC } from './mysql.ts'
+import { checkTextParameters, mysqlAt, UTC } from './mysql.ts'
 import { emulateOnMysql } from './mysql-emulation.ts'
 import { postgres } from './postgres.ts'
 import { sqlite } from './sqlite.ts'
@@ -41,6 +41,7 @@ function kyselyMysqlAt(offset: UtcOffset): Engine {
   return {
     ...mysqlAt(offset),
     atOffset: kyselyMysqlAt,
+    checkUrl: checkTextParameters,
     compile: mysqlCompilerAt(offset.ms),
     createAdapter: () => Object.create(new MysqlAdapter(), { supportsReturning: { value: true } }),
     createIntrospector: (db) => new MysqlIntrospector(db),

@@ -1,6 +1,7 @@
 import type { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
-import { abortable, Semaphore } from '../../platform/base/index.ts'
+import { types } from 'node:util'
+import { abortable, invalidOption, Semaphore } from '../../platform/base/index.ts'
 import {
   MYSQL_RESTORE_IDLE_LIMIT,
   mysqlIdleLimit,
@@ -8,7 +9,6 @@ import {
   OWN_IDLE_MS,
   OwnedSockets,
 } from '../../platform/engines/index.ts'
-import { warn } from '../../platform/telemetry/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
   type ColumnInfo,
@@ -28,7 +28,7 @@ import { mysqlReplication } from './mysql-replication.ts'
 import { type CallbackConnection, MysqlRows } from './mysql-rows.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { type SchemaLock, Session } from './session.ts'
-import { decodeJson, decodeTime, localTimeText, scalarParameter, timeDecoder } from './values.ts'
+import { decodeJson, decodeTime, localTimeText, scalarParameter, timeDecoder, validDate } from './values.ts'
 
 interface Field {
   readonly name: string
@@ -83,8 +83,8 @@ const TYPES = new Map<number, readonly [ValueType, Decode?]>([
 const [TINY, BIGINT, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 8, 16, 255, 63, 256 | 2048]
 const UNSIGNED_FLAG = 32
 const ZEROFILL_FLAG = 64
-/** MySQL's flag for autocommit is of no use: a new session has it also if the server's default is 0. */
 const SERVER_STATUS_IN_TRANS = 1
+const SERVER_STATUS_AUTOCOMMIT = 2
 /** An integer of this many digits is exact as a `number`. */
 const SAFE_DIGITS = 15
 /** The largest value of the server's timeouts, in seconds. */
@@ -99,17 +99,48 @@ from information_schema.columns where table_schema = database() and table_name =
 class MysqlSession extends Session {
   readonly #connection: Connection
   readonly #zone: Zone
-  readonly #onRelease: (hasUncommittedWrite: boolean) => void
+  readonly #onRelease: () => void
   /** A consumer has left a stream before its end. The holder of the session may go on, but it does not return to the pool. */
   #hasLeftStream = false
-  /** A write is part of an open transaction that fenbu has not begun. */
-  #hasUncommittedWrite = false
+  /** The server's flags after the last statement that returned no rows. */
+  #status = SERVER_STATUS_AUTOCOMMIT
 
-  constructor(connection: Connection, label: string, zone: Zone, onRelease = (_: boolean): void => {}) {
+  constructor(connection: Connection, label: string, zone: Zone, onRelease = (): void => {}) {
     super(mysql, label)
     this.#connection = connection
     this.#zone = zone
     this.#onRelease = onRelease
+  }
+
+  override get identity(): object {
+    return this.#connection.connection
+  }
+
+  override async hasOpenTransaction(): Promise<boolean> {
+    // A statement that has failed or returned rows has reported no flags.
+    await this.query(statementOf('do 0'))
+    return (this.#status & SERVER_STATUS_IN_TRANS) !== 0
+  }
+
+  override async set(name: string, literal: string): Promise<void> {
+    await this.query(statementOf(`set ${name} = ${literal}`))
+  }
+
+  override async commit(): Promise<void> {
+    await super.commit()
+    await this.#endChain()
+  }
+
+  override async rollback(): Promise<void> {
+    const wasOpen = this.isInTransaction
+    await super.rollback()
+    if (wasOpen) await this.#endChain()
+  }
+
+  /** With `completion_type = CHAIN`, the end of a transaction begins another one, which would swallow the next single writes. */
+  async #endChain(): Promise<void> {
+    if (this.isLost || (this.#status & SERVER_STATUS_IN_TRANS) === 0) return
+    await this.query(statementOf('rollback and no chain')).catch(() => (this.isLost = true))
   }
 
   protected async run(statement: Statement): Promise<RawResult> {
@@ -124,8 +155,7 @@ class MysqlSession extends Session {
     }
 
     const { insertId, affectedRows, changedRows, serverStatus } = result as Header
-    if ((serverStatus & SERVER_STATUS_IN_TRANS) === 0) this.#hasUncommittedWrite = false
-    else if (affectedRows > 0 && !this.isInTransaction) this.#hasUncommittedWrite = true
+    this.#status = serverStatus
 
     const counts = { numAffectedRows: BigInt(affectedRows), numChangedRows: BigInt(changedRows) }
     return {
@@ -228,17 +258,19 @@ class MysqlSession extends Session {
 
   protected returnConnection(): void {
     if (this.#hasLeftStream) this.disconnect()
-    if (this.isLost || this.isInTransaction || this.isOnReadOnlyServer) this.#connection.destroy()
+    // Raw SQL may have turned autocommit off.
+    const isSpent = this.isOnReadOnlyServer || (this.#status & SERVER_STATUS_AUTOCOMMIT) === 0
+    if (this.isLost || this.isInTransaction || isSpent) this.#connection.destroy()
     else this.#connection.release()
-    this.#onRelease(this.#hasUncommittedWrite && !this.isLost)
+    this.#onRelease()
   }
 }
 
 /** Values arrive as bytes, so the options of the pool do not change results. */
 function optionsOf({ sql, parameters }: Statement, zone: Zone): object {
   const values = parameters.map((each) => {
-    const value = each instanceof Date ? localTimeText(each, zone.ms) : scalarParameter(each)
-    return value instanceof Uint8Array && !Buffer.isBuffer(value) ? Buffer.from(value) : value
+    const value = types.isDate(each) ? localTimeText(validDate(each), zone.ms) : scalarParameter(each)
+    return types.isUint8Array(value) && !Buffer.isBuffer(value) ? Buffer.from(value) : value
   })
   return { sql, values, rowsAsArray: true, typeCast: false, nestTables: false }
 }
@@ -354,14 +386,13 @@ async function declaredKind(
 
 async function openDriverPool(
   url: string,
-  { size, connectTimeoutMs, lockTimeoutMs, keepsAutocommit, onSocket, sockets }: PoolOptions,
+  { size, connectTimeoutMs, lockTimeoutMs, onSocket, sockets }: PoolOptions,
   zone: Zone,
 ) {
   const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
 
-  const settings = [`time_zone = '${zone.text}'`]
   // On a server with `autocommit = 0`, a single write would never commit, and reads would keep their first snapshot.
-  if (!keepsAutocommit) settings.push('autocommit = 1')
+  const settings = [`time_zone = '${zone.text}'`, 'autocommit = 1']
   if (lockTimeoutMs !== undefined)
     for (const name of ['innodb_lock_wait_timeout', 'lock_wait_timeout'])
       settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)
@@ -391,11 +422,26 @@ function renewalOf(pool: EventEmitter): { renew(): void; isOutdated(connection: 
   }
 }
 
-function warnOfUncommittedWrite(label: string): void {
-  warn(
-    `a connection to ${label} has returned to its pool with an uncommitted write, which can be lost: the server has autocommit = 0, or a raw begin has no commit; write in db.transaction()`,
-    { type: 'FenbuUncommittedWrite' },
-  )
+/** Results are read as UTF-8, and the driver must quote text as the session's `sql_mode` says. */
+export function checkTextParameters(where: string, url: string): void {
+  const parameters = new URLSearchParams(/\?([^#]*)/.exec(url)?.[1])
+  for (const charset of parameters.getAll('charset'))
+    if (!/^utf8/i.test(charset))
+      throw invalidOption(
+        where,
+        "the URL's parameter charset",
+        charset,
+        'utf8mb4 or one of its collations. The server converts text to the character set of each column',
+      )
+
+  for (const name of ['charsetNumber', 'noBackslashEscapes'])
+    if (parameters.getAll(name).some((value) => value !== 'false'))
+      throw invalidOption(
+        where,
+        `the URL's parameter ${name}`,
+        parameters.get(name),
+        'none, because it can change stored text',
+      )
 }
 
 export const UTC: UtcOffset = { text: '+00:00', ms: 0 }
@@ -415,13 +461,7 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
       const slots = new Semaphore(nodeTimers, options.size)
       const renewal = renewalOf(pool.pool as unknown as EventEmitter)
 
-      let hasWarned = false
-      const onRelease = (hasUncommittedWrite: boolean): void => {
-        slots.release()
-        if (!hasUncommittedWrite || hasWarned) return
-        hasWarned = true
-        warnOfUncommittedWrite(options.label)
-      }
+      const onRelease = (): void => slots.release()
 
       return {
         renew: renewal.renew,

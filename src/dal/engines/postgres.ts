@@ -12,13 +12,20 @@ import { type Statement, statementOf } from '../compile/template.ts'
 import { type ColumnKind, dalError, isVolatileDefault, type RawRow, type ValueType } from '../core/index.ts'
 import type { BaseEngine, PoolOptions } from './engine.ts'
 import type { ReentrantLock } from './lock-wait.ts'
-import { LocalLockTimeout } from './postgres-lock-timeout.ts'
+import { LocalSettings } from './postgres-local-settings.ts'
 import { AdvisoryLocks, kyselyLockOf, type LockConnection } from './postgres-locks.ts'
 import { postgresReplication } from './postgres-replication.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { quoted, type SchemaLock, Session } from './session.ts'
-import { decodeBoolean, decodeJson, decodeTime, jsonParameter } from './values.ts'
+import {
+  decodeBoolean,
+  decodeJson,
+  decodeTime,
+  jsonParameter,
+  primitiveParameter,
+  validDate,
+} from './values.ts'
 
 interface Result {
   readonly command: string
@@ -56,6 +63,8 @@ const TYPES = new Map<number, readonly [ValueType, castType: string, Decode?]>([
   [3802, ['other', 'jsonb', decodeJson]],
 ])
 const BYTEA = 17
+const TEXT_ARRAY = 1009
+const NUMERIC_ARRAY = 1231
 /** `timestamp[]` and `date[]`. */
 const ZONELESS_ARRAYS = [1115, 1182]
 
@@ -78,7 +87,8 @@ const COLUMNS = `select a.attname, format_type(a.atttypid, a.atttypmod), coalesc
   greatest(a.atttypmod, t.typtypmod),
   coalesce(c.collisdeterministic, true), a.attgenerated <> '',
   a.attidentity <> '', case when a.attgenerated = '' then pg_get_expr(coalesce(d.adbin, t.typdefaultbin), 0) end,
-  exists (select from pg_constraint where conrelid = a.attrelid and contype = 'p' and a.attnum = any (conkey))
+  exists (select from pg_constraint where conrelid = a.attrelid and contype = 'p' and a.attnum = any (conkey)),
+  coalesce(c.collname = 'default', false)
 from pg_attribute a join pg_type t on t.oid = a.atttypid left join pg_type b on b.oid = t.typbasetype
   left join pg_collation c on c.oid = a.attcollation left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
 where a.attrelid = to_regclass($1) and a.attnum > 0 and not a.attisdropped order by a.attnum`
@@ -100,7 +110,8 @@ interface ClientState {
   readonly isBehindPooler: boolean
   readonly maySetConfig: boolean
   readonly prepared: PreparedStatements | undefined
-  readonly localTimeout: LocalLockTimeout | undefined
+  /** Only behind a pooler. */
+  readonly localSettings: LocalSettings | undefined
 }
 
 const states = new WeakMap<Client, ClientState>()
@@ -124,12 +135,12 @@ class PostgresSession extends Session {
     // Within a transaction, a failed statement could not be repeated.
     const prepared = schemaVersion !== undefined && !this.isInTransaction ? this.#state?.prepared : undefined
     const config = prepared?.configOf(sql, schemaVersion!)
-    const values = parameters.map(parameterOf)
+    const values = parameters.map((each) => (isEmptyArray(each) ? EMPTY_ARRAY : parameterOf(each)))
     let results: Result | Result[]
     try {
       results = await (config
         ? this.#client.query(config, values)
-        : (this.#state?.localTimeout?.run(sql, values, (...query) => this.#send(...query)) ??
+        : (this.#state?.localSettings?.run(sql, values, (...query) => this.#send(...query)) ??
           this.#send(sql, values)))
     } catch (error) {
       if (config === undefined || !mayBeStaleStatement(error)) throw error
@@ -140,6 +151,8 @@ class PostgresSession extends Session {
     const columns = fields.map(({ name, dataTypeID }): ResultColumn => {
       const known = TYPES.get(dataTypeID)
       if (known) return { name, type: known[0], decode: known[2], castType: known[1] }
+      // `pg` would read the elements as doubles.
+      if (dataTypeID === NUMERIC_ARRAY) return { name, type: 'other', decode: parserOf(TEXT_ARRAY) }
       if (ZONELESS_ARRAYS.includes(dataTypeID))
         return { name, type: 'other', decode: withUtcDates(parserOf(dataTypeID)) }
       return { name, type: dataTypeID === BYTEA ? 'ordered' : 'other', decode: parserOf(dataTypeID) }
@@ -151,6 +164,34 @@ class PostgresSession extends Session {
 
   #send(text: string, values: readonly unknown[]): Promise<Result | Result[]> {
     return this.#client.query({ text, rowMode: 'array', types: RAW_TYPES }, values)
+  }
+
+  override get identity(): object {
+    return this.#client
+  }
+
+  override get hasLocalSettings(): boolean {
+    return true
+  }
+
+  /** The two times are equal only in the statement that begins a transaction, and only in the protocol without parameters. */
+  override async hasOpenTransaction(): Promise<boolean> {
+    try {
+      const result = await this.#send('select transaction_timestamp() <> statement_timestamp()', [])
+      return (result as Result).rows[0]![0] === 't'
+    } catch (cause) {
+      const error = this.failure(cause)
+      if (isFenbuError(error, 'DAL_TRANSACTION_ABORTED')) return true
+      throw error
+    }
+  }
+
+  override async set(name: string, literal: string): Promise<void> {
+    const localSettings = this.isInTransaction ? undefined : this.#state?.localSettings
+    const isLocal = this.isInTransaction || localSettings !== undefined
+    // Outside a transaction, `set local` only checks the value.
+    await this.query(statementOf(`set ${isLocal ? 'local ' : ''}${name} = ${literal}`))
+    localSettings?.add(name, literal)
   }
 
   /** An SQL cursor, which exists only within a transaction. */
@@ -222,16 +263,18 @@ async function startSession(client: Client, url: string, options: PoolOptions): 
     const maySetConfig = privilege === 'true'
     // A pooler makes up the process id.
     const isBehindPooler = Number(processId) !== client.processID
-    const hasTimeout = lockTimeoutMs !== undefined
-    if (hasTimeout && !isBehindPooler) await session.query(statementOf(`set lock_timeout = ${lockTimeoutMs}`))
+    const localSettings = isBehindPooler ? new LocalSettings(maySetConfig) : undefined
+    if (lockTimeoutMs !== undefined) {
+      if (localSettings) localSettings.add('lock_timeout', String(lockTimeoutMs))
+      else await session.query(statementOf(`set lock_timeout = ${lockTimeoutMs}`))
+    }
     states.set(client, {
       url,
       options,
       isBehindPooler,
       maySetConfig,
       prepared: isBehindPooler ? undefined : new PreparedStatements({ rowMode: 'array', types: RAW_TYPES }),
-      localTimeout:
-        hasTimeout && isBehindPooler ? new LocalLockTimeout(lockTimeoutMs, maySetConfig) : undefined,
+      localSettings,
     })
     return new PostgresSession(client, label, states.get(client))
   } catch (error) {
@@ -275,10 +318,17 @@ function withUtcDates(parse: Decode): Decode {
   }
 }
 
+/** `pg` would send `{}`, which a JSON column takes as an object. A form feed is blank in an array, and an error in JSON. */
+const EMPTY_ARRAY = '{\f}'
+
+function isEmptyArray(value: unknown): boolean {
+  return Array.isArray(value) && value.length === 0
+}
+
 /** `pg` would send a `Date` in local time, whose offset a column without time zone ignores. */
 function parameterOf(value: unknown): unknown {
-  if (typeof value !== 'object') return value
-  if (types.isDate(value)) return value.toISOString()
+  if (typeof value !== 'object') return primitiveParameter(value)
+  if (types.isDate(value)) return validDate(value).toISOString()
   if (Array.isArray(value)) return value.map(parameterOf)
   // `pg` has its own rules for these, and writes any other object as JSON.
   const isNative = value === null || ArrayBuffer.isView(value) || 'toPostgres' in value
@@ -339,6 +389,7 @@ export const postgres: BaseEngine = {
           isIdentity,
           fallback,
           isKey,
+          hasDefaultCollation,
         ]) => ({
           name: name!,
           type: type!,
@@ -347,6 +398,7 @@ export const postgres: BaseEngine = {
           precision: base!.startsWith('timestamp') && modifier !== '-1' ? Number(modifier) : undefined,
           isGenerated: isGenerated === 't',
           isInPrimaryKey: isKey === 't',
+          hasDefaultCollation: hasDefaultCollation === 't',
           default: fallback ?? undefined,
           hasVolatileDefault: isIdentity === 't' || isVolatileDefault(fallback ?? ''),
         }),

@@ -79,6 +79,10 @@ export abstract class Session {
   protected abstract abortsTransaction(error: unknown, code: DalErrorCode | undefined): boolean
   /** Returns the connection to the driver's pool, or destroys it. */
   protected abstract returnConnection(): void
+  /** Asks the server whether a transaction is open, also one that raw SQL has begun. */
+  hasOpenTransaction?(): Promise<boolean>
+  /** Changes a setting. With `hasLocalSettings` it lasts for an open transaction, and otherwise for the connection. */
+  set?(name: string, literal: string): Promise<void>
   /** Takes or releases a lock, by default `migration`. It ends with the process. */
   setMigrationLock?(isHeld: boolean, lock?: SchemaLock): Promise<void>
   /** The lock that Kysely's own adapter takes for a migration. */
@@ -87,6 +91,16 @@ export abstract class Session {
   interruptSql?(scope: 'statement' | 'session'): string
   /** Closes the connection without waiting for the server, so that its statement fails as after a lost connection. */
   disconnect?(): void
+
+  /** The same object for all sessions on one connection of a pool. */
+  get identity(): object {
+    return this
+  }
+
+  /** True if `set` can confine a setting to the open transaction. */
+  get hasLocalSettings(): boolean {
+    return false
+  }
 
   /** With `schemaVersion`, the statement only reads, and is worth preparing if it recurs until that number changes. */
   async query(statement: Statement, schemaVersion?: number): Promise<RawResult> {

@@ -139,6 +139,10 @@ class OwnSession extends SqliteSession {
     this.isAborted = false
   }
 
+  override async hasOpenTransaction(): Promise<boolean> {
+    return this.#connection.inTransaction
+  }
+
   protected abortsTransaction(): boolean {
     return !this.#connection.inTransaction
   }

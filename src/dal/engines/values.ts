@@ -1,5 +1,6 @@
+import { types } from 'node:util'
 import type { QueryResult } from 'kysely'
-import { shown, shownError } from '../../platform/base/index.ts'
+import { shown, shownError, stringifyJson } from '../../platform/base/index.ts'
 import { dalError, parseMs, type RawRow } from '../core/index.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 
@@ -12,6 +13,8 @@ export type ColumnType =
   | `decimal(${number},${number})`
   | 'timestamp'
   | 'json'
+
+const LONE_SURROGATE = /\p{Surrogate}/u
 
 export const decodeBoolean: Decode = (raw) => raw === 't' || (raw !== 'f' && Number(raw) !== 0)
 
@@ -60,23 +63,55 @@ export function decoderOf(declared: string): Decode | undefined {
   return (raw) => (typeof raw === 'number' || typeof raw === 'bigint' ? format.format(raw) : raw)
 }
 
-/** A parameter for an engine without array or JSON parameters. */
+/** A parameter for an engine without array or JSON parameters, and without the number NaN. */
 export function scalarParameter(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
-  if (value instanceof Date) return value.toISOString()
+  if (Number.isNaN(value)) throw refused('NaN, which only PostgreSQL stores; pass a number, or null')
+  if (typeof value !== 'object') return primitiveParameter(value)
+  if (value === null || types.isUint8Array(value)) return value
+  if (types.isDate(value)) return validDate(value).toISOString()
   if (!Array.isArray(value)) return jsonParameter(value)
-  const message = `a parameter is ${shown(value)}, which only PostgreSQL has; pass JSON.stringify(array) for JSON, or sql.join(array) for a list`
-  throw dalError('DAL_UNSUPPORTED', message)
+  throw refused(
+    `${shown(value)}, which only PostgreSQL has; pass JSON.stringify(array) for JSON, or sql.join(array) for a list`,
+  )
 }
 
-/** Fails with `DAL_UNSUPPORTED` for an object that has no JSON text. */
+/** Refuses what a driver would turn into other text. */
+export function primitiveParameter(value: unknown): unknown {
+  if (typeof value === 'function' || typeof value === 'symbol')
+    throw refused(`a ${typeof value}; pass a value`)
+  if (typeof value === 'string' && LONE_SURROGATE.test(value))
+    throw refused(
+      'a text with half of a surrogate pair, which UTF-8 cannot store; cut text between characters, or call toWellFormed()',
+    )
+  return value
+}
+
+export function validDate(date: Date): Date {
+  if (Number.isNaN(date.getTime())) throw refused('an invalid Date; pass a valid one, or null')
+  return date
+}
+
+/** Fails with `DAL_UNSUPPORTED` for an object that JSON would damage, or would write as a single value. */
 export function jsonParameter(value: object): string {
+  let text: string | undefined
   try {
-    return JSON.stringify(value)
+    text = stringifyJson(value)
   } catch (cause) {
-    const message = `a parameter is an object that cannot be written as JSON (${shownError(cause)}); convert each bigint to a string or a number, and remove circular references`
-    throw dalError('DAL_UNSUPPORTED', message, { cause })
+    throw refused(
+      `an object that cannot be written as JSON (${shownError(cause)}); pass plain data, without a bigint or a circular reference`,
+      cause,
+    )
   }
+  if (text?.startsWith('{') || text?.startsWith('[')) return text
+
+  // A text column would store the quotes of a URL or a decimal, and a number column could store 0.
+  throw refused(
+    `an instance of ${value.constructor?.name ?? 'Object'}, which JSON writes as a single value; pass String(value) or a Date, or JSON.stringify(value) for a JSON column`,
+  )
+}
+
+function refused(description: string, cause?: unknown): Error {
+  return dalError('DAL_UNSUPPORTED', `a parameter is ${description}`, cause === undefined ? {} : { cause })
 }
 
 /** Turns a raw result into Kysely's. `overrides` holds decoders by column name. */

@@ -1,7 +1,7 @@
 import { withoutCredentials } from '../../platform/base/index.ts'
 import type { DatabaseHandle, Transactions } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
-import type { BaseEngine, Engine, PoolOptions } from '../engines/engine.ts'
+import type { BaseEngine, Engine } from '../engines/engine.ts'
 import type { Decode } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -37,6 +37,18 @@ export interface Coordinator {
   unavailable(): Error
 }
 
+/**
+ * `primary`, `control` and `replica` are the pools of a source. A coordinator lends the other sessions within a transaction:
+ * `lent` from the pool of the source, and `application` from a pool of the application.
+ */
+export type SessionOrigin = 'primary' | 'control' | 'replica' | 'lent' | 'application'
+
+/** Checks or changes the settings of each session before its use. */
+export interface SessionSetup {
+  /** Returns a promise if it must send statements. */
+  prepare(session: Session, source: number, origin: SessionOrigin): Promise<void> | undefined
+}
+
 /** The databases behind one dialect. */
 export class Cluster<Kind extends BaseEngine = Engine> {
   readonly engine: Kind
@@ -47,6 +59,7 @@ export class Cluster<Kind extends BaseEngine = Engine> {
   readonly lockTimeoutMs: number | undefined
   readonly isBestEffort: boolean
   readonly #sharding: Sharding | undefined
+  readonly #setups: readonly (SessionSetup | undefined)[]
   /** Number of connections that Kysely holds for the application's statements and transactions. */
   connectionsInUse = 0
   /** Number of Kysely instances that have begun to use the dialect and are not destroyed. */
@@ -55,15 +68,20 @@ export class Cluster<Kind extends BaseEngine = Engine> {
   /** A transaction manager that has the Kysely instance among its databases. */
   #attached: Transactions | undefined
 
-  constructor(options: ResolvedOptions<Kind> & Pick<PoolOptions, 'keepsAutocommit'>, sharding?: Sharding) {
-    const { engine, poolSize: size, connectTimeoutMs, lockTimeoutMs, keepsAutocommit = false } = options
+  constructor(
+    options: ResolvedOptions<Kind>,
+    sharding?: Sharding,
+    setups: readonly (SessionSetup | undefined)[] = [],
+  ) {
+    const { engine, poolSize: size, connectTimeoutMs, lockTimeoutMs } = options
     this.engine = engine
     this.columns = options.columns
     this.lockTimeoutMs = lockTimeoutMs
     this.isBestEffort = sharding?.isBestEffort ?? false
     this.#sharding = sharding
+    this.#setups = setups
 
-    const poolOptions = { size, connectTimeoutMs, lockTimeoutMs, keepsAutocommit }
+    const poolOptions = { size, connectTimeoutMs, lockTimeoutMs }
     const checkOpen = (): void => {
       if (this.#isDestroyed)
         throw dalError(
@@ -72,7 +90,14 @@ export class Cluster<Kind extends BaseEngine = Engine> {
         )
     }
     this.sources = options.sources.map(
-      ({ name, primary }) => new Source(engine, primary, { ...poolOptions, label: name }, checkOpen),
+      ({ name, primary }, index) =>
+        new Source(
+          engine,
+          primary,
+          { ...poolOptions, label: name },
+          checkOpen,
+          (origin) => (session) => this.prepare(session, index, origin),
+        ),
     )
     for (const [index, { connections }] of this.sources.entries()) {
       connections.link(this.sources[0]!.connections)
@@ -83,8 +108,10 @@ export class Cluster<Kind extends BaseEngine = Engine> {
       const servers = replicas.map((url) => {
         const label = withoutCredentials(url)
         const health = new ServerHealth(engine, url, { ...poolOptions, label })
-        const open = (size: number): LazyPool => new LazyPool(engine, url, health, size, checkOpen)
-        return { url: label, health, pool: open(size), control: open(1) }
+        const pool = new LazyPool(engine, url, health, size, checkOpen, (session) =>
+          this.prepare(session, index, 'replica'),
+        )
+        return { url: label, health, pool, control: new LazyPool(engine, url, health, 1, checkOpen) }
       })
       return servers.length > 0
         ? new Replicas(this.sources[index]!, engine.replication!, servers, { maxLagMs, connectTimeoutMs })
@@ -123,6 +150,16 @@ export class Cluster<Kind extends BaseEngine = Engine> {
   /** Called before a source is used. Returns a promise if its layout or schema must be checked first. */
   checkLayout(source: number): Promise<void> | undefined {
     return this.#sharding?.checkLayout(source)
+  }
+
+  /** Called before a session is used. Returns a promise if its settings must be checked or changed first. */
+  prepare(session: Session, source: number, origin: SessionOrigin): Promise<void> | undefined {
+    let preparing: Promise<void> | undefined
+    for (const setup of this.#setups) {
+      const next = (): Promise<void> | undefined => setup?.prepare(session, source, origin)
+      preparing = preparing ? preparing.then(next) : next()
+    }
+    return preparing
   }
 
   /** Like `checkLayout`, for a read that a replica can answer. Resolves with false if the primary is down or overdue. */

@@ -10,7 +10,8 @@ import type { Cluster } from './cluster.ts'
 import { JoinedTransaction } from './joined-transaction.ts'
 import { type Lender, LocalTransaction } from './local-transaction.ts'
 import { COMPILED, type Query } from './query.ts'
-import { rawControlOf } from './raw-control.ts'
+import { mayLeaveTransactionOpen, rawControlOf } from './raw-control.ts'
+import { RawTransactionWatch } from './raw-transaction-watch.ts'
 import type { Freshness, ReplicaAnswer, Replicas } from './replicas.ts'
 import { isOutage } from './server-health.ts'
 import { RAW_CONTROL, settingOf } from './settings.ts'
@@ -59,6 +60,8 @@ export class Connection implements DatabaseConnection, Lender {
   #active: (readonly [number, Session])[] = []
   /** Raw SQL has begun a transaction, which covers the first source only. */
   #isInRawTransaction = false
+  /** Set once raw SQL may have begun a transaction. */
+  #rawWatch: RawTransactionWatch | undefined
   /** The number of open streams. */
   #streams = 0
   #holder: ConnectionHolder | undefined
@@ -222,7 +225,8 @@ export class Connection implements DatabaseConnection, Lender {
         : undefined
     if (check) await check
 
-    if (isSticky && !(transaction instanceof JoinedTransaction)) this.#sticky[source] = session
+    if ((isSticky || this.#rawWatch?.isRunning) && !(transaction instanceof JoinedTransaction))
+      this.#sticky[source] = session
     const active = [source, session] as const
     this.#active.push(active)
     const end = (): void => {
@@ -307,12 +311,31 @@ export class Connection implements DatabaseConnection, Lender {
     if (this.#sticky[source] !== session) session.release()
   }
 
+  /** Fails if raw SQL has left a transaction open, whose statements have reported success. */
   async release(): Promise<void> {
     if (this.transaction) await this.end(false)
-    for (const session of this.#sticky.splice(0)) session?.release()
+    const sessions = this.#sticky.splice(0)
+    try {
+      if (this.#rawWatch) await this.#rawWatch.end(sessions)
+    } finally {
+      for (const session of sessions) session?.release()
+    }
   }
 
   #execute(query: Query): Promise<RawResult> {
+    const mayBegin = query.query.kind === 'RawNode' && mayLeaveTransactionOpen(query.sql)
+    if (mayBegin && this.transaction && /^\s*set\b.*(?<![\w@])(?:@@)?autocommit\s*:?=/is.test(query.sql))
+      throw dalError(
+        'DAL_UNSUPPORTED',
+        'autocommit cannot be changed within a transaction; remove that statement',
+      )
+
+    if (mayBegin && !this.transaction) this.#rawWatch ??= new RawTransactionWatch()
+    if (!this.#rawWatch) return this.#route(query)
+    return this.#rawWatch.run(mayBegin ? query.sql : undefined, () => this.#route(query))
+  }
+
+  #route(query: Query): Promise<RawResult> {
     return (
       this.#applyRawControl(query) ??
       this.#applySetting(query) ??

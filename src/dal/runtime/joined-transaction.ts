@@ -71,6 +71,7 @@ export class JoinedTransaction extends Transaction {
 
     const session = cluster.engine.sharding!.adopt(lent, name, await control.open())
     session.isInTransaction = true
+    await cluster.prepare(session, source, cluster.coordinator?.usesApplicationPools ? 'application' : 'lent')
     return session
   }
 

@@ -15,6 +15,15 @@ const SAVEPOINT = /^(?:savepoint|release|rollback (?:work |transaction )?to) /
 const PLAIN_SAVEPOINT =
   /^\s*(?:(savepoint)|(?:(release)|rollback(?:\s+work|\s+transaction)?\s+to)(?:\s+savepoint)?)\s+(?:(\w+)|"([^"]+)"|`([^`]+)`)\s*;?\s*$/i
 
+/** A procedure can begin a transaction, a savepoint does on SQLite, and MySQL can chain one to the end of another. */
+const MAY_LEAVE_OPEN =
+  /(?:^|;|\*\/|\/\*M?!\d*)[ \t]*(?:begin|start|xa|call|execute|savepoint|commit|rollback)\b|\bautocommit\b/im
+
+/** True if a transaction may be open after this text. Only the server knows whether one is. */
+export function mayLeaveTransactionOpen(sql: string): boolean {
+  return MAY_LEAVE_OPEN.test(sql)
+}
+
 /** Undefined if the text neither begins nor ends a transaction, and has no savepoint statement. */
 export function rawControlOf(sql: string, flavor: Flavor): RawControl | undefined {
   if (!MAY_CONTROL.test(sql)) return undefined

@@ -1,10 +1,14 @@
-import { abortable, isFenbuError, shownError } from '../../platform/base/index.ts'
+import { abortable, isFenbuError, shownError, withTimeout } from '../../platform/base/index.ts'
+import { peerTimers } from '../../platform/engines/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, Participant, Pool, PoolOptions } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 import { ServerHealth } from './server-health.ts'
 import { SourceConnections } from './source-connections.ts'
+
+/** Called for each session of a pool before its use. Returns a promise if it must send statements. */
+type Prepare = (session: Session) => Promise<void> | undefined
 
 /** A pool that is opened on first use, and again after it was closed. */
 export class LazyPool {
@@ -13,11 +17,20 @@ export class LazyPool {
   readonly #options: PoolOptions
   readonly #health: ServerHealth
   readonly #checkOpen: () => void
+  readonly #prepare: Prepare | undefined
   #opening: Promise<Pool> | undefined
   #pool: Pool | undefined
 
   /** `checkOpen` throws if no pool may be opened any more. */
-  constructor(engine: BaseEngine, url: string, health: ServerHealth, size: number, checkOpen: () => void) {
+  constructor(
+    engine: BaseEngine,
+    url: string,
+    health: ServerHealth,
+    size: number,
+    checkOpen: () => void,
+    prepare?: Prepare,
+  ) {
+    this.#prepare = prepare
     this.#checkOpen = checkOpen
     this.#engine = engine
     this.#url = url
@@ -41,9 +54,26 @@ export class LazyPool {
   async acquire(): Promise<Session> {
     try {
       const pool = this.#pool ?? (await this.open())
-      return await this.#health.unlessSilent(pool.acquire(), (late) => late.release())
+      const session = await this.#health.unlessSilent(pool.acquire(), (late) => late.release())
+      const preparing = this.#prepare?.(session)
+      if (preparing) await this.#untilPrepared(session, preparing)
+      return session
     } catch (cause) {
       throw unavailable(this.#options.label, cause)
+    }
+  }
+
+  /** The statements that prepare a connection count as connecting: they have its time limit, and its error. */
+  async #untilPrepared(session: Session, preparing: Promise<void>): Promise<void> {
+    const { connectTimeoutMs } = this.#options
+    try {
+      await withTimeout(peerTimers, connectTimeoutMs, preparing, () => {
+        session.disconnect?.()
+        throw new Error(`a new connection has not answered within ${connectTimeoutMs} ms`)
+      })
+    } catch (error) {
+      session.release()
+      throw isFenbuError(error, 'DAL_CONNECTION_LOST') ? error.cause : error
     }
   }
 
@@ -89,16 +119,22 @@ export class Source {
   readonly #openParticipant: () => Promise<Participant>
   #participant: Promise<Participant> | undefined
 
-  constructor(engine: BaseEngine, url: string, given: PoolOptions, checkOpen: () => void) {
+  constructor(
+    engine: BaseEngine,
+    url: string,
+    given: PoolOptions,
+    checkOpen: () => void,
+    prepareFor: (origin: 'primary' | 'control') => Prepare,
+  ) {
     this.health = new ServerHealth(engine, url, given)
     const options = this.health.poolOptions
     this.name = options.label
     this.url = url
     // `connections` enforces `poolSize` for local work, and again for a coordinator.
     const size = engine.sharding ? 2 * options.size : options.size
-    this.pool = new LazyPool(engine, url, this.health, size, checkOpen)
+    this.pool = new LazyPool(engine, url, this.health, size, checkOpen, prepareFor('primary'))
     this.connections = new SourceConnections(this.pool, this.health)
-    this.control = new LazyPool(engine, url, this.health, 2, checkOpen)
+    this.control = new LazyPool(engine, url, this.health, 2, checkOpen, prepareFor('control'))
     this.#openParticipant = async () => {
       checkOpen()
       return (await engine.sharding!.openParticipant?.(url)) ?? this.#sharePool()

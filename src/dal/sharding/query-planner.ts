@@ -27,6 +27,7 @@ import {
 import type { Access, Router } from '../runtime/connection.ts'
 import { COMPILED, freshnessOf, type Hint, type Query } from '../runtime/query.ts'
 import type { CatalogCache } from './catalog.ts'
+import type { FirstSourceSettings } from './first-source-settings.ts'
 import type { LayoutGuard } from './layout-guard.ts'
 import { mismatch } from './layout-record.ts'
 import type { ResolvedShardedOptions } from './options.ts'
@@ -49,13 +50,21 @@ export class QueryPlanner {
   readonly #options: ResolvedShardedOptions
   readonly #layout: Layout
   readonly #router: Router
+  readonly #settings: FirstSourceSettings
   readonly #catalog: CatalogCache
   readonly #guard: LayoutGuard
   /** The warnings that were given. */
   readonly #warned = new Set<string>()
 
   /** Only queries that were compiled for `router` can be routed. */
-  constructor(options: ResolvedShardedOptions, router: Router, catalog: CatalogCache, guard: LayoutGuard) {
+  constructor(
+    options: ResolvedShardedOptions,
+    router: Router,
+    catalog: CatalogCache,
+    guard: LayoutGuard,
+    settings: FirstSourceSettings,
+  ) {
+    this.#settings = settings
     this.#options = options
     this.#layout = options.layout
     this.#router = router
@@ -85,11 +94,13 @@ export class QueryPlanner {
       : undefined
   }
 
-  /** Returns a function that tells whether these tables have got other columns, or any table further periods. */
+  /** Returns a function that tells whether these tables have got other columns, any table further periods, or a source an unmet setting. */
   observe(tables: readonly Table[]): () => boolean {
     const haveColumnsChanged = this.#catalog.observe(tables)
     const { extensions } = this.#layout
-    return () => haveColumnsChanged() || this.#layout.extensions !== extensions
+    const { version } = this.#settings
+    return () =>
+      haveColumnsChanged() || this.#layout.extensions !== extensions || this.#settings.version !== version
   }
 
   statementOf({ query }: Planned, { node, suffixOf }: Unit): Statement {
@@ -177,6 +188,7 @@ export class QueryPlanner {
     if (plan.type === 'merge' || plan.type === 'split') this.#warnOfOuterAggregate(analysis)
     if (plan.type === 'merge' && !plan.merge.grouping) this.#warnOfRelevance(analysis)
 
+    if (hint?.source === undefined) this.#settings.checkPlan(plan, analysis, this.#catalog.catalog)
     const hasChanged = this.observe(analysis.tables)
     return {
       query,

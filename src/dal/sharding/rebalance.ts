@@ -25,6 +25,7 @@ import { isCorrected, MoveSteps, type OldLayout, oldLayoutOf, shardsIn } from '.
 import { undoMove } from './move/undo.ts'
 import { sourceWarnings, warningsAbout } from './move/warnings.ts'
 import { tableExists } from './own-tables.ts'
+import { checkNewSources } from './source-settings.ts'
 import { newTableWarnings, TableMove } from './table-move.ts'
 
 export interface RebalanceProgress {
@@ -54,7 +55,7 @@ export interface RebalanceOptions extends Partial<Waiting> {
   readonly onNote?: (note: string) => void
   /** If it throws, the rebalance stops where it is, and the same call resumes. */
   readonly onProgress?: (progress: RebalanceProgress) => void
-  /** Called before any row moves, for each part of the schema and each setting that may behave differently on several sources. */
+  /** Called before any row moves, for each part of the schema that may behave differently on several sources. */
   readonly onWarning?: (warning: string) => void
   /** Called for each reason for which the command is refused, before it fails. */
   readonly onProblem?: (problem: string) => void
@@ -253,6 +254,9 @@ class Rebalance {
         { layout: this.#layout, local: this.#local },
         this.#problems,
       )
+
+    if (!isCleaning)
+      await checkNewSources(this.#sources, this.#layout, this.#old.sources.length, this.#problems)
 
     const steps = new MoveSteps(this.#old, this.#target)
     const moves = Object.keys(this.#old.tables).map(

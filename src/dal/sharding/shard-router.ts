@@ -8,10 +8,12 @@ import { Cluster } from '../runtime/cluster.ts'
 import type { Connection, Router } from '../runtime/connection.ts'
 import { COMPILED, isSchemaChange, type Query } from '../runtime/query.ts'
 import { isOutage } from '../runtime/server-health.ts'
+import { UtcCheck } from '../runtime/utc-check.ts'
 import { CatalogCache } from './catalog.ts'
 import { nameConstraintIn } from './constraint-names.ts'
 import { ShardCoordinator } from './coordinator.ts'
 import { DdlJournal } from './ddl-journal.ts'
+import { FirstSourceSettings } from './first-source-settings.ts'
 import { checkKeyDefinition } from './key-definition.ts'
 import { lastPeriodWarnings } from './last-period.ts'
 import { LayoutGuard } from './layout-guard.ts'
@@ -23,7 +25,7 @@ import { checkOwnTables } from './own-tables.ts'
 import { type Planned, QueryPlanner, withTables } from './query-planner.ts'
 import { unionError } from './result-columns.ts'
 import { SessionValues } from './session-values.ts'
-import { warnOfSettings } from './source-settings.ts'
+import { hasSettings } from './source-settings.ts'
 import { sourceOfSingle, UnitRunner } from './unit-runner.ts'
 
 /** Refusals that outdated columns can cause. Nothing of the statement has taken effect. */
@@ -51,6 +53,8 @@ export class ShardRouter implements Router {
   readonly #options: ResolvedShardedOptions
   readonly #guard: LayoutGuard
   readonly #catalog: CatalogCache
+  readonly #utc: UtcCheck | undefined
+  readonly #settings: FirstSourceSettings
   readonly #sessionValues: SessionValues
   readonly #lookups = new LookupCache()
   /** Set between `open` and `close`, with the option `transactions`. */
@@ -64,18 +68,27 @@ export class ShardRouter implements Router {
       [...layout.tables.values()].flatMap(({ type, name }) => (type === 'sharded' ? [name] : [])),
     )
 
-    this.cluster = new Cluster(options, {
-      isBestEffort: options.isBestEffort,
-      checkLayout: (source) => this.#checkSource(source),
-      checkReplica: (source, session) => this.#guard.checkSession(source, session),
-      coordinator: () => this.#coordinator,
-    })
+    const flavor = options.engine.name as Flavor
+    this.#utc = options.assumesUtc ? new UtcCheck('sharded') : undefined
+    this.#settings = new FirstSourceSettings(flavor, layout.sources)
+    const setups = [this.#utc, layout.sources.length > 1 && hasSettings(flavor) ? this.#settings : undefined]
+
+    this.cluster = new Cluster(
+      options,
+      {
+        isBestEffort: options.isBestEffort,
+        checkLayout: (source) => this.#checkSource(source),
+        checkReplica: (source, session) => this.#guard.checkSession(source, session),
+        coordinator: () => this.#coordinator,
+      },
+      setups,
+    )
     this.#guard = new LayoutGuard(this.cluster, layout)
     this.journal = new DdlJournal(this.cluster, layout, this.sharded, this.#guard)
     const lags = options.sources.map(({ replicas, maxLagMs }) => (replicas.length > 0 ? 2 * maxLagMs : 0))
     this.#catalog = new CatalogCache(this.cluster, layout, Math.max(...lags))
 
-    this.planner = new QueryPlanner(options, this, this.#catalog, this.#guard)
+    this.planner = new QueryPlanner(options, this, this.#catalog, this.#guard, this.#settings)
     this.merges = new MergeRunner(this.cluster, this.planner, this.#catalog, options, this.sharded)
     this.#sessionValues = new SessionValues(this.cluster)
     this.#units = new UnitRunner(this.cluster, this.planner, this.#catalog, this.journal, this.#guard)
@@ -85,7 +98,7 @@ export class ShardRouter implements Router {
   async open(): Promise<void> {
     if (!this.#options.createTables) await this.#checkOwnTables()
     await this.#guard.open()
-    await warnOfSettings(this.cluster, this.layout)
+    await this.#utc?.open(this.cluster)
     for (const warning of lastPeriodWarnings(this.layout, this.cluster.engine.name, Date.now()))
       warnAtStart(warning, 'FenbuLastPeriod')
 
@@ -100,8 +113,12 @@ export class ShardRouter implements Router {
   }
 
   execute(connection: Connection, query: Query): Promise<RawResult> {
+    // A plan that was checked for one source may be refused in another, whose settings differ.
     const template =
-      query.query.kind === 'SelectQueryNode' && !query[COMPILED]?.hint && this.planner.templateOf(query)
+      query.query.kind === 'SelectQueryNode' &&
+      !query[COMPILED]?.hint &&
+      this.#settings.version === 0 &&
+      this.planner.templateOf(query)
     const known =
       template && this.#lookups.find(template, this.#catalog.catalog, this.cluster.engine.name as Flavor)
     if (!known || this.#sessionValues.needsCheck(connection, query))
@@ -115,7 +132,7 @@ export class ShardRouter implements Router {
     const isOutdated = this.#catalog.observe(analysis.tables)
     return connection
       .use<RawResult | undefined>(shard.source, access, (session) =>
-        isOutdated()
+        isOutdated() || this.#settings.version !== 0
           ? Promise.resolve(undefined)
           : session.query(statement, this.planner.schemaVersion(analysis)),
       )
@@ -287,8 +304,9 @@ export class ShardRouter implements Router {
         return await connection.use(source, { writes: 'the schema', isSticky: true }, (session) =>
           session.query(query),
         )
-      await checkKeyDefinition(this.cluster, this.layout, query.query)
-      await this.journal.execute(connection, query.query, query.untyped)
+      const node = this.#settings.withCollation(query.query, query.sql)
+      await checkKeyDefinition(this.cluster, this.layout, node)
+      await this.journal.execute(connection, node, query.untyped ?? query.query)
       return { columns: [], rows: [] }
     } finally {
       this.#catalog.clear()

@@ -1,38 +1,29 @@
-// Compares the settings that commonly make two databases answer the same statement differently. An application may not
-// depend on them, so a difference is a warning.
-import { describeError } from '../../platform/base/index.ts'
-import { warnAtStart } from '../../platform/telemetry/index.ts'
+// The settings that commonly make two databases answer the same statement differently.
+import { isSqlRefusal } from '../../platform/engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import type { Flavor, Layout } from '../core/index.ts'
-import type { BaseEngine } from '../engines/engine.ts'
 import { quoted, type Session } from '../engines/session.ts'
-import type { Cluster } from '../runtime/cluster.ts'
-import { isOutage } from '../runtime/server-health.ts'
-import { withSql } from './findings.ts'
+import type { Findings } from './findings.ts'
+import type { MoveSources } from './move/sources.ts'
 
 /** The values of a source by the name of the setting, and under `database` the name of its database. */
-type Values = Readonly<Record<string, string>>
+export type Settings = Readonly<Record<string, string>>
 
-export interface SourceSettings {
-  readonly source: string
-  readonly values: Values
-}
+/** `server`: the values that a new session gets. `orm`: the same, and those that the sessions of `sharded()` always set. */
+type Scope = 'session' | 'server' | 'orm'
 
 interface SettingsEngine {
-  /** Selects one row with the `Values`. They must not depend on the settings that a command makes for its own session. */
-  sqlFor(layout: Layout): string
+  /** Selects one row with the `Settings`. */
+  sqlFor(scope: Scope): string
   /** The advice and the SQL that give a database the `wanted` value of a setting. */
-  remedyOf(name: string, wanted: Values, database: string): readonly [advice: string, sql: string]
+  remedyOf(name: string, wanted: string, database: string): readonly [advice: string, sql: string]
 }
 
 const POSTGRES_PARAMETERS = ['TimeZone', 'DateStyle', 'IntervalStyle', 'default_text_search_config']
 /** The locale has the form of the options of `create database`. `to_jsonb` covers the columns that only some versions have. */
-const POSTGRES = `select datname as database,
-  ${POSTGRES_PARAMETERS.map((name) => `(select reset_val from pg_settings where name = '${name}') as "${name}"`)},
-  format('encoding %L lc_collate %L lc_ctype %L', pg_encoding_to_char(encoding), datcollate, datctype) || case j ->> 'datlocprovider'
+const POSTGRES_LOCALE = `format('encoding %L lc_collate %L lc_ctype %L', pg_encoding_to_char(encoding), datcollate, datctype) || case j ->> 'datlocprovider'
     when 'i' then format(' locale_provider icu icu_locale %L', coalesce(j ->> 'datlocale', j ->> 'daticulocale'))
-    when 'b' then format(' locale_provider builtin builtin_locale %L', j ->> 'datlocale') else '' end as locale
-from pg_database d, to_jsonb(d) j where datname = current_database()`
+    when 'b' then format(' locale_provider builtin builtin_locale %L', j ->> 'datlocale') else '' end`
 
 const MYSQL_VARIABLES = [
   'sql_mode',
@@ -41,8 +32,6 @@ const MYSQL_VARIABLES = [
   'default_week_format',
   'lc_time_names',
 ]
-const MYSQL = `select database() as \`database\`, @@collation_database as collation_database,
-  ${MYSQL_VARIABLES.map((name) => `@@global.${name} as ${name}`)}`
 /** The abbreviation of the system's zone, such as CST, is no value for `time_zone`, so this selects its offset. */
 const MYSQL_TIME_ZONE = `if(@@global.time_zone <> 'SYSTEM', @@global.time_zone, replace(concat('+',
   time_format(timediff(convert_tz(utc_timestamp(), '+00:00', 'SYSTEM'), utc_timestamp()), '%H:%i')), '+-', '-')) as time_zone`
@@ -50,78 +39,130 @@ const MYSQL_TIME_ZONE = `if(@@global.time_zone <> 'SYSTEM', @@global.time_zone, 
 /** A SQLite file has no such settings. */
 const ENGINES: Readonly<Partial<Record<Flavor, SettingsEngine>>> = {
   postgres: {
-    sqlFor: () => POSTGRES,
+    sqlFor(scope) {
+      const columns = POSTGRES_PARAMETERS.map((name) =>
+        scope === 'session'
+          ? `current_setting('${name}') as "${name}"`
+          : `(select reset_val from pg_settings where name = '${name}') as "${name}"`,
+      )
+      return `select datname as database, ${columns}, ${POSTGRES_LOCALE} as locale
+from pg_database d, to_jsonb(d) j where datname = current_database()`
+    },
     remedyOf: (name, wanted, database) =>
       name === 'locale'
         ? [
             'replace its database by one with the same locale',
-            `create database ${database} template template0 ${wanted[name]}`,
+            `create database ${database} template template0 ${wanted}`,
           ]
         : [
             'change it there, and in a role or URL that overrides it',
-            `alter database ${database} set ${name} = ${literalOf(wanted[name]!)}`,
+            `alter database ${database} set ${name} = ${literalOf(wanted)}`,
           ],
   },
   mysql: {
-    // The sessions of `sharded()` use `utcOffset`. Those of an ORM use the zone of the server.
-    sqlFor: ({ isPlain }) => (isPlain ? `${MYSQL}, ${MYSQL_TIME_ZONE}` : MYSQL),
+    sqlFor(scope) {
+      const prefix = scope === 'session' ? '@@session' : '@@global'
+      const columns = MYSQL_VARIABLES.map((name) => `${prefix}.${name} as ${name}`)
+      if (scope === 'orm') columns.push(MYSQL_TIME_ZONE)
+      return `select database() as \`database\`, @@collation_database as collation_database, ${columns}`
+    },
     remedyOf: (name, wanted, database) =>
       name === 'collation_database'
-        ? ['change it there before a table inherits it', `alter database ${database} collate ${wanted[name]}`]
-        : [
-            "change it there, and in the server's configuration",
-            `set global ${name} = ${literalOf(wanted[name]!)}`,
-          ],
+        ? ['change it there before a table inherits it', `alter database ${database} collate ${wanted}`]
+        : ["change it there, and in the server's configuration", `set global ${name} = ${literalOf(wanted)}`],
   },
 }
 
-/** Warns about the sources that answer now. It never fails, and does not wait for a source that is known to be silent. */
-export async function warnOfSettings(
-  { engine, sources }: Cluster<BaseEngine>,
-  layout: Layout,
-): Promise<void> {
-  const flavor = engine.name as Flavor
-  if (sources.length === 1 || !ENGINES[flavor]) return
-  const warn = (problem: string): void => warnAtStart(problem, 'FenbuShardSettings')
-
-  const reads = sources
-    .filter(({ health }) => !health.isOverdue)
-    .map((source) =>
-      source.health.unlessOverdue(source.check((session) => readSettings(session, layout))).catch((error) => {
-        if (!isOutage(error))
-          warn(`the settings of ${source.name} could not be compared: ${describeError(error)}`)
-        return []
-      }),
-    )
-  for (const difference of settingDifferences(flavor, (await Promise.all(reads)).flat())) warn(difference)
+export function hasSettings(flavor: Flavor): boolean {
+  return ENGINES[flavor] !== undefined
 }
 
-export async function readSettings(session: Session, layout: Layout): Promise<SourceSettings> {
-  const sql = ENGINES[session.engine.name as Flavor]?.sqlFor(layout)
-  if (!sql) return { source: session.label, values: {} }
+/** False for a property of the database, which no session can change. */
+export function isSessionSetting(name: string): boolean {
+  return name !== 'locale' && name !== 'collation_database'
+}
 
+export async function readSettings(session: Session, scope: Scope): Promise<Settings> {
+  const sql = ENGINES[session.engine.name as Flavor]!.sqlFor(scope)
   const { columns, rows } = await session.query(statementOf(sql))
-  const values = Object.fromEntries(columns.map(({ name }, at) => [name, String(rows[0]![at])]))
-  return { source: session.label, values }
+  const values = columns.map(({ name }, at) => [name, String(rows[0]![at])] as const)
+  // This mode concerns only GRANT. MariaDB has it by default, and MySQL 8 refuses it.
+  return Object.fromEntries(values.map(([name, value]) => [name, value.replace(/,?NO_AUTO_CREATE_USER/, '')]))
 }
 
-/** A message for each setting in which a source differs from the first. */
-export function settingDifferences(flavor: Flavor, [first, ...others]: readonly SourceSettings[]): string[] {
-  const engine = ENGINES[flavor]
-  if (!engine || !first) return []
-
-  return others.flatMap(({ source, values: { database = '', ...values } }) =>
-    Object.entries(values).flatMap(([name, value]) => {
-      const wanted = first.values[name]!
-      if (canonical(value) === canonical(wanted)) return []
-
-      const [advice, sql] = engine.remedyOf(name, first.values, quoted(flavor, database))
-      return withSql(
-        `the setting ${name} is "${wanted}" in ${first.source}, but "${value}" in ${source}, so a result can depend on the source of a row; ${advice}`,
-        sql,
-      )
-    }),
+/** The names of the settings whose values differ. */
+export function differingSettings(own: Settings, wanted: Settings): string[] {
+  return Object.keys(own).filter(
+    (name) => name !== 'database' && canonical(own[name]!) !== canonical(wanted[name]!),
   )
+}
+
+export interface SourceSettings {
+  readonly source: string
+  readonly values: Settings
+}
+
+/** Describes the difference in one setting, with the advice and the SQL that remove it. */
+export function differenceIn(
+  flavor: Flavor,
+  name: string,
+  first: SourceSettings,
+  other: SourceSettings,
+): { readonly difference: string; readonly advice: string; readonly sql: string } {
+  const wanted = first.values[name]!
+  const [advice, sql] = ENGINES[flavor]!.remedyOf(name, wanted, quoted(flavor, other.values['database']!))
+  const difference = `the setting ${name} is "${wanted}" in ${first.source}, but "${other.values[name]}" in ${other.source}`
+  return { difference, advice, sql }
+}
+
+/**
+ * Adds a problem for each setting in which a new source of a rebalance differs from the first, unless the sessions of `sharded()`
+ * can take the first source's value. The sessions of an ORM are not fenbu's.
+ */
+export async function checkNewSources(
+  sources: MoveSources,
+  { isPlain }: Layout,
+  oldCount: number,
+  problems: Findings,
+): Promise<void> {
+  const { flavor, names } = sources
+  if (!hasSettings(flavor) || names.length <= oldCount) return
+  const read = async (source: number): Promise<SourceSettings> => ({
+    source: names[source]!,
+    values: await sources.use(source, (session) => readSettings(session, isPlain ? 'orm' : 'server')),
+  })
+
+  const first = await read(0)
+  for (let source = oldCount; source < names.length; source++) {
+    const own = await read(source)
+    for (const name of differingSettings(own.values, first.values)) {
+      const canSet = !isPlain && isSessionSetting(name)
+      if (canSet && (await accepts(sources, source, name, first.values))) continue
+
+      const { difference, advice, sql } = differenceIn(flavor, name, first, own)
+      problems.add(`${difference}, so a result would depend on the source of a row; ${advice}`, sql)
+    }
+  }
+}
+
+/** Tries a value. The next use of the connection gets the settings of the command again. */
+function accepts(sources: MoveSources, source: number, name: string, wanted: Settings): Promise<boolean> {
+  return sources.use(source, async (session) => {
+    const isAccepted = await trySetting(session, name, wanted)
+    if (!isAccepted) await session.rollback()
+    return isAccepted
+  })
+}
+
+/** False if the server refuses the value, such as a time zone that it does not know. */
+export async function trySetting(session: Session, name: string, wanted: Settings): Promise<boolean> {
+  try {
+    await session.set!(name, literalOf(wanted[name]!))
+    return true
+  } catch (error) {
+    if (isSqlRefusal(session.engine.name as Flavor, error)) return false
+    throw error
+  }
 }
 
 /** Servers spell UTC and UTF-8 in several ways. */
@@ -131,6 +172,6 @@ function canonical(value: string): string {
     : value.toLowerCase().replaceAll('utf-8', 'utf8')
 }
 
-function literalOf(value: string): string {
+export function literalOf(value: string): string {
   return /^\d+$/.test(value) ? value : `'${value.replaceAll("'", "''")}'`
 }

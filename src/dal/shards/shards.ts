@@ -15,7 +15,6 @@ import { Cluster } from '../runtime/cluster.ts'
 import { isOutage } from '../runtime/server-health.ts'
 import { LayoutGuard } from '../sharding/layout-guard.ts'
 import { type LayoutRecord, mismatch, readRecord } from '../sharding/layout-record.ts'
-import { warnOfSettings } from '../sharding/source-settings.ts'
 import type { Shards, ShardsOptions } from './api.ts'
 import { sqliteThrough } from './client-session.ts'
 import { tryFileLock } from './file-lock.ts'
@@ -112,7 +111,6 @@ class OpenShards<Client extends object> implements Shards<Client> {
 
     // A source that is down is checked when it is first used.
     await this.#guard.open()
-    await warnOfSettings(this.#cluster, layout)
 
     for (const [source, { health }] of this.#cluster.sources.entries()) {
       if (health.isOverdue) continue

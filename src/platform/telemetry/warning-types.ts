@@ -191,10 +191,6 @@ export const WARNING_TYPES = {
     meaning: 'A session could not be saved, extended or destroyed, or `userOf` has failed on it.',
     remedy: 'Check the store, or set the option that the message names.',
   },
-  FenbuShardSettings: {
-    meaning: 'The sources of a sharded database differ in a setting, or could not be compared.',
-    remedy: 'Give all sources the same setting.',
-  },
   FenbuStreams: {
     meaning: 'Calls wait because open streams take the slots of their connection.',
     remedy: 'Raise `maxInFlight` of the provider, or open the streams with a client of their own.',
@@ -211,10 +207,6 @@ export const WARNING_TYPES = {
   FenbuTopology: {
     meaning: 'The client uses a queue or an exchange that exists, although it differs or cannot be checked.',
     remedy: 'Compare it with the options of the client, or grant the `configure` permission.',
-  },
-  FenbuUncommittedWrite: {
-    meaning: 'A MySQL connection has returned to its pool with an uncommitted write.',
-    remedy: 'Write in `db.transaction()`.',
   },
   FenbuWorkflow: {
     meaning:

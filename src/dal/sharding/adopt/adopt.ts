@@ -2,13 +2,10 @@
 import { randomUUID } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { isFenbuError, shownError } from '../../../platform/base/index.ts'
-import { mysqlTimeZoneFindings } from '../../../platform/engines/internal.ts'
-import { statementOf } from '../../compile/template.ts'
 import { actualName, type Flavor, type Layout, specOf, type Table, type TableSpec } from '../../core/index.ts'
 import { BASE_ENGINES } from '../../engines/base-engines.ts'
-import type { UtcOffset } from '../../engines/engine.ts'
 import type { Session } from '../../engines/session.ts'
-import { decoded } from '../../engines/values.ts'
+import { checkUtc } from '../../runtime/utc-check.ts'
 import { type CommandOptions, clusterOf, isDriverError } from '../command.ts'
 import { type LayoutRecord, mismatch, otherPlacement, readRecord, VERSION } from '../layout-record.ts'
 import { MoveSources } from '../move/sources.ts'
@@ -88,8 +85,8 @@ async function adoptTables(
       const tables = configured.filter(({ name }) => !old || !Object.hasOwn(old.tables, name))
       const record = recordWith(tables, old, layout)
 
-      const { utcOffset } = cluster.engine
-      if (utcOffset) await warnOfTimeZone(sources, utcOffset, given)
+      const assumesUtc = cluster.engine.atOffset && (options as ShardedOptions).utcOffset === undefined
+      if (assumesUtc) await sources.use(0, (session) => checkUtc('fenbu dal adopt', session))
       if (tables.length > 0) await check(database, tables, given)
       const result = await sources.use(0, (session) => resultOf(database, session, tables))
       if (!given.dryRun) {
@@ -173,12 +170,6 @@ function recordWith(
   const added = Object.fromEntries(tables.map((table) => [table.name, adoptedSpecOf(table)]))
   if (old) return { ...old, tables: { ...old.tables, ...added } }
   return { version: VERSION, id: randomUUID(), source: sources[0]!, state: 'ready', sources, tables: added }
-}
-
-async function warnOfTimeZone(sources: MoveSources, { text }: UtcOffset, given: AdoptOptions): Promise<void> {
-  const ask = async <Row>(sql: string): Promise<Row[]> =>
-    decoded<Row>(await sources.use(0, (session) => session.query(statementOf(sql))), new Map()).rows
-  for (const { what, todo } of await mysqlTimeZoneFindings(ask, text)) given.onWarning?.(`${what}; ${todo}`)
 }
 
 async function check(database: Database, tables: readonly Table[], given: AdoptOptions): Promise<void> {

@@ -13,7 +13,6 @@ import {
 import type { Session } from '../../engines/session.ts'
 import { withSql } from '../findings.ts'
 import type { Placement } from '../layout-record.ts'
-import { readSettings, settingDifferences } from '../source-settings.ts'
 import type { ForeignKey, Index } from './engine.ts'
 import { isIndexed } from './indexes.ts'
 import { checkPrograms } from './program-checks.ts'
@@ -49,17 +48,13 @@ export async function warningsAbout(
   return [...new Set(warnings)]
 }
 
-/** The warnings about the settings of all sources, and about the triggers, policies and routines of the old ones. */
+/** The warnings about the triggers, policies and routines of the old sources. */
 export async function sourceWarnings(
   sources: MoveSources,
   old: Placement,
   layout: Layout,
 ): Promise<string[]> {
-  const settings = await Promise.all(
-    sources.names.map((_, source) => sources.use(source, (session) => readSettings(session, layout))),
-  )
-  const warnings = settingDifferences(sources.flavor, settings)
-
+  const warnings: string[] = []
   for (const source of old.sources.keys()) {
     const findings = await sources.use(source, (session) => checkPrograms(session, layout, 'rebalance'))
     warnings.push(...findings.map(({ message, sql }) => withSql(message, sql)))

@@ -43,6 +43,11 @@ export function parseMysqlUrl(given: string): MysqlUrl {
       'invalid host or port; write mysql://user:password@host:3306/database, with one host',
     )
   const url = new URL(text)
+  if (url.searchParams.getAll('resetOnRelease').some(isOn))
+    throw invalidEngineUrl(
+      text,
+      "resetOnRelease would clear the time zone, autocommit and time limits of fenbu's sessions; remove it, and give it as an option to the pools of your own that need it",
+    )
   for (const [name, part] of [
     ['user', 'username'],
     ['password', 'password'],
@@ -72,12 +77,15 @@ export function mysqlRequiresTls(url: string): boolean {
   const { uri, ssl, isTlsOptional } = parseMysqlUrl(url)
   if (ssl !== undefined) return !isTlsOptional
 
-  // mysql2 reads its own parameter as JSON, or else as the name of a profile.
-  const own = new URL(uri).searchParams.get('ssl') ?? ''
+  return isOn(new URL(uri).searchParams.get('ssl') ?? '')
+}
+
+/** mysql2 reads the value of its own parameters as JSON, or else as text. */
+function isOn(value: string): boolean {
   try {
-    return Boolean(JSON.parse(own))
+    return Boolean(JSON.parse(value))
   } catch {
-    return own !== ''
+    return value !== ''
   }
 }
 

@@ -28,6 +28,9 @@ const OWN_OPTIONS = {
   autoResubscribe: false,
 } as const
 
+/** The driver prefers a parameter of the URL to an option, and reads it as text, so that even `false` would turn these on. */
+const REFUSED_PARAMETERS = ['maxRetriesPerRequest', 'autoResendUnfulfilledCommands', 'autoResubscribe']
+
 /** Time after which the next Sentinel is asked, in ms. Without it, a frozen one would block every new connection. */
 const SENTINEL_TIMEOUT_MS = 500
 
@@ -66,6 +69,13 @@ export async function clientsOfUrl(url: string, tls: TlsOptions | undefined): Pr
     )
   const isSecure = /^(?:redis|valkey)s:/i.test(url)
   if (tls !== undefined && !isSecure) throw invalidEngineUrl(url, 'TLS options were given; write rediss://')
+  const refused = [...REFUSED_PARAMETERS, ...(tls === undefined ? [] : ['tls'])]
+  const overriding = topology ? undefined : refused.find((each) => new URL(url).searchParams.has(each))
+  if (overriding)
+    throw invalidEngineUrl(
+      url,
+      `${overriding} would override an option that fenbu gives its connections; remove it`,
+    )
   // The driver has one set of TLS options for all servers of a Cluster, and one for all Sentinels.
   const name = isSecure && topology === undefined ? serverNameOf(url) : undefined
   const secure = isSecure ? { tls: { ...name, ...nodeTlsOptions(tls === undefined ? {} : tls) } } : undefined

@@ -5,11 +5,7 @@ import {
   mysqlGrants,
   mysqlReplicationFindings,
 } from '../../../platform/engines/index.ts'
-import {
-  mysqlRightsFindings,
-  mysqlTimeZoneFindings,
-  type RunQuery,
-} from '../../../platform/engines/internal.ts'
+import { mysqlRightsFindings, type RunQuery } from '../../../platform/engines/internal.ts'
 
 /** Matches the finding about an old version. */
 const ABOUT_XA = /with other databases/
@@ -25,7 +21,6 @@ export async function allMysqlFindings(ask: RunQuery): Promise<readonly Finding[
     ...(await mysqlReplicationFindings(ask).catch(noneIfRefused)),
     ...(await mysqlRightsFindings(ask)),
     ...(await tableRightsFindings(ask)),
-    ...(await mysqlTimeZoneFindings(ask)),
   ]
 }
 

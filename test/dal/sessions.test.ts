@@ -1,0 +1,3 @@
+import { sessionRefusals } from './sessions.ts'
+
+sessionRefusals('sqlite')

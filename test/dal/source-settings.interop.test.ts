@@ -1,0 +1,4 @@
+import { sourceSettings } from './source-settings.ts'
+
+sourceSettings('postgres')
+sourceSettings('mariadb')
