@@ -76,10 +76,10 @@ export function sourceSettings(engine) {
             sql`date_trunc('day', at)`,
             sql`cast(at as text)`,
             sql`cast(at - at + interval '1 day' as text)`,
-            sql`length(cast(to_tsvector('cats') as text))`,
-          ]
+                      ]
         : [sql`week(at)`, sql`monthname(at)`, sql`id / 3`, sql`id || 0`, sql`hour(at)`]
       ).map((expression) => (db) => events(db).select(expression.as('x'))),
+      (db) => events(db).select((isPostgres ? sql`to_tsvector('cats')` : sql`group_concat(word order by word)`).as('x')).where('id', '=', 7),
       groupedBy(isPostgres ? sql`cast(at as date)` : sql`week(at)`),
     ]
 

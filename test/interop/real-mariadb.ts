@@ -44,6 +44,8 @@ export async function startRealMariaDb(
     : ['/usr/bin/mariadb-install-db', '--auth-root-authentication-method=normal', '--skip-test-db']
   await promisify(execFile)(installer, [...where, ...setup])
   const network = [`--port=${port}`, '--bind-address=127.0.0.1', `--socket=${join(folder, 'socket')}`]
+  // The DAL refuses a server in the local time of a machine outside UTC.
+  network.push('--default-time-zone=+00:00')
   if (mysqld) network.push('--mysqlx=off')
   const isReady = (output: string): boolean => output.includes('ready for connections')
   const start = (): Promise<EngineProcess> => startEngine(program, [...where, ...network, ...flags], isReady)

@@ -11,6 +11,7 @@ import { connect as connectMq } from '../../../src/mq/index.ts'
 import { normalizeUrl } from '../../../src/platform/base/index.ts'
 import { parseMysqlUrl } from '../../../src/platform/engines/mysql/url.ts'
 import { parsePostgresUrl } from '../../../src/platform/engines/postgres/url.ts'
+import { clientsOfUrl } from '../../../src/platform/engines/redis/connection.ts'
 import { sqlitePathOf } from '../../../src/platform/engines/sqlite/index.ts'
 import { openRegistry } from '../../../src/registry/index.ts'
 import { startServer } from '../../../src/server/index.ts'
@@ -132,4 +133,19 @@ it.each([
 
 it('refuses an unknown ssl-mode instead of connecting without TLS', () => {
   expect(() => parseMysqlUrl('mysql://db/shop?ssl-mode=REQURED')).toThrow('allowed: DISABLED')
+})
+
+describe('a parameter that would undo the settings of a connection', () => {
+  it.each(['true', '1', 'yes', 'false&resetOnRelease=true'])('is refused as resetOnRelease=%s', (value) => {
+    expect(() => parseMysqlUrl(`mysql://127.0.0.1/shop?resetOnRelease=${value}`)).toThrow(/resetOnRelease would/)
+  })
+
+  it.each(['maxRetriesPerRequest=3', 'autoResendUnfulfilledCommands=false', 'autoResubscribe=true'])(
+    'is refused as %s',
+    async (parameter) => {
+      await expect(clientsOfUrl(`redis://127.0.0.1?${parameter}`, undefined)).rejects.toMatchObject({
+        code: 'ENGINE_URL_INVALID',
+      })
+    },
+  )
 })

@@ -35,6 +35,8 @@ export class ShardedOrderStore extends OrderStore {
           shop_delivery: { key: 'id', boundTo: 'shop_order' },
         },
         poolSize: 4,
+        // The shop stores its times as numbers, so any offset suits a server in local time.
+        ...(dialectOf(url).name === 'mysql' && { utcOffset: '+00:00' }),
       }),
     })
     super(databaseOf(db, dialectOf(url)))
