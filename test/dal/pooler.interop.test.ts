@@ -45,7 +45,10 @@ describe('behind PgBouncer', () => {
     const [first, second] = [await database(), await database()]
     const name = new URL(first.url).pathname.slice(1)
     await sql`alter database ${sql.id(name)} set timezone = 'Asia/Shanghai'`.execute(first.admin)
-    const db = made.sharded({ sources: { ds0: first.url, ds1: second.url }, tables: { events: { key: 'id' } } })
+    const db = made.sharded({
+      sources: { ds0: first.url, ds1: second.url },
+      tables: { events: { key: 'id' } },
+    })
     await fillEvents(db)
 
     const days = (each) => groupedBy(sql`cast(at as date)`)(each).execute()

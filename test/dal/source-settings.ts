@@ -72,14 +72,13 @@ export function sourceSettings(engine) {
     const READS = [
       (db) => events(db).selectAll(),
       ...(isPostgres
-        ? [
-            sql`date_trunc('day', at)`,
-            sql`cast(at as text)`,
-            sql`cast(at - at + interval '1 day' as text)`,
-                      ]
+        ? [sql`date_trunc('day', at)`, sql`cast(at as text)`, sql`cast(at - at + interval '1 day' as text)`]
         : [sql`week(at)`, sql`monthname(at)`, sql`id / 3`, sql`id || 0`, sql`hour(at)`]
       ).map((expression) => (db) => events(db).select(expression.as('x'))),
-      (db) => events(db).select((isPostgres ? sql`to_tsvector('cats')` : sql`group_concat(word order by word)`).as('x')).where('id', '=', 7),
+      (db) =>
+        events(db)
+          .select((isPostgres ? sql`to_tsvector('cats')` : sql`group_concat(word order by word)`).as('x'))
+          .where('id', '=', 7),
       groupedBy(isPostgres ? sql`cast(at as date)` : sql`week(at)`),
     ]
 
@@ -227,6 +226,28 @@ export function sourceSettings(engine) {
         (query) => query.where(sql`word collate "C" > 'c'`).orderBy(sql`word collate "C"`),
       ])
         expect(await change(words(shards, 7)).execute()).toEqual(await change(words(one, 7)).execute())
+    })
+
+    it('sorts a broadcast table in the first source, also in a transaction on a source with another locale', async () => {
+      const db = inSwedish.sharded({
+        sources: { ds0: await inSwedish.url(), ds1: await made.url() },
+        tables: { ...tables, words: 'broadcast' },
+        crossSourceWrites: 'best-effort',
+      })
+      await fillEvents(db)
+      await db.schema.createTable('words').addColumn('word', 'text').execute()
+      await db
+        .insertInto('words')
+        .values([{ word: 'B' }, { word: 'a' }])
+        .execute()
+
+      await db.transaction().execute(async (tx) => {
+        await events(tx).selectAll().where('id', '=', 7).execute()
+        expect(await tx.selectFrom('words').selectAll().orderBy('word').execute()).toEqual([
+          { word: 'a' },
+          { word: 'B' },
+        ])
+      })
     })
 
     it('gives equal results or a typed refusal for random reads of sources with different locales', async () => {

@@ -65,14 +65,20 @@ export class FirstSourceSettings implements SessionSetup {
     return this.#prepareOwn(session, source, origin === 'replica', known)
   }
 
-  /** Refuses a statement whose answer depends on a setting that one of its sources does not share with the first. */
-  checkPlan(plan: Plan, analysis: Analysis, catalog: Catalog): void {
-    if (this.version === 0) return
+  /**
+   * Refuses a statement whose answer depends on a setting that one of its sources does not share with the first. If any source
+   * could answer it, the returned plan keeps it in the first.
+   */
+  checked(plan: Plan, analysis: Analysis, catalog: Catalog): Plan {
+    if (this.version === 0) return plan
+    const depends = (name: string): boolean => dependsOnSetting(name, analysis, catalog)
 
     const parts = plan.type === 'single' ? [plan.unit] : plan.type === 'merge' ? plan.shards : plan.units
     for (const source of new Set(parts.map((part) => part.source)))
-      for (const name of this.#sources[source]!.unmet)
-        if (dependsOnSetting(name, analysis, catalog)) throw this.#refusal(source, name)
+      for (const name of this.#sources[source]!.unmet) if (depends(name)) throw this.#refusal(source, name)
+
+    if (plan.type !== 'single' || !plan.isPortable) return plan
+    return { ...plan, isPortable: !this.#sources.some(({ unmet }) => [...unmet].some(depends)) }
   }
 
   /** On MySQL, gives a new table the collation that it would inherit in the first source. Raw SQL must name one itself. */

@@ -188,7 +188,6 @@ export class QueryPlanner {
     if (plan.type === 'merge' || plan.type === 'split') this.#warnOfOuterAggregate(analysis)
     if (plan.type === 'merge' && !plan.merge.grouping) this.#warnOfRelevance(analysis)
 
-    if (hint?.source === undefined) this.#settings.checkPlan(plan, analysis, this.#catalog.catalog)
     const hasChanged = this.observe(analysis.tables)
     return {
       query,
@@ -196,7 +195,7 @@ export class QueryPlanner {
       hint,
       isOutdated: () =>
         hasChanged() || analysis.tables.some(({ name }) => this.#guard.unconfigured.has(name)),
-      plan,
+      plan: hint?.source === undefined ? this.#settings.checked(plan, analysis, this.#catalog.catalog) : plan,
     }
   }
 

@@ -137,7 +137,9 @@ it('refuses an unknown ssl-mode instead of connecting without TLS', () => {
 
 describe('a parameter that would undo the settings of a connection', () => {
   it.each(['true', '1', 'yes', 'false&resetOnRelease=true'])('is refused as resetOnRelease=%s', (value) => {
-    expect(() => parseMysqlUrl(`mysql://127.0.0.1/shop?resetOnRelease=${value}`)).toThrow(/resetOnRelease would/)
+    expect(() => parseMysqlUrl(`mysql://127.0.0.1/shop?resetOnRelease=${value}`)).toThrow(
+      /resetOnRelease would/,
+    )
   })
 
   it.each(['maxRetriesPerRequest=3', 'autoResendUnfulfilledCommands=false', 'autoResubscribe=true'])(
