@@ -93,7 +93,7 @@ const SQL_MODULES =
 /** Numbers in those modules that only look like error numbers. */
 const OTHER_NUMBERS = {
   // Type OIDs.
-  'dal/engines/postgres.ts': [1042, 1043, 1082, 1083, 1114, 1184, 2950, 3802, 1115, 1182],
+  'dal/engines/postgres.ts': [1042, 1043, 1082, 1083, 1114, 1184, 2950, 3802, 1009, 1231, 1115, 1182],
   // Default ports.
   'platform/engines/access-problem.ts': [2181, 2379],
   'platform/engines/etcd/url.ts': [2379],
