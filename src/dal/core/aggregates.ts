@@ -1,25 +1,11 @@
 // Finds the parts of an expression that read several rows: aggregates and window functions.
 import type * as K from 'kysely'
 import { mapSql } from '../../platform/base/index.ts'
-import {
-  aliasOf,
-  type ColumnRef,
-  columnOf,
-  is,
-  type Node,
-  nodesOf,
-  raw,
-  withChildren,
-  withoutAlias,
-} from './ast.ts'
-import type { Catalog } from './catalog.ts'
-import { codeOf, namesIn } from './raw-sql.ts'
-import type { Scope } from './scopes.ts'
+import { is, type Node, nodesOf, raw, withChildren } from './ast.ts'
 
 const MERGEABLE = /^(?:count|sum|avg|min|max)$/i
 /** The start of a call of such an aggregate, with its name and its DISTINCT. */
 const CALL = /(?<![\p{L}\p{N}_.@])(count|sum|avg|min|max)\s*\((\s*distinct\b)?/iu
-const CALL_START = new RegExp(`${CALL.source}\\s*$`, CALL.flags)
 /** Stands for a parameter in the text of a fragment. */
 const PARAMETER = '\0'
 
@@ -39,69 +25,6 @@ export function ownNodesOf(expression: Node): Node[] {
 /** The expressions of a SELECT that may hold its aggregates. */
 export function resultExpressionsOf({ selections = [], orderBy, having }: K.SelectQueryNode): Node[] {
   return [...selections.map((each) => each.selection), ...(orderBy?.items ?? []), ...(having ? [having] : [])]
-}
-
-/**
- * SQL assigns an aggregate to the outer query if all its columns come from there. `enclosing` are the tables of the subqueries
- * between the two.
- */
-export function aggregatesOuterRows(
-  subquery: K.SelectQueryNode,
-  outer: Scope,
-  catalog: Catalog,
-  enclosing: readonly Node[] = [],
-): boolean {
-  const items = [
-    ...enclosing,
-    ...(subquery.from?.froms ?? []),
-    ...(subquery.joins ?? []).map((join) => join.table),
-  ]
-  const tableOf = (item: Node): string => (withoutAlias(item) as K.TableNode).table?.identifier.name ?? ''
-
-  // The columns of a derived table are not known.
-  const mayHave = (table: string, column: string): boolean => {
-    const columns = catalog.get(table)
-    return !columns || [...columns.keys()].some((name) => name.toLowerCase() === column.toLowerCase())
-  }
-  const isInner = ({ table, column }: ColumnRef): boolean =>
-    items.some((item) =>
-      table === undefined ? mayHave(tableOf(item), column) : (aliasOf(item) ?? tableOf(item)) === table,
-    )
-  const isOuter = ({ table, column }: ColumnRef): boolean =>
-    table === undefined
-      ? [...outer.relations.values()].some(({ name = '' }) => mayHave(name, column))
-      : outer.relations.has(table)
-
-  const select = withAggregateNodes(subquery)
-  return nodesOf(select, (node) => node === select || node.kind !== 'SelectQueryNode').some((node) => {
-    if (is(node, 'SelectQueryNode'))
-      return node !== select && aggregatesOuterRows(node, outer, catalog, items)
-    if (!is(node, 'AggregateFunctionNode')) return false
-
-    const columns = nodesOf(node).flatMap((each) =>
-      is(each, 'RawNode') ? namesIn(each) : (columnOf(each) ?? []),
-    )
-    // A qualified column of neither kind belongs to a subquery in the argument.
-    return columns.some(isOuter) && columns.every((each) => !isInner(each) && (isOuter(each) || !each.table))
-  })
-}
-
-/**
- * Like `aggregatesOuterRows` for a subquery in raw SQL, as far as its text shows: it has no FROM, or it aggregates a `sql.ref()`
- * to a sharded table.
- */
-export function rawAggregatesOuterRows(node: K.RawNode, outer: Scope): boolean {
-  const { sqlFragments, parameters } = node
-  const code = codeOf(node)
-  if (!/\bselect\b/i.test(code) || !CALL.test(code)) return false
-
-  const isOuterArgument = (parameter: Node, at: number): boolean => {
-    const [before = '', after = ''] = sqlFragments.slice(at)
-    const relation = outer.relations.get(columnOf(parameter)?.table ?? '')
-    return CALL_START.test(before) && /^\s*\)/.test(after) && relation?.occurrence !== undefined
-  }
-  const hasFrom = nodesOf(node).some((each) => is(each, 'RawNode') && /\bfrom\b/i.test(codeOf(each)))
-  return !hasFrom || parameters.some(isOuterArgument)
 }
 
 /** The SELECT with aggregate nodes for sql`sum(…)`, `eb.fn('sum', …)` and the like. It compiles to equivalent SQL. */

@@ -1,13 +1,67 @@
-import { is, type Node, nodesOf } from './ast.ts'
-import { codeOf } from './raw-sql.ts'
+// MySQL computes the relevance of a row from the other rows of its table, so the values of two actual tables cannot be compared.
+// Only whether a row matches is the same as in one database.
+import { withAggregateNodes } from './aggregates.ts'
+import { is } from './ast.ts'
+import { dalError } from './errors.ts'
+import { endOfParentheses, outlineOf } from './raw-sql.ts'
+import { type Analysis, namesOf, type Scope } from './scopes.ts'
+import { isAggregated } from './shard-local.ts'
 
-/** True if MySQL would fill the page of a SELECT with the most relevant rows of a natural-language search. */
-export function isPagedByRelevance(root: Node): boolean {
-  if (!is(root, 'SelectQueryNode') || !root.limit || root.orderBy || !root.where) return false
+/** The start of a search, up to its words. */
+const SEARCH = /\b(?:match\b[^()]*(?:\([^()]*\)[\s,]*)?)?against\s*\(/gi
+/** Stands for a whole search. */
+const MARK = '\0'
+/** A comparison that only asks whether the row matches. */
+const TEST_OF_MATCH = /\0([\s)]*)(?:>|<>|!=|=)\s*0(?:\.0*)?(?![\w.]|\s*[-+*/])/g
+/** A search as an operand, or as an entry of a list, instead of a condition. */
+const AS_VALUE =
+  /(?:[-+*/%<>=,]|\b(?:between|then|else))[\s(]*\0|\0[\s)]*(?:[-+*/%<>=!,]|(?:not\s+)?(?:between|in|div)\b)/i
 
-  const code = nodesOf(root.where)
-    .flatMap((node) => (is(node, 'RawNode') ? codeOf(node) : []))
-    .join(' ')
-  const countOf = (pattern: RegExp): number => code.match(pattern)?.length ?? 0
-  return countOf(/\bagainst\s*\(/gi) > countOf(/\bboolean\s+mode\b/gi)
+/** Refuses a statement that fans out, and whose result depends on the relevance of a full-text search. */
+export function checkFullText(analysis: Analysis): void {
+  const refusal = (what: string, advice: string): Error =>
+    dalError(
+      'DAL_MERGE_UNSUPPORTED',
+      `${what} cannot be applied across the shards of ${namesOf(analysis)}, because each actual table ranks only its own rows; ${advice}, or filter by one shard key`,
+    )
+
+  for (const scope of analysis.scopes) {
+    const { code, searches } = searchesIn(scope)
+    const isRanked = searches.some((search) => !/\bboolean\s+mode\b/i.test(search))
+    if (isRanked && isPagedWithoutOrder(analysis))
+      throw refusal('a full-text search with a limit and no order', 'add orderBy with a column')
+
+    // Each source has all rows of any other table.
+    if (searches.length === 0 || !readsShards(scope)) continue
+    if (searches.some((search) => /\bquery\s+expansion\b/i.test(search)))
+      throw refusal('a full-text search with query expansion', 'leave out the expansion')
+    if (AS_VALUE.test(code.replace(TEST_OF_MATCH, '1$1')))
+      throw refusal('the relevance of a full-text search', 'use the search only as a condition')
+  }
+}
+
+/** The arguments of each AGAINST of a scope, and its code with a mark in place of each search. */
+function searchesIn({ node }: Scope): { code: string; searches: string[] } {
+  const outline = outlineOf(node, () => '?')
+  const searches: string[] = []
+  let code = ''
+  let at = 0
+  for (const { index, 0: opening } of outline.matchAll(SEARCH)) {
+    code += outline.slice(at, index) + MARK
+    at = endOfParentheses(outline, index + opening.length)
+    searches.push(outline.slice(index + opening.length, at))
+  }
+  return { code: code + outline.slice(at), searches }
+}
+
+/** MySQL fills such a page with the most relevant rows. */
+function isPagedWithoutOrder({ root }: Analysis): boolean {
+  if (!is(root, 'SelectQueryNode') || root.orderBy || !(root.limit ?? root.offset)) return false
+  return !isAggregated(withAggregateNodes(root))
+}
+
+function readsShards({ occurrences, relations }: Scope): boolean {
+  return (
+    occurrences.length > 0 || [...relations.values()].some(({ derived }) => derived && readsShards(derived))
+  )
 }

@@ -40,7 +40,6 @@ export {
 } from './ddl-effect.ts'
 export type { EngineName, EngineRules } from './engine-rules.ts'
 export { DAL_ERRORS, type DalErrorCode, dalError, STALE_INSERT } from './errors.ts'
-export { isPagedByRelevance } from './full-text.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type IntegerRange, integerChangeOf, integerRangeOf } from './integer-types.ts'
 export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
@@ -76,7 +75,6 @@ export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-
 export { type Plan, planQuery, type Unit } from './plan.ts'
 export { changedTableIn, noRawDdl, partWithoutTable, planRawDdl, type TablePart } from './raw-ddl.ts'
 export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
-export { possibleOuterAggregate } from './raw-subqueries.ts'
 export { rulesOf } from './rules-by-engine.ts'
 export { Analysis, namesOf } from './scopes.ts'
 export {

@@ -7,6 +7,7 @@ import type { Catalog, Flavor } from './catalog.ts'
 import { Conditions } from './conditions.ts'
 import { dalError } from './errors.ts'
 import { checkCopy, checkFanOut, checkUnshardedTables, drivingOccurrence } from './fan-out-checks.ts'
+import { checkFullText } from './full-text.ts'
 import { hasOnlyKey, shardOfValue, splitInsert } from './insert.ts'
 import { sourceOfInsert } from './insert-select.ts'
 import { keyColumnOf, storedUuid } from './keys.ts'
@@ -87,6 +88,7 @@ export function planQuery(analysis: Analysis, context: PlanContext, hint: RouteH
     )
   checkUnshardedTables(analysis, shards, layout)
   checkFanOut(root, namesOf(analysis))
+  if (rules.hasMysqlFunctions) checkFullText(analysis)
   if (copied) checkCopy(root as K.InsertQueryNode, analysis)
 
   if (is(root, 'SelectQueryNode'))

@@ -2,7 +2,19 @@
 // that makes the planner fan out or refuse.
 import type { RawNode } from 'kysely'
 import { mapSql } from '../../platform/base/index.ts'
-import { type ColumnRef, columnOf, is, isWrite, type Node, nodesOf, operatorOf, unwrapRaw } from './ast.ts'
+import {
+  type ColumnRef,
+  columnOf,
+  eachChild,
+  is,
+  isWrite,
+  type Node,
+  nodesOf,
+  operatorOf,
+  raw,
+  tableName,
+  unwrapRaw,
+} from './ast.ts'
 import type { EngineRules } from './engine-rules.ts'
 
 /** Deterministic functions of one row. Any other name may be an aggregate, a set-returning function or a write. */
@@ -44,6 +56,8 @@ const SESSION_VALUE = /\b(?:current_(?:user|role|schema|catalog)|session_user|ne
 /** The words of an expression that are no columns: date fields, the types of casts, function names and keywords. */
 const NOT_COLUMNS =
   /\bextract\s*\(\s*\w+\s+from\b|\btimestamp(?:add|diff)\s*\(\s*\w+\s*,|\binterval\s+(?:-?\d+|\?)\s+(?:second|minute|hour|day|week|month|quarter|year)\b|(?:::|\bas\s)\s*\w+(?: precision| integer)?|\w+\s*\(|\b(?:and|between|case|else|end|false|is|like|not|null|or|then|true|when)\b/gi
+const NAME = /"[^"]+"|`[^`]+`|(?<![\p{L}\p{N}_])[\p{L}_][\p{L}\p{N}_$]*/u
+const COLUMN = new RegExp(`(?:(${NAME.source})\\.)?(${NAME.source})`, 'gu')
 /** A variable, a lock, a write, a sequence of MariaDB, or a count that stays in the session. */
 const NOT_PLAIN = /@(?![>@])|\b(?:update|share|insert|delete|value\s+for|sql_calc_found_rows)\b/i
 const READ_ONLY_AGGREGATES = /^(?:count|sum|avg|min|max|\w+_agg|json_arrayagg|json_group_array|group_concat)$/
@@ -74,6 +88,46 @@ export function textWithNames(node: Node): string {
   const reference = columnOf(node)
   if (!reference) return '?'
   return reference.table === undefined ? reference.column : `${reference.table}.${reference.column}`
+}
+
+/**
+ * The code of a tree, alike for the builder and for raw SQL. It has the calls, columns, operators and numbers, and commas in
+ * place of most keywords. `subquery` gives the text for each SELECT of the builder within it.
+ */
+export function outlineOf(root: Node, subquery?: (select: Node) => string): string {
+  const textOf = (node: Node): string => {
+    if (is(node, 'RawNode'))
+      return node.sqlFragments
+        .map((text, at) => text + (node.parameters[at] ? textOf(node.parameters[at]) : ''))
+        .join('')
+    if (is(node, 'ValueNode')) return typeof node.value === 'number' ? String(node.value) : '?'
+    if (is(node, 'OperatorNode')) return node.operator
+    if (is(node, 'IdentifierNode')) return `"${node.name}"`
+    if (is(node, 'TableNode')) return `"${tableName(node)}"`
+    if (is(node, 'ColumnNode')) return textOf(node.column)
+    if (is(node, 'ReferenceNode'))
+      return `${node.table ? `${textOf(node.table)}.` : ''}${textOf(node.column)}`
+    if (is(node, 'SelectQueryNode') && node !== root && subquery) return subquery(node)
+
+    const parts: string[] = []
+    eachChild(node, (child) => parts.push(textOf(child)))
+    if (is(node, 'BinaryOperationNode') || is(node, 'UnaryOperationNode')) return parts.join(' ')
+    if (node.kind === 'AndNode' || node.kind === 'OrNode') return parts.join(' and ')
+    if (node.kind === 'WhereNode' || node.kind === 'OnNode') return `; ${parts.join('')} ;`
+    if (is(node, 'FunctionNode') || is(node, 'AggregateFunctionNode')) return `${node.func}(${parts})`
+    return is(node, 'SelectQueryNode') ? `(select ${parts})` : `(${parts})`
+  }
+  return codeOf(raw([textOf(root)]))
+}
+
+/** The index after the parenthesis that closes the one before `start`, or else the length of the code. */
+export function endOfParentheses(code: string, start: number): number {
+  let end = start
+  for (let depth = 1; end < code.length && depth > 0; end++) {
+    if (code[end] === '(') depth++
+    else if (code[end] === ')') depth--
+  }
+  return end
 }
 
 /** The code outside all parentheses; undefined if they are unbalanced or the text cannot be split safely. */
@@ -136,10 +190,10 @@ export function namedColumnOf(node: Node): ColumnRef | undefined {
 
 /** The words in the text of a fragment that may be columns. */
 export function namesIn(node: RawNode): ColumnRef[] {
-  const code = codeOf(node).replace(NOT_COLUMNS, ' ').replace(/["`]/g, '')
-  return [...code.matchAll(/\b(?:(\w+)\.)?([a-z_]\w*)/gi)].map(([, table, column]) => ({
-    table,
-    column: column!,
+  const unquoted = (name: string): string => name.replace(/["`]/g, '')
+  return [...codeOf(node).replace(NOT_COLUMNS, ' ').matchAll(COLUMN)].map(([, table, column]) => ({
+    table: table && unquoted(table),
+    column: unquoted(column!),
   }))
 }
 

@@ -1,14 +1,7 @@
 // A SELECT is shard-local if its result is the concatenation of its results on each shard. Such a SELECT can be a derived
 // table of a statement that fans out, or feed an INSERT.
 import type * as K from 'kysely'
-import {
-  aggregatesOuterRows,
-  hasAggregate,
-  ownNodesOf,
-  rawAggregatesOuterRows,
-  resultExpressionsOf,
-  withAggregateNodes,
-} from './aggregates.ts'
+import { hasAggregate, ownNodesOf, resultExpressionsOf, withAggregateNodes } from './aggregates.ts'
 import {
   aliasOf,
   columnOf,
@@ -23,6 +16,7 @@ import {
 } from './ast.ts'
 import type { Catalog } from './catalog.ts'
 import { keyOwner } from './conditions.ts'
+import { mayAggregateOuterRows } from './outer-aggregates.ts'
 import { codeOf, hasClause, unknownCallOf, volatileCallIn } from './raw-sql.ts'
 import type { Scope } from './scopes.ts'
 
@@ -75,11 +69,11 @@ export function obstacleIn(expression: Node, scope: Scope, catalog: Catalog): Ob
     if (over && !over.partitionBy?.items.some(({ partitionBy }) => isKey(partitionBy, scope)))
       return { what: 'a window function', advice: windowAdviceFor(scope) }
 
-    const isOuterAggregate = is(node, 'SelectQueryNode')
-      ? aggregatesOuterRows(node, scope, catalog)
-      : is(node, 'RawNode') && rawAggregatesOuterRows(node, scope)
-    if (isOuterAggregate)
-      return { what: 'an aggregate of outer columns in a subquery', advice: 'move it out of the subquery' }
+    if (mayAggregateOuterRows(node, scope.node as K.SelectQueryNode, catalog))
+      return {
+        what: 'an aggregate in a subquery whose columns may be those of the outer query',
+        advice: "qualify them with the subquery's own table, or move the aggregate into the outer query",
+      }
   }
   return undefined
 }

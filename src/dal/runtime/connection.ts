@@ -73,6 +73,13 @@ export class Connection implements DatabaseConnection, Lender {
     return this.transaction !== undefined || this.#sticky[0] !== undefined
   }
 
+  /** The session that the next statement in this source will get, if the connection has it already. */
+  keptSession(source: number): Session | undefined {
+    const { transaction } = this
+    const own = transaction instanceof JoinedTransaction ? undefined : this.#sticky[source]
+    return transaction?.joinedSession(source) ?? own
+  }
+
   async executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>> {
     const command = query.query.kind === 'RawNode' ? commands.get(query) : undefined
     if (!command) return decoded(await this.#execute(query), this.#cluster.columns)

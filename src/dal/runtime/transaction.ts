@@ -59,6 +59,11 @@ export abstract class Transaction {
     return session
   }
 
+  /** Undefined until the source has joined. */
+  joinedSession(source: number): Session | undefined {
+    return this.sessions.get(source)
+  }
+
   /** Runs a repeatable setting in each source, and later in each that joins. Returns the sessions that have it now. */
   async set(setting: Setting, statement: Statement): Promise<[RawResult, ReadonlyMap<number, Session>]> {
     if (this.#used.size > 1) checkNotConfined(setting.confinement)

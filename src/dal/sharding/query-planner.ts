@@ -1,6 +1,5 @@
 import type { InsertQueryNode } from 'kysely'
 import { invalidOption, isFenbuError } from '../../platform/base/index.ts'
-import { type WarningType, warnAtStart } from '../../platform/telemetry/index.ts'
 import { render, type Statement, type Template } from '../compile/template.ts'
 import {
   Analysis,
@@ -8,7 +7,6 @@ import {
   countDefaults,
   dalError,
   type Flavor,
-  isPagedByRelevance,
   isPlainRead,
   keyColumnOf,
   type Layout,
@@ -17,7 +15,6 @@ import {
   noRawDdl,
   type Plan,
   planQuery,
-  possibleOuterAggregate,
   rulesOf,
   type ShardedTable,
   type Table,
@@ -51,8 +48,6 @@ export class QueryPlanner {
   readonly #router: Router
   readonly #catalog: CatalogCache
   readonly #guard: LayoutGuard
-  /** The warnings that were given. */
-  readonly #warned = new Set<string>()
 
   /** Only queries that were compiled for `router` can be routed. */
   constructor(options: ResolvedShardedOptions, router: Router, catalog: CatalogCache, guard: LayoutGuard) {
@@ -174,9 +169,6 @@ export class QueryPlanner {
       flavor: this.#options.engine.name as Flavor,
     }
     const plan = planQuery(analysis, context, hint && { key: hint.key, source: this.sourceOf(hint) })
-    if (plan.type === 'merge' || plan.type === 'split') this.#warnOfOuterAggregate(analysis)
-    if (plan.type === 'merge' && !plan.merge.grouping) this.#warnOfRelevance(analysis)
-
     const hasChanged = this.observe(analysis.tables)
     return {
       query,
@@ -186,31 +178,6 @@ export class QueryPlanner {
         hasChanged() || analysis.tables.some(({ name }) => this.#guard.unconfigured.has(name)),
       plan,
     }
-  }
-
-  #warnOfOuterAggregate(analysis: Analysis): void {
-    const column = possibleOuterAggregate(analysis, this.#catalog.catalog)
-    if (column === undefined) return
-
-    this.#warnOnce(
-      `a subquery in raw SQL may aggregate ${column} of the outer query, which would give one result for each shard; move the aggregate into the outer query, or qualify the column with the subquery's own table`,
-      'FenbuRawSubquery',
-    )
-  }
-
-  #warnOfRelevance(analysis: Analysis): void {
-    if (!isPagedByRelevance(analysis.root)) return
-
-    this.#warnOnce(
-      `a full-text search of ${namesOf(analysis)} has a limit and no order by, so across shards it returns any matching rows instead of the most relevant; filter by one shard key, or add orderBy`,
-      'FenbuFullTextOrder',
-    )
-  }
-
-  #warnOnce(warning: string, type: WarningType): void {
-    if (this.#warned.has(warning)) return
-    this.#warned.add(warning)
-    warnAtStart(warning, type)
   }
 
   async #withIds(node: Node): Promise<{ node: Node; lastId?: unknown }> {

@@ -22,7 +22,7 @@ import type { ResolvedShardedOptions } from './options.ts'
 import { checkOwnTables } from './own-tables.ts'
 import { type Planned, QueryPlanner, withTables } from './query-planner.ts'
 import { unionError } from './result-columns.ts'
-import { SessionValues } from './session-values.ts'
+import { type RoutedStatement, SessionValues } from './session-values.ts'
 import { warnOfSettings } from './source-settings.ts'
 import { sourceOfSingle, UnitRunner } from './unit-runner.ts'
 
@@ -113,6 +113,7 @@ export class ShardRouter implements Router {
       ? this.planner.accessOf({ analysis, hint: undefined }, shard.source)
       : {}
     const isOutdated = this.#catalog.observe(analysis.tables)
+    const routed = { query, analysis, sources: [shard.source], isSingle: true }
     return connection
       .use<RawResult | undefined>(shard.source, access, (session) =>
         isOutdated()
@@ -120,9 +121,15 @@ export class ShardRouter implements Router {
           : session.query(statement, this.planner.schemaVersion(analysis)),
       )
       .then(
-        (result) => result ?? this.#planAndExecute(connection, query),
-        async (error) =>
-          Promise.reject(await retiredPeriodError(withTables(error, analysis), this.cluster, analysis)),
+        (result) => {
+          if (!result) return this.#planAndExecute(connection, query)
+          this.#sessionValues.note(connection, routed)
+          return result
+        },
+        async (error) => {
+          this.#sessionValues.note(connection, routed, true)
+          throw await retiredPeriodError(withTables(error, analysis), this.cluster, analysis)
+        },
       )
   }
 
@@ -226,28 +233,39 @@ export class ShardRouter implements Router {
     const { query, plan, analysis, hint } = planned
     const template = plan.type === 'single' && !hint && this.planner.templateOf(query)
     if (template) this.#lookups.add(template, analysis)
-    if (this.#sessionValues.needsCheck(connection, planned.query))
-      await this.#checkSessionValues(connection, planned)
+    const routed = routedOf(connection, planned)
+    if (this.#sessionValues.needsCheck(connection, query)) await this.#sessionValues.check(connection, routed)
 
     try {
-      if (plan.type === 'merge') return await this.merges.execute(connection, planned as MergePlanned)
-      const result = await (plan.type === 'single'
-        ? this.#units.single(connection, planned, plan.unit)
-        : this.#units.write(connection, planned, plan.units))
-      if (plan.type === 'single')
-        this.#sessionValues.noteResult(connection, plan.unit.source, planned, result)
+      const result = await this.#run(connection, planned)
+      this.#sessionValues.note(connection, routed)
+      const migration = this.journal.migrations.get(connection)
+      if (migration?.table && migration.table === analysis.tables[0]?.name)
+        this.#sessionValues.forgetSettings(connection)
       return analysis.target?.type === 'sharded' ? withInsertId(result, planned.lastId) : result
     } catch (error) {
+      this.#sessionValues.note(connection, routed, true)
       throw this.#explained(error, planned)
     }
   }
 
-  async *#streamPlan(connection: Connection, planned: Planned, size: number): AsyncGenerator<RawResult> {
+  #run(connection: Connection, planned: Planned): Promise<RawResult> {
     const { plan } = planned
+    if (plan.type === 'merge') return this.merges.execute(connection, planned as MergePlanned)
+    return plan.type === 'single'
+      ? this.#units.single(connection, planned, plan.unit)
+      : this.#units.write(connection, planned, plan.units)
+  }
+
+  async *#streamPlan(connection: Connection, planned: Planned, size: number): AsyncGenerator<RawResult> {
+    const { plan, query } = planned
     const canStream = plan.type === 'single' || (plan.type === 'merge' && !plan.merge.grouping)
     if (!canStream) return yield await this.#executePlan(connection, planned)
-    if (this.#sessionValues.needsCheck(connection, planned.query))
-      await this.#checkSessionValues(connection, planned)
+
+    // A stream does not follow its transaction to another source, and has statements of fenbu around it.
+    const sources = plan.type === 'single' ? [plan.unit.source] : plan.shards.map(({ source }) => source)
+    const routed = { query, analysis: planned.analysis, sources, isSingle: false }
+    if (this.#sessionValues.needsCheck(connection, query)) await this.#sessionValues.check(connection, routed)
 
     try {
       yield* plan.type === 'single'
@@ -255,15 +273,9 @@ export class ShardRouter implements Router {
         : this.merges.stream(connection, planned as MergePlanned, size)
     } catch (error) {
       throw this.#explained(error, planned)
+    } finally {
+      this.#sessionValues.note(connection, routed)
     }
-  }
-
-  #checkSessionValues(connection: Connection, { plan, query }: Planned): Promise<void> {
-    if (plan.type === 'single')
-      return this.#sessionValues.check(connection, [sourceOfSingle(connection, plan, plan.unit)], query)
-
-    const sources = (plan.type === 'merge' ? plan.shards : plan.units).map(({ source }) => source)
-    return this.#sessionValues.check(connection, sources, query)
   }
 
   /** Puts the error of a plan into the terms of the logical tables. */
@@ -294,6 +306,14 @@ export class ShardRouter implements Router {
       this.#catalog.clear()
     }
   }
+}
+
+function routedOf(connection: Connection, { plan, query, analysis }: Planned): RoutedStatement {
+  if (plan.type === 'single')
+    return { query, analysis, sources: [sourceOfSingle(connection, plan, plan.unit)], isSingle: true }
+
+  const sources = (plan.type === 'merge' ? plan.shards : plan.units).map(({ source }) => source)
+  return { query, analysis, sources, isSingle: false }
 }
 
 /** The row id of one actual table means nothing to the caller; a generated integer does. */

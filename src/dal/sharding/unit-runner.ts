@@ -1,5 +1,5 @@
-import type { InsertQueryNode } from 'kysely'
-import { ast, isPlainRead, type Plan, type RawRow, type Unit } from '../core/index.ts'
+import type { InsertQueryNode, ValuesItemNode, ValuesNode } from 'kysely'
+import { ast, isPlainRead, type Plan, type Unit, withRows } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
@@ -77,7 +77,21 @@ export class UnitRunner {
     yield* resultsOf(await opening)
   }
 
+  /**
+   * A result does not say which rows of an insert were skipped. If that leaves the order of `returning` open, the write is rolled
+   * back, and repeated with a statement for each run of rows that are consecutive in the batch.
+   */
   async write(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
+    try {
+      return await this.#writeOnce(connection, planned, units)
+    } catch (error) {
+      if (!(error instanceof UnknownOrder)) throw error
+      const divided = units.flatMap((unit) => (error.units.has(unit) ? runsOf(unit) : unit))
+      return this.write(connection, planned, divided)
+    }
+  }
+
+  #writeOnce(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
     const sources = [...new Set(units.map(({ source }) => source))]
     const { name } = planned.analysis.target!
     return connection.writeAtomically(sources, name, async () => {
@@ -93,6 +107,9 @@ export class UnitRunner {
           unit,
           await connection.use(unit.source, {}, (session) => this.#run(session, planned, unit)),
         )
+
+      const unordered = units.filter((unit) => !hasKnownOrder(unit, byUnit.get(unit)!))
+      if (unordered.length > 0) throw new UnknownOrder(unordered)
 
       // Nothing has committed yet, so a write that has missed moved rows or a new copy can fail, whatever it has changed.
       await this.#guard.checkAfterStatement(sources[0]!)
@@ -144,15 +161,43 @@ export function sourceOfSingle({ transaction }: Connection, plan: Plan, unit: Un
   return (isPortable ? transaction?.sources[0] : undefined) ?? unit.source
 }
 
-/** Adds up the counts. The rows of a batch insert return in the order of the batch, unless some were skipped. */
-function combined(units: readonly Unit[], results: readonly RawResult[]): RawResult {
-  let rows: readonly RawRow[] = results.flatMap((result) => result.rows)
-  const positions = units.flatMap((unit) => unit.positions ?? [])
-  if (positions.length === rows.length) {
-    const ordered = new Array<RawRow>(rows.length)
-    for (const [at, position] of positions.entries()) ordered[position] = rows[at]!
-    rows = ordered
+/** Rolls back an attempt of `UnitRunner.write`, which catches it. */
+class UnknownOrder extends Error {
+  readonly units: ReadonlySet<Unit>
+
+  constructor(units: readonly Unit[]) {
+    super('the order of the returned rows is unknown')
+    this.units = new Set(units)
   }
+}
+
+/** True if a unit has returned all its rows or none, or if no row of another unit comes between them. */
+function hasKnownOrder({ positions }: Unit, { rows }: RawResult): boolean {
+  if (!positions || rows.length === 0 || rows.length === positions.length) return true
+  return positions.at(-1)! - positions[0]! === positions.length - 1
+}
+
+/** Divides the insert of a unit wherever a row of another unit comes between two of its own. */
+function runsOf(unit: Unit): Unit[] {
+  const node = unit.node as InsertQueryNode
+  const runs: { rows: ValuesItemNode[]; positions: number[] }[] = []
+  for (const [at, position] of unit.positions!.entries()) {
+    if (runs.at(-1)?.positions.at(-1) !== position - 1) runs.push({ rows: [], positions: [] })
+    const run = runs.at(-1)!
+    run.rows.push((node.values as ValuesNode).values[at]!)
+    run.positions.push(position)
+  }
+  return runs.map(({ rows, positions }) => ({ ...unit, node: withRows(node, rows), positions }))
+}
+
+/** Adds up the counts. The rows of a batch insert return in the order of the batch. */
+function combined(units: readonly Unit[], results: readonly RawResult[]): RawResult {
+  const rows = results
+    .flatMap((result, unit) =>
+      result.rows.map((row, at) => ({ row, position: units[unit]!.positions?.[at] ?? 0 })),
+    )
+    .sort((a, b) => a.position - b.position)
+    .map(({ row }) => row)
 
   const counts = (['numAffectedRows', 'numChangedRows'] as const)
     .filter((name) => results[0]![name] !== undefined)

@@ -73,11 +73,6 @@ export const WARNING_TYPES = {
     meaning: 'The server of an `embedded:` URL has stopped after a failure.',
     remedy: 'Remove the cause, such as a full disk, and restart the process.',
   },
-  FenbuFullTextOrder: {
-    meaning:
-      'A full-text search across shards has a limit and no order, so it does not return the most relevant rows.',
-    remedy: 'Filter by one shard key, or add `orderBy`.',
-  },
   FenbuHandlerFailure: {
     meaning: 'The handler of a call, a listener of a signal, or a hook of the HTTP endpoint threw.',
     remedy: "Correct the function. For a call, the caller's error has the same id as the warning.",
@@ -151,11 +146,6 @@ export const WARNING_TYPES = {
     meaning: 'A proxy in front of MySQL changes the effect of a statement of fenbu.',
     remedy: 'Set `sessionSettings`, and await each call before its transaction ends.',
   },
-  FenbuRawSubquery: {
-    meaning:
-      'A subquery in raw SQL may aggregate a column of the outer query, which gives one result for each shard.',
-    remedy: 'Move the aggregate into the outer query, or qualify the column.',
-  },
   FenbuRegistry: {
     meaning: 'The registry refuses a listing or a change, or has a record that cannot be used.',
     remedy: 'Correct the permission or the record that the message names.',
@@ -181,11 +171,6 @@ export const WARNING_TYPES = {
     meaning:
       'A fenbu server has a problem with its settings, certificate, users or data directory, or has stopped.',
     remedy: 'Follow the advice in the message.',
-  },
-  FenbuSessionValue: {
-    meaning:
-      'A function such as `row_count()` describes only one of the sources in which the earlier statements ran.',
-    remedy: 'Use the results of those statements.',
   },
   FenbuSessionWarning: {
     meaning: 'A session could not be saved, extended or destroyed, or `userOf` has failed on it.',
