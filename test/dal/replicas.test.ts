@@ -35,6 +35,8 @@ async function start() {
       name: 'shop',
       writes: 0,
       health: primary.health,
+      pool: primary.pool,
+      control: primary.control,
       check: (read, signal) => primary.control.use(read, signal),
     },
     {

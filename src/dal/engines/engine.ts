@@ -96,8 +96,8 @@ export interface ShardingSupport {
 export interface ReplicationSupport {
   /** Fails with `DAL_UNSUPPORTED` if the settings of a primary give it no position. */
   checkPrimary?(session: Session): Promise<void>
-  /** Reads, on the primary, a position that includes every committed write. */
-  positionOf(session: Session): Promise<string>
+  /** Reads, on the primary, a position that includes every committed write. `with-past` adds what `isAheadOf` needs. */
+  positionOf(session: Session, form?: 'with-past'): Promise<string>
   /** Reads how far a replica has applied the log. Undefined if the server is no replica. */
   replayOf(session: Session): Promise<Replay | undefined>
   /** Names the history of a position. A failover starts a new one, which may lack the last writes of the old. */
@@ -112,6 +112,8 @@ export interface Replay {
   readonly commitAgeMs: number | undefined
   /** True if it has the writes up to this position that its history has kept. False for a text that is no position. */
   hasReached(position: string): boolean
-  /** Given a position that was read later, true if the replica had writes that the primary lacks. */
+  /** Given a position that was read later, true if the replica may have had writes that the primary lacks. */
   isAheadOf?(position: string): boolean
+  /** The replica does not know how far it has followed a former primary, so it counts as ahead after any failover. */
+  readonly forgetsPast?: boolean
 }

@@ -51,3 +51,9 @@ export function missingOrigins(present: GtidSet, wanted: GtidSet): string[] {
     return intervals.every(isPresent) ? [] : [origin]
   })
 }
+
+/** True if several servers have written in one domain of MariaDB, as after a failover. */
+export function hasFormerWriter(set: GtidSet): boolean {
+  const domains = [...set.keys()].flatMap((origin) => /^(\d+)-\d+$/.exec(origin)?.[1] ?? [])
+  return new Set(domains).size < domains.length
+}

@@ -1,9 +1,10 @@
-// A position is `<server id>@<CRC-32 of the database's name>@<GTIDs>`. Any account may read the variables that it needs.
+// A position is `<server id>@<CRC-32 of the database's name>@<GTIDs>`. A sample of MariaDB adds `@<past GTIDs>`.
+// Any account may read the variables that it needs.
 import { MYSQL_IS_READ_ONLY } from '../../platform/engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError } from '../core/index.ts'
 import type { ReplicationSupport } from './engine.ts'
-import { type GtidSet, missingOrigins, parseGtidSet } from './gtid-set.ts'
+import { type GtidSet, hasFormerWriter, missingOrigins, parseGtidSet } from './gtid-set.ts'
 import type { Session } from './session.ts'
 
 /** GTIDs cover a whole server, so the URL of another database on the right replica must be told apart. */
@@ -24,7 +25,9 @@ const union = (...positions: readonly string[]): string =>
  * Without `log_slave_updates`, its binary log lacks what the server has applied as a replica.
  */
 const MARIADB_WRITTEN = union('@@gtid_binlog_pos', `if(@@log_slave_updates, '', @@gtid_current_pos)`)
-const POSITION = `select @@global.server_id, ${DATABASE}, ${byServer(MARIADB_WRITTEN, '@@global.gtid_executed')},
+/** A position of MariaDB names only the last writer of each domain. These have the last transaction of each earlier one too. */
+const PAST = byServer(union('@@gtid_binlog_state', '@@gtid_slave_pos'), "''")
+const POSITION = `select @@global.server_id, ${DATABASE}, ${byServer(MARIADB_WRITTEN, '@@global.gtid_executed')}, ${PAST},
   ${MYSQL_IS_READ_ONLY}, ${SETTINGS}`
 
 /**
@@ -32,17 +35,18 @@ const POSITION = `select @@global.server_id, ${DATABASE}, ${byServer(MARIADB_WRI
  * a former primary has written itself.
  */
 const MARIADB_APPLIED = union('@@gtid_slave_pos', '@@gtid_current_pos')
-const REPLAY = `select ${DATABASE}, ${byServer(MARIADB_APPLIED, '@@global.gtid_executed')}, @@innodb_read_only + 0`
+const REPLAY = `select ${DATABASE}, ${byServer(MARIADB_APPLIED, '@@global.gtid_executed')}, ${PAST},
+  ${byServer('@@log_bin and @@log_slave_updates', '1')}, @@innodb_read_only + 0`
 
 export const mysqlReplication: ReplicationSupport = {
   async checkPrimary(session) {
     checkSettings(session, await valuesOf(session, `select ${SETTINGS}`))
   },
 
-  async positionOf(session) {
-    const [server, database, gtids, isReadOnly, ...settings] = await valuesOf(session, POSITION)
+  async positionOf(session, form) {
+    const [server, database, gtids, past, isReadOnly, ...settings] = await valuesOf(session, POSITION)
     checkSettings(session, settings)
-    if (isReadOnly === '0') return `${server}@${database}@${gtids}`
+    if (isReadOnly === '0') return [server, database, gtids, ...(form && past ? [past] : [])].join('@')
 
     // A demoted primary keeps its connections open, and its position lacks the writes that go to the new one.
     session.isLost = true
@@ -51,7 +55,7 @@ export const mysqlReplication: ReplicationSupport = {
   },
 
   async replayOf(session) {
-    const [database, gtids = '', sharesStorage] = await valuesOf(session, REPLAY)
+    const [database, gtids = '', past, logsReplicated, sharesStorage] = await valuesOf(session, REPLAY)
     if (sharesStorage !== '0')
       throw dalError(
         'DAL_UNSUPPORTED',
@@ -66,7 +70,9 @@ export const mysqlReplication: ReplicationSupport = {
       const [, itsDatabase, text = ''] = position.split('@')
       return itsDatabase === database ? parseGtidSet(text) : undefined
     }
+    const forgetsPast = logsReplicated !== '1'
     return {
+      forgetsPast,
       history: undefined,
       // `Seconds_Behind_Source` is null without the primary, which is when this would be needed.
       commitAgeMs: undefined,
@@ -76,13 +82,20 @@ export const mysqlReplication: ReplicationSupport = {
       },
       // An origin that the primary does not know is the replica's own maintenance, or another source that it replicates.
       isAheadOf(position) {
-        const ofPrimary = gtidsOf(position) ?? new Map()
-        return missingOrigins(ofPrimary, applied).some((origin) => ofPrimary.has(origin))
+        const [, itsDatabase, ...itsGtids] = position.split('@')
+        const ofPrimary = itsDatabase === database ? unionOf(itsGtids) : undefined
+        if (!ofPrimary) return false
+        if (forgetsPast && hasFormerWriter(ofPrimary)) return true
+        return missingOrigins(ofPrimary, unionOf([gtids, past])!).some((origin) => ofPrimary.has(origin))
       },
     }
   },
 
   historyOf: (position) => `the server ${position.split('@', 1)[0]}`,
+}
+
+function unionOf(sets: readonly (string | undefined)[]): GtidSet | undefined {
+  return parseGtidSet(sets.filter(Boolean).join())
 }
 
 /** The values of one row. MySQL puts line breaks into a set of GTIDs. */

@@ -24,6 +24,7 @@ import {
 import type { BaseEngine, PoolOptions, UtcOffset } from './engine.ts'
 import { acquireOrWarn, type ReentrantLock } from './lock-wait.ts'
 import { KYSELY_LOCK, namedLock } from './mysql-locks.ts'
+import { MysqlRenewal } from './mysql-renewal.ts'
 import { mysqlReplication } from './mysql-replication.ts'
 import { type CallbackConnection, MysqlRows } from './mysql-rows.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
@@ -379,18 +380,6 @@ async function openDriverPool(
   return pool
 }
 
-/** Tells which connections of the driver's pool were made before the last call of `renew`. */
-function renewalOf(pool: EventEmitter): { renew(): void; isOutdated(connection: Connection): boolean } {
-  let madeSince: WeakSet<object> | undefined
-  pool.on('connection', (connection: object) => madeSince?.add(connection))
-  return {
-    renew() {
-      madeSince = new WeakSet()
-    },
-    isOutdated: ({ connection }) => madeSince?.has(connection) === false,
-  }
-}
-
 function warnOfUncommittedWrite(label: string): void {
   warn(
     `a connection to ${label} has returned to its pool with an uncommitted write, which can be lost: the server has autocommit = 0, or a raw begin has no commit; write in db.transaction()`,
@@ -413,7 +402,7 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
       const pool = await openDriverPool(url, options, zone)
       // The pool of mysql2 lets a caller wait for a free connection without limit.
       const slots = new Semaphore(nodeTimers, options.size)
-      const renewal = renewalOf(pool.pool as unknown as EventEmitter)
+      const renewal = new MysqlRenewal(pool.pool as unknown as EventEmitter)
 
       let hasWarned = false
       const onRelease = (hasUncommittedWrite: boolean): void => {
@@ -424,14 +413,14 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
       }
 
       return {
-        renew: renewal.renew,
+        renew: () => renewal.renew(),
         async acquire() {
           if (!(await slots.acquire(options.connectTimeoutMs)))
             throw new Error('timeout while all connections are in use')
           try {
             for (;;) {
               const connection = (await pool.getConnection()) as unknown as Connection
-              if (renewal.isOutdated(connection)) connection.destroy()
+              if (await renewal.isOutdated(connection)) connection.destroy()
               else return new MysqlSession(connection, options.label, zone, onRelease)
             }
           } catch (error) {

@@ -156,8 +156,8 @@ export class Replicas {
     })
   }
 
-  position(signal?: AbortSignal): Promise<string> {
-    return this.#source.check((session) => this.#replication.positionOf(session), signal)
+  position(): Promise<string> {
+    return this.#source.check((session) => this.#replication.positionOf(session))
   }
 
   /** Runs `action` on the next replica that is fresh enough, and fails if that does. Undefined if there is none. */
@@ -242,15 +242,19 @@ export class Replicas {
   async #sample(signal: AbortSignal): Promise<void> {
     const before = { atMs: this.#world.clock.monotonicMs(), writes: this.#source.writes }
     const replays = this.#replicas.map(({ replay }) => replay)
-    const newest = { ...before, position: await this.position(signal) }
+    const position = await this.#source
+      .check((session) => this.#replication.positionOf(session, 'with-past'), signal)
+      .catch((error) => {
+        // The primary may have been demoted. Until a sample reaches the new one, the pools would go on reading the old.
+        if (this.#sampling && this.#sampling.problem === undefined) this.#renewConnections()
+        throw error
+      })
+    const newest = { ...before, position }
 
     // After a failover, the earlier samples may stand for writes that the new primary never had.
     const history = this.#replication.historyOf(newest.position)
     const isNewHistory = history !== this.#history
-    if (isNewHistory && this.#history !== undefined) {
-      this.#source.pool.renew()
-      this.#source.control.renew()
-    }
+    if (isNewHistory && this.#history !== undefined) this.#renewConnections()
     this.#history = history
 
     for (const [at, replica] of this.#replicas.entries()) {
@@ -260,6 +264,11 @@ export class Replicas {
       replica.pending = [...kept, newest]
       replica.check!.schedule(0)
     }
+  }
+
+  #renewConnections(): void {
+    this.#source.pool.renew()
+    this.#source.control.renew()
   }
 
   async #check(replica: Replica, signal: AbortSignal): Promise<void> {
@@ -297,6 +306,8 @@ export class Replicas {
   }
 
   #whyUnused({ replay, isAhead }: Replica): string {
+    if (isAhead && replay?.forgetsPast)
+      return 'it does not log the transactions that it replicates, so it may have some that a failover has lost; rebuild it with log_bin and log_slave_updates'
     if (isAhead)
       return 'it has transactions that the primary lacks; check that it replicates that. Rebuild it if a failover has lost them; if they are errant GTIDs of maintenance, commit an empty transaction with each on the primary'
     if (replay?.history === undefined || replay.history === this.#history)
