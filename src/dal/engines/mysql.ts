@@ -373,6 +373,7 @@ async function openDriverPool(
     options,
     `set ${settings.join(', ')}`,
     sockets,
+    { needsAnswer: true },
   )
   const events = pool.pool as unknown as EventEmitter
   // With optional TLS the pool already has a connection, so the event `connection` would miss one.

@@ -31,7 +31,7 @@ export class LazyPool {
       (pool) => (this.#pool = pool),
       (error) => {
         this.#opening = undefined
-        throw error
+        throw unavailable(this.#options.label, error)
       },
     )
     return this.#opening

@@ -23,12 +23,18 @@ export interface MysqlPool {
   end(): Promise<void>
 }
 
-/** A pool of connections to MariaDB or MySQL. `settings` are pool options; `setupSql` runs on each new connection. */
+/**
+ * A pool of connections to MariaDB or MySQL. `settings` are pool options; `setupSql` runs on each new connection.
+ *
+ * With optional TLS, a pool that is opened during an outage insists on TLS. A caller that keeps the pool passes `needsAnswer`,
+ * which makes the opening fail instead, and opens it again later.
+ */
 export async function openMysqlPool(
   url: string,
   settings: object = {},
   setupSql?: string,
   sockets?: OwnedSockets,
+  { needsAnswer = false } = {},
 ): Promise<MysqlPool> {
   const { uri, ssl, isTlsOptional } = parseMysqlUrl(url)
   const { createPool } = await loadMysql2()
@@ -40,19 +46,22 @@ export async function openMysqlPool(
     return pool
   }
   const pool = open({ ...(ssl && { ssl }), ...socketOptions(uri, ssl?.verifyIdentity === true, sockets) })
-  if (!isTlsOptional || !(await lacksTls(pool))) return pool
+  if (!isTlsOptional || !(await lacksTls(pool, needsAnswer))) return pool
   await pool.end()
   return open(socketOptions(uri, false, sockets))
 }
 
-/** The first statement reports any other failure to connect. */
-async function lacksTls(pool: MysqlPool): Promise<boolean> {
+/** Without `needsAnswer`, the first statement reports any other failure to connect. */
+async function lacksTls(pool: MysqlPool, needsAnswer: boolean): Promise<boolean> {
   try {
     const connection = await pool.getConnection()
     connection.release()
     return false
   } catch (error) {
-    return (error as { readonly code?: unknown }).code === 'HANDSHAKE_NO_SSL_SUPPORT'
+    if ((error as { readonly code?: unknown }).code === 'HANDSHAKE_NO_SSL_SUPPORT') return true
+    if (!needsAnswer) return false
+    await pool.end().catch(() => {})
+    throw error
   }
 }
 

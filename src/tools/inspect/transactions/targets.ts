@@ -106,7 +106,10 @@ export async function openDatabase(
     return { handle: pool, close }
   }
   const { mysqlSetup, openMysqlPool } = await import('../../../platform/engines/mysql/index.ts')
-  const pool = await openMysqlPool(url, {}, statementMs === undefined ? undefined : mysqlSetup(statementMs))
+  const setupSql = statementMs === undefined ? undefined : mysqlSetup(statementMs)
+  const pool = await openMysqlPool(url, {}, setupSql, undefined, { needsAnswer: true }).catch((error) =>
+    Promise.reject(asEngineError(error, 'mysql')),
+  )
   return { handle: pool, close: () => pool.end() }
 }
 
