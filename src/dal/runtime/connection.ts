@@ -256,8 +256,8 @@ export class Connection implements DatabaseConnection, Lender {
       // One order for all statements, so that they do not deadlock on the write locks of SQLite files or on pool slots.
       for (const source of sources.toSorted((a, b) => a - b)) {
         const session = await transaction.session(source)
-        // Among several sources, each is idle for as long as the statements of the others take.
-        if (!outer && sources.length === 1) await session.limitIdleTime()
+        // A coordinator gives its branches a limit of its own.
+        if (!outer && transaction instanceof LocalTransaction) await transaction.limitIdleTime(session)
       }
       if (outer) return await outer.atomically(action)
       const result = await action()

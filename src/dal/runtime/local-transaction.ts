@@ -1,6 +1,6 @@
 import type { TransactionSettings } from 'kysely'
-import { shownError, withTimeout } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { shownError, type Timer, withTimeout } from '../../platform/base/index.ts'
+import { nodeTimers, nodeUnrefTimers, OWN_IDLE_MS } from '../../platform/engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
@@ -9,6 +9,9 @@ import { Transaction } from './transaction.ts'
 
 /** No database can see a deadlock across sources, so lock waits are limited once a transaction spans several. */
 const CROSS_SOURCE_LOCK_TIMEOUT_MS = 3_000
+
+/** Interval of the statements that keep a waiting source from reaching its idle limit, in ms. */
+const KEEPALIVE_MS = OWN_IDLE_MS / 3
 
 /** The supplier of connections for a local transaction. */
 export interface Lender {
@@ -20,6 +23,8 @@ export interface Lender {
 /** One local transaction in each source. Several of them write only with `crossSourceWrites: 'best-effort'`. */
 export class LocalTransaction extends Transaction {
   readonly #lender: Lender
+  /** By session with an idle limit, the timer of its next keepalive. */
+  readonly #keepalives = new Map<Session, Timer>()
 
   constructor(cluster: Cluster, lender: Lender, settings: TransactionSettings) {
     super(cluster, settings)
@@ -38,6 +43,25 @@ export class LocalTransaction extends Transaction {
         )
       )
     super.willWrite(sources, tables)
+  }
+
+  /**
+   * Makes the server end its part if this process vanishes. Among several sources, each is idle for as long as the statements of
+   * the others take, so it gets keepalives.
+   */
+  async limitIdleTime(session: Session): Promise<void> {
+    await session.limitIdleTime()
+    if (this.written.size > 1 && session.engine.idleLimitSql) this.#keepAlive(session)
+  }
+
+  /** A keepalive that fails marks its session, so that the commit fails. */
+  #keepAlive(session: Session): void {
+    const send = async (): Promise<void> => {
+      if (!session.isInTransaction) return
+      await session.query(statementOf('select 1')).catch(() => {})
+      if (this.#keepalives.has(session)) this.#keepAlive(session)
+    }
+    this.#keepalives.set(session, nodeUnrefTimers.after(KEEPALIVE_MS, () => void send()))
   }
 
   protected async join(source: number): Promise<Session> {
@@ -90,6 +114,9 @@ export class LocalTransaction extends Transaction {
   }
 
   async rollback(): Promise<void> {
+    for (const timer of this.#keepalives.values()) timer.cancel()
+    this.#keepalives.clear()
+
     for (const [source, session] of this.sessions) {
       await session.rollback()
       session.explainer = undefined

@@ -97,7 +97,7 @@ export const rows = onEngines({
   ),
   'best-effort write to several sources': row(async (scenario) => {
     const open = await withSecondSource(scenario, () => ({ crossSourceWrites: 'best-effort' }))
-    return { ...(await writes(scenario, open)), isUnlimited: true }
+    return writes(scenario, open)
   }),
   'transaction of the application': row(async (scenario) => {
     const write = (db, ids) => db.transaction().execute((tx) => update(tx, ids).execute())
