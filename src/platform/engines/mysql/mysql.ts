@@ -34,7 +34,7 @@ export async function openMysqlPool(
   settings: object = {},
   setupSql?: string,
   sockets?: OwnedSockets,
-  { needsAnswer = false } = {},
+  { needsAnswer = false }: { readonly needsAnswer?: boolean } = {},
 ): Promise<MysqlPool> {
   const { uri, ssl, isTlsOptional } = parseMysqlUrl(url)
   const { createPool } = await loadMysql2()

@@ -106,10 +106,7 @@ export async function openDatabase(
     return { handle: pool, close }
   }
   const { mysqlSetup, openMysqlPool } = await import('../../../platform/engines/mysql/index.ts')
-  const setupSql = statementMs === undefined ? undefined : mysqlSetup(statementMs)
-  const pool = await openMysqlPool(url, {}, setupSql, undefined, { needsAnswer: true }).catch((error) =>
-    Promise.reject(asEngineError(error, 'mysql')),
-  )
+  const pool = await openMysqlPool(url, {}, statementMs === undefined ? undefined : mysqlSetup(statementMs))
   return { handle: pool, close: () => pool.end() }
 }
 
