@@ -134,6 +134,23 @@ export function shardKeys(engine) {
       await expectFindable('quoted', 1)
     })
 
+    it.each([
+      ['latin1', '订单'],
+      ['utf8mb3', '😀'],
+    ])('refuses a key of which insert ignore would replace a character in %s', async (characterSet, k) => {
+      const db = made.sharded({ sources: await made.sources(), tables: { texts: { key: 'k' } } })
+      await db.schema
+        .createTable('texts')
+        .addColumn('k', sql.raw(`varchar(9) collate ${characterSet}_bin`))
+        .execute()
+      const insert = db.insertInto('texts').ignore()
+
+      expect(await failure(insert.values({ k }))).toMatchObject({ code: 'DAL_KEY_INVALID' })
+      await insert.values({ k: 'a' }).execute()
+      await db.insertInto('texts').values({ k: 'é' }).execute()
+      expect(await db.selectFrom('texts').selectAll().execute()).toHaveLength(2)
+    })
+
     it('routes a key that the server cuts or clamps by what it stores', async () => {
       await create('texts', sql`varchar(2) collate utf8mb4_bin`).execute()
       await create('numbers', sql`smallint unsigned`).execute()

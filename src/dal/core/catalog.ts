@@ -38,6 +38,8 @@ export interface ColumnInfo {
   readonly isStoredInUtc?: boolean
   /** MySQL: outside strict mode, the engine cuts a text or clamps an integer that does not fit. */
   readonly cutsToFit?: boolean
+  /** MySQL: the character set of a text. `insert ignore` stores `?` for a character that it lacks. */
+  readonly characterSet?: string | undefined
   /** Set for a `uuid` column that is text to the engine. One without the mark holds the spelling that it was given. */
   readonly uuid?: 'lower-case' | 'as-given' | undefined
   /** The default is a counter or a function call, and so differs between databases. */

@@ -30,6 +30,7 @@ export function splitInsert(
     if (!is(entry, 'ValueNode') || entry.value === null || entry.value === undefined)
       throw keyMissing(table, `row ${position + 1} has ${describeMissingKey(entry)}`)
 
+    if (node.orAction?.action === 'ignore') checkCharacters(entry.value, table, key)
     const shard = shardOfValue(entry.value, table, key)
     const part = byShard.get(shard) ?? { rows: [], positions: [] }
     part.rows.push(row)
@@ -42,6 +43,17 @@ export function splitInsert(
   for (const [shard, { rows, positions }] of byShard)
     parts.set(shard, { node: byShard.size === 1 ? node : withRows(node, rows), positions })
   return parts
+}
+
+/** Refuses a key that INSERT IGNORE may store with other characters, and so in the wrong shard. */
+function checkCharacters(given: unknown, { name, key }: ShardedTable, { characterSet }: ColumnInfo): void {
+  if (characterSet === undefined || /^(?:utf8mb4|utf16|utf16le|utf32)$/.test(characterSet)) return
+  const mayLack = /^(?:utf8|ucs2)/.test(characterSet) ? /[\u{10000}-\u{10ffff}]/u : /\P{ASCII}/u
+  if (typeof given === 'string' && mayLack.test(given))
+    throw dalError(
+      'DAL_KEY_INVALID',
+      `${name}.${key} has a character that ${characterSet} may lack, and INSERT IGNORE would replace it; use onConflict with doNothing(), or give the column utf8mb4_bin`,
+    )
 }
 
 function describeMissingKey(entry: Node): string {

@@ -481,6 +481,7 @@ async function readColumns(session: Session, table: string, zone: Zone): Promise
       utcOffsetMs: zone.ms,
       isStoredInUtc: base === 'timestamp',
       cutsToFit: true,
+      characterSet: collation?.split('_', 1)[0],
       uuid: !isUuid ? undefined : comment!.endsWith(MYSQL_UUID_COMMENT) ? 'lower-case' : 'as-given',
       isGenerated,
       isInPrimaryKey: key === 'PRI',
