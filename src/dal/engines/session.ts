@@ -66,6 +66,7 @@ export abstract class Session {
   /** The statement that must follow the end of the open transaction. */
   #restoreSql: string | undefined
   #abandonedWith: Error | undefined
+  #isRevoked = false
 
   constructor(engine: EngineSyntax, label: string) {
     this.engine = engine
@@ -103,6 +104,7 @@ export abstract class Session {
   }
 
   release(): void {
+    if (this.#isRevoked) return
     const { onRelease } = this
     this.onRelease = undefined
     this.returnConnection()
@@ -113,6 +115,14 @@ export abstract class Session {
   abandon(error: Error): void {
     this.isLost = true
     this.#abandonedWith = error
+  }
+
+  /** Takes the connection from its holder and closes it, which rolls back. The holder's later statements fail with `error`. */
+  revoke(error: Error): void {
+    this.abandon(error)
+    this.disconnect?.()
+    this.release()
+    this.#isRevoked = true
   }
 
   async *stream(statement: Statement, rows: number): AsyncGenerator<RawResult> {

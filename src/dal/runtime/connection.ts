@@ -62,6 +62,11 @@ export class Connection implements DatabaseConnection, Lender {
   /** The number of open streams. */
   #streams = 0
   #holder: ConnectionHolder | undefined
+  /** The sessions that it has taken from a pool and not yet returned. */
+  readonly #held = new Set<Session>()
+  /** The number of statements and fetches in flight, and the monotonic time at which the last one ended, in ms. */
+  #running = 0
+  #lastEndMs = 0
 
   constructor(cluster: Cluster, router: Router) {
     this.#cluster = cluster
@@ -82,25 +87,57 @@ export class Connection implements DatabaseConnection, Lender {
 
   async executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>> {
     const command = query.query.kind === 'RawNode' ? commands.get(query) : undefined
-    if (!command) return decoded(await this.#execute(query), this.#cluster.columns)
-    await command(this)
-    return { rows: [] }
+    this.#running++
+    try {
+      if (!command) return decoded(await this.#execute(query), this.#cluster.columns)
+      await command(this)
+      return { rows: [] }
+    } finally {
+      this.#noteEnd()
+    }
   }
 
   async *streamQuery<Row>(query: CompiledQuery, chunkSize = 100): AsyncIterableIterator<QueryResult<Row>> {
     if (!Number.isInteger(chunkSize) || chunkSize <= 0)
       throw invalidOption('stream', 'chunkSize', chunkSize, 'a positive integer')
     const isSelect = query.query.kind === 'SelectQueryNode' || /^\s*select\b/i.test(query.sql)
-    const results = isSelect
-      ? this.#router.stream(this, (await this.#typed(query)) ?? query, chunkSize)
-      : [await this.#execute(query)]
-    this.#streams++
+    this.#running++
+    let isOpen = false
     try {
-      for await (const result of results)
-        if (result.rows.length > 0) yield decoded(result, this.#cluster.columns)
+      const results = isSelect
+        ? this.#router.stream(this, (await this.#typed(query)) ?? query, chunkSize)
+        : [await this.#execute(query)]
+      this.#streams++
+      isOpen = true
+      for await (const result of results) {
+        if (result.rows.length === 0) continue
+        this.#noteEnd()
+        try {
+          yield decoded(result, this.#cluster.columns)
+        } finally {
+          this.#running++
+        }
+      }
     } finally {
-      this.#streams--
+      if (isOpen) this.#streams--
+      this.#noteEnd()
     }
+  }
+
+  /** Closes its sessions if the application has kept them without a statement since that time. True if it has closed any. */
+  revokeIfIdleSince(sinceMs: number): boolean {
+    if (this.#running > 0 || this.#lastEndMs > sinceMs || this.#held.size === 0) return false
+
+    const message =
+      'destroy() has closed this idle connection, and rolled back its transaction; close the database after the work has ended'
+    for (const session of this.#held) session.revoke(dalError('DAL_UNAVAILABLE', message))
+    this.#held.clear()
+    return true
+  }
+
+  #noteEnd(): void {
+    this.#running--
+    this.#lastEndMs = performance.now()
   }
 
   /** Kysely 0.29 calls these two when the signal of a statement aborts. */
@@ -180,15 +217,20 @@ export class Connection implements DatabaseConnection, Lender {
     const read = isConfirmed ? action : readThenCheck
 
     const answer = await replicas.read(access.freshness!, read).catch(() => undefined)
-    if (answer) return heldOf(answer)
+    if (answer) return this.#heldOf(answer)
 
     try {
       return await this.#holdPrimary(source, access, action)
     } catch (error) {
       const last = isOutage(error) && (await replicas.readWithoutPrimary(access.freshness!, readThenCheck))
       if (!last) throw error
-      return heldOf(last)
+      return this.#heldOf(last)
     }
+  }
+
+  #heldOf<Result>({ session, result }: ReplicaAnswer<Result>): Held<Result> {
+    this.#held.add(session)
+    return { session, result, end: () => this.#return(session) }
   }
 
   /** The replicas that may answer a statement. */
@@ -299,6 +341,7 @@ export class Connection implements DatabaseConnection, Lender {
     if (needsAdmission) this.#holder ??= new ConnectionHolder(undefined, this.transaction === undefined)
     const holder = needsAdmission ? this.#holder : undefined
     const session = this.#sticky[source] ?? (await sources[source]!.connections.acquire(holder))
+    this.#held.add(session)
 
     // After the wait for a session, and also for one that is held already: a rebalance may have run meanwhile.
     const check = this.#cluster.checkLayout(source)
@@ -311,12 +354,17 @@ export class Connection implements DatabaseConnection, Lender {
   }
 
   giveBack(source: number, session: Session): void {
-    if (this.#sticky[source] !== session) session.release()
+    if (this.#sticky[source] !== session) this.#return(session)
   }
 
   async release(): Promise<void> {
     if (this.transaction) await this.end(false)
-    for (const session of this.#sticky.splice(0)) session?.release()
+    for (const session of this.#sticky.splice(0)) if (session) this.#return(session)
+  }
+
+  #return(session: Session): void {
+    this.#held.delete(session)
+    session.release()
   }
 
   #execute(query: Query): Promise<RawResult> {
@@ -421,8 +469,4 @@ export async function* resultsOf(stream: OpenStream): AsyncGenerator<RawResult> 
   } finally {
     await stream.close()
   }
-}
-
-function heldOf<Result>({ session, result }: ReplicaAnswer<Result>): Held<Result> {
-  return { session, result, end: () => session.release() }
 }

@@ -1,11 +1,15 @@
 import type { DatabaseConnection, Driver, TransactionSettings } from 'kysely'
+import type { Timer } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/host/index.ts'
-import { watchDrain } from '../../platform/telemetry/index.ts'
+import { warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
 import { type SavepointCommand, savepointSql } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
 import { Connection, command, type Router } from './connection.ts'
+import { DRAIN_MS } from './server-health.ts'
 
 const NESTED_SAVEPOINT = 'fenbu_nested'
+/** Interval at which `destroy` looks for idle connections, once `DRAIN_MS` have passed, in ms. */
+const IDLE_CHECK_MS = 1_000
 
 /** Kysely's driver. Transaction control goes through `executeQuery`, so that Kysely's `log` sees it. */
 export class DalDriver implements Driver {
@@ -13,6 +17,7 @@ export class DalDriver implements Driver {
   readonly #router: Router
   /** Connections of `tx.use`, on which Kysely's transactions are savepoints. */
   readonly #nested = new WeakSet<DatabaseConnection>()
+  readonly #inUse = new Set<Connection>()
 
   constructor(cluster: Cluster, router: Router) {
     this.#cluster = cluster
@@ -33,7 +38,9 @@ export class DalDriver implements Driver {
 
   async acquireConnection(): Promise<DatabaseConnection> {
     this.#cluster.connectionsInUse++
-    return new Connection(this.#cluster, this.#router)
+    const connection = new Connection(this.#cluster, this.#router)
+    this.#inUse.add(connection)
+    return connection
   }
 
   async beginTransaction(connection: Connection, settings: TransactionSettings): Promise<void> {
@@ -76,13 +83,21 @@ export class DalDriver implements Driver {
 
   releaseConnection(connection: Connection): Promise<void> {
     this.#cluster.connectionsInUse--
+    this.#inUse.delete(connection)
     return connection.release()
   }
 
+  /** Waits for the work that goes on. A transaction or stream that has become idle may be waiting for this very call. */
   destroy(): Promise<void> {
-    const isInUse = (): boolean => this.#cluster.connectionsInUse > 0
-    const watch = watchDrain(nodeUnrefTimers, 'a transaction or statement of the DAL', isInUse)
-    return this.#stop(true).finally(() => watch.cancel())
+    const revokeIdle = (): void => {
+      const sinceMs = performance.now() - DRAIN_MS
+      const revoked = [...this.#inUse].filter((connection) => connection.revokeIfIdleSince(sinceMs))
+      if (revoked.length > 0)
+        warnOfDrainTimeout('a transaction or stream of the DAL', DRAIN_MS, 'its idle connections were closed')
+      timer = nodeUnrefTimers.after(IDLE_CHECK_MS, revokeIdle)
+    }
+    let timer: Timer = nodeUnrefTimers.after(DRAIN_MS, revokeIdle)
+    return this.#stop(true).finally(() => timer.cancel())
   }
 
   /** `isFinal` is false after a failed start, which Kysely repeats with the next query. */

@@ -61,7 +61,10 @@ export class LocalTransaction extends Transaction {
       await session.query(statementOf('select 1')).catch(() => {})
       if (this.#keepalives.has(session)) this.#keepAlive(session)
     }
-    this.#keepalives.set(session, nodeUnrefTimers.after(KEEPALIVE_MS, () => void send()))
+    this.#keepalives.set(
+      session,
+      nodeUnrefTimers.after(KEEPALIVE_MS, () => void send()),
+    )
   }
 
   protected async join(source: number): Promise<Session> {

@@ -12,6 +12,8 @@ import type { BaseEngine, PoolOptions } from '../engines/engine.ts'
 
 /** Time for the statements of a check, in ms. Its deadline also includes `connectTimeoutMs`. */
 export const CHECK_STATEMENTS_MS = 5_000
+/** Time for which a close waits for a function of the application, which may be waiting for that close, in ms. */
+export const DRAIN_MS = 10_000
 /** Work that can do without a server waits this long for its answer, in ms. */
 const OVERDUE_MS = 2_000
 /** The shortest time that a server gets to accept or refuse a new connection before it counts as silent, in ms. */

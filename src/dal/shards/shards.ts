@@ -1,7 +1,7 @@
-import { checkFunction, quoting, shown, shownError } from '../../platform/base/index.ts'
+import { checkFunction, quoting, shown, shownError, withTimeout } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/host/index.ts'
 import { type OwnedClient, ownedClient } from '../../platform/orm/internal.ts'
-import { watchDrain } from '../../platform/telemetry/index.ts'
+import { warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
 import {
   type Algorithm,
   algorithmOf,
@@ -12,7 +12,7 @@ import {
 } from '../core/index.ts'
 import type { BaseEngine } from '../engines/engine.ts'
 import { Cluster } from '../runtime/cluster.ts'
-import { isOutage } from '../runtime/server-health.ts'
+import { DRAIN_MS, isOutage } from '../runtime/server-health.ts'
 import { LayoutGuard } from '../sharding/layout-guard.ts'
 import { type LayoutRecord, mismatch, readRecord } from '../sharding/layout-record.ts'
 import { warnOfSettings } from '../sharding/source-settings.ts'
@@ -283,13 +283,21 @@ class OpenShards<Client extends object> implements Shards<Client> {
     // The application's pools have no deadline, so work on a silent source might never end.
     let stopWaiting!: (value?: unknown) => void
     const waited = new Promise((resolve) => (stopWaiting = resolve))
-    void Promise.allSettled(this.#running).then(stopWaiting)
-    const watch = watchDrain(nodeUnrefTimers, 'a function of each()', () => this.#running.size > 0)
+    void withinDrainTime(
+      Promise.allSettled(this.#running),
+      'a function of each()',
+      'its clients were closed',
+    ).then(stopWaiting)
     await Promise.all(sources.map(({ health }) => health.drain(waited).then(stopWaiting)))
-    watch.cancel()
 
+    // The pool of a client waits for its transactions.
     const closed = await Promise.allSettled(
-      this.#owned.map((owned, source) => owned && sources[source]!.health.drain(owned.close())),
+      this.#owned.map((owned, source) => {
+        const work = `a transaction or statement in ${sources[source]!.name}`
+        const closing =
+          owned && withinDrainTime(owned.close(), work, 'its client was left to close by itself')
+        return closing && sources[source]!.health.drain(closing)
+      }),
     )
     await this.#cluster.destroy()
 
@@ -298,6 +306,10 @@ class OpenShards<Client extends object> implements Shards<Client> {
     const failure = closed.find((each) => each.status === 'rejected')
     if (failure) throw failure.reason
   }
+}
+
+function withinDrainTime(ended: Promise<unknown>, work: string, result: string): Promise<unknown> {
+  return withTimeout(nodeUnrefTimers, DRAIN_MS, ended, () => warnOfDrainTimeout(work, DRAIN_MS, result))
 }
 
 function closedError(): Error {

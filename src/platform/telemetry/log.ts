@@ -157,9 +157,6 @@ function errorField(text: string): string {
   return shortened(printableLines(examined), TEXT_LENGTH_MAX)
 }
 
-/** Time after which a closing that waits without a limit causes a warning, in ms. */
-const UNLIMITED_WAIT_MS = 10_000
-
 /**
  * Reports work that has not ended while a closing waited for it. `close` also waits for the callback that has
  * called it, because programs rely on that with `void app.close().then(exit)`. fenbu cannot tell such a callback
@@ -184,7 +181,7 @@ export function watchDrain(
   timers: Timers,
   work: string,
   isRunning: () => boolean,
-  limitMs: number = UNLIMITED_WAIT_MS,
+  limitMs: number,
   remedy?: string,
 ): Timer {
   return timers.after(limitMs, () => {

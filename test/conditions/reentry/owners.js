@@ -20,8 +20,7 @@ const drainWarning = () => reports.find(({ problem }) => /waits for itself/.test
  * The lists name methods of those handles, such as `consumer.close`:
  *   calls       they end while the callback runs
  *   drains      they wait for the callback. If that awaits them, they end at the limit, with a warning
- * With `isUnlimited` they have no limit, so the callback stops waiting at the warning. `shortMs` is for a limit that
- * also covers the time before the callback starts.
+ * `shortMs` is for a limit that also covers the time before the callback starts.
  */
 export function owned({ calls = [], drains = [], ...row }) {
   const cells = {
@@ -74,9 +73,7 @@ async function drainsCallback(row, method) {
 }
 
 async function endsAtLimit(row, method) {
-  const warned = () => until('warning', drainWarning)
-  const wait = row.isUnlimited ? warned : (call) => call.ended
-  const { call, operation } = await callInside(row, method, row.shortMs ?? SHORT_MS, wait)
+  const { call, operation } = await callInside(row, method, row.shortMs ?? SHORT_MS, (call) => call.ended)
   await assertSucceeds(method, call)
   await endOf('the operation', operation)
   assert.ok(drainWarning(), 'no warning names the cause')

@@ -18,7 +18,6 @@ export const rows = {
       needs: [engine],
       calls: ['trigger'],
       drains: engine === 'postgres' ? ['db.destroy'] : [],
-      isUnlimited: true,
       open(work) {
         const db = new Kysely({ dialect: dialect(given[engine]) })
         defer(() => db.destroy())
@@ -40,7 +39,6 @@ export const rows = {
     needs: ['postgres', 'packages'],
     calls: ['trigger'],
     drains: ['db.close'],
-    isUnlimited: true,
     async open(work) {
       const { drizzle } = createRequire(new URL('../../../interop/', import.meta.url))(
         'drizzle-orm/node-postgres',
