@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { preview } from '../../src/dal/index.ts'
 import { firstSeed } from '../effort.ts'
 import { databases } from './databases.ts'
+import { differentialCases } from './differential-cases.ts'
 import { randomChanges } from './random-changes.ts'
 import {
   CLAUSES,
@@ -44,6 +45,7 @@ async function outcomeOf({ query, isOrdered, isStreamed }) {
 export function differential(engine, count, { timeoutMs = TIMEOUT_MS, timeZone, locale } = {}) {
   describe(`shards against one database on ${engine}${timeZone ? ` in ${timeZone}` : ''}${locale ? ` under ${locale}` : ''}`, () => {
     const made = databases(engine, { timeZone, locale })
+    differentialCases(engine, made)
 
     it(`give equal results or a typed refusal for ${count} statements`, { timeout: timeoutMs }, async ({
       annotate,

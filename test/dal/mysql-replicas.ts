@@ -180,11 +180,43 @@ export function mysqlReplicas(engine) {
       const { set, primary } = shared
       const { own, db } = open({ primary: set.url, replicas: [primary.applicationUrl], maxLagMs: 400 })
       const { n } = await read(db)
-      await set.switchOver()
-      await primary.query('update shop.counter set n = -1')
 
+      // This pool has no lag checks. It keeps one connection to the old primary, and its next leads to the new one.
+      const unchecked = made.plain(set.url)
+      await read(unchecked)
+      await set.switchOver()
+      await unchecked.transaction().execute(() => add(unchecked))
+      for (const row of await Promise.all([read(unchecked), read(unchecked)]))
+        expect(row).toEqual({ server: 'replica', n: n + 1 })
+
+      await primary.query('update shop.counter set n = -1')
       await expect.poll(() => own.replicas[0].problem).toMatch(/transactions that the primary lacks/)
-      expect(await read(db)).toEqual({ server: 'replica', n })
+      expect(await read(db)).toEqual({ server: 'replica', n: n + 1 })
+    })
+
+    it('does not use a replica with lost writes after it has followed the new primary', async () => {
+      const { set, primary: former, replica: promoted } = shared
+      const { port } = new URL(promoted.url)
+      const from = `host = '127.0.0.1', port = ${port}, user = 'root'`
+      const statements =
+        engine === 'MariaDB'
+          ? [
+              'set global gtid_strict_mode = 0',
+              `set global gtid_slave_pos = '${await promoted.value('select @@gtid_binlog_pos')}'`,
+              `change master to ${from.replace(/(\w+ =)/g, 'master_$1')}, master_use_gtid = slave_pos`,
+            ]
+          : [
+              `change replication source to ${from.replace(/(\w+ =)/g, 'source_$1')}, source_auto_position = 1, get_source_public_key = 1`,
+            ]
+      for (const statement of [...statements, 'start replica']) await former.query(statement)
+      for (const table of ['first', 'second'])
+        await promoted.query(`create table shop.${table}_new (id integer)`)
+      await expect.poll(() => former.query(`show tables from shop like 'second_new'`)).toHaveLength(1)
+
+      const { own, db } = open({ primary: set.url, replicas: [former.applicationUrl], maxLagMs: 400 })
+      await read(db)
+      await expect.poll(() => own.replicas[0].problem).toMatch(/transactions that the primary lacks/)
+      expect((await read(db)).n).not.toBe(-1)
     })
   })
 }

@@ -1,4 +1,4 @@
-// Streams, session state and full-text search on MySQL and MariaDB.
+// Streams and session state on MySQL and MariaDB.
 import { sql } from 'kysely'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { route } from '../../src/dal/index.ts'
@@ -160,7 +160,7 @@ export function mysqlSessions(engine) {
       })
     })
 
-    describe('state and relevance', () => {
+    describe('state', () => {
       const shared = {}
       const lastId = sql`last_insert_id()`
       const selectId = async (db) => BigInt((await sql`select ${lastId} as id`.execute(db)).rows[0].id)
@@ -175,9 +175,6 @@ export function mysqlSessions(engine) {
             .addColumn('id', 'integer', (column) => column.primaryKey().autoIncrement())
             .execute()
         await create('orders').addColumn('user_id', 'integer').addColumn('ref', 'integer').execute()
-        await sql`create fulltext index by_title on ${sql.table('orders')} (title)`.execute(
-          shared.db.withPlugin(route({ everyShard: true })),
-        )
       })
 
       it.each(['transaction', 'connection'])(
@@ -193,14 +190,7 @@ export function mysqlSessions(engine) {
             await order(1, lastId).execute()
             expect(await referring.where('user_id', '=', 1).execute()).toEqual([{ ref: Number(insertId) }])
 
-            // An insert that generates no id changes nothing, and a string is no call.
-            const given = 100n * insertId
-            await sql`insert into ${sql.table('tickets')} (id) values (${given})`.execute(db)
-            await db
-              .insertInto('tickets')
-              .values({ id: given })
-              .onDuplicateKeyUpdate({ title: 'b' })
-              .execute()
+            // An insert into a sharded table generates no id, and a string is no call.
             await order(7, sql`length('last_insert_id()')`).execute()
             expect(await selectId(db)).toBe(insertId)
             for (const query of [
@@ -215,60 +205,19 @@ export function mysqlSessions(engine) {
             const ticket = await add(db, 'tickets').returning('id').executeTakeFirst()
             expect(await failure(() => selectId(db))).toMatchObject(REFUSED)
             expect(await selectId(db.withPlugin(route({ source: 'ds1' })))).toBe(BigInt(ticket.id))
-
-            await db
-              .updateTable('orders')
-              .set({ ref: sql`last_insert_id(500)` })
-              .where('user_id', '=', 1)
-              .execute()
-            expect(await selectId(db)).toBe(500n)
           }),
       )
 
-      it('follows an id that an expression leaves to the counter, and warns if returning hides the id', async () => {
-        const warnings = warningsOf('FenbuSessionValue')
-        await shared.db.transaction().execute(async (tx) => {
+      it('refuses last_insert_id() if an insert of another source may have generated the id', () =>
+        shared.db.transaction().execute(async (tx) => {
           const { insertId } = await add(tx, 'invoices').executeTakeFirst()
           await tx.insertInto('tickets').values({ id: sql`nullif(1, 1)` }).execute()
           expect(await failure(() => selectId(tx))).toMatchObject(REFUSED)
           await add(tx, 'invoices').returning('title').execute()
           expect(await selectId(tx)).toBe(insertId + 1n)
-        })
-        expect(warnings()).toEqual([expect.stringContaining('last_insert_id() is read in ds0')])
-      })
-
-      it('warns of row_count() in a transaction that has used another source', async () => {
-        const warnings = warningsOf('FenbuSessionValue')
-        await shared.db.transaction().execute(async (tx) => {
-          await add(tx, 'invoices').execute()
-          await sql`select row_count()`.execute(tx)
-          expect(warnings()).toEqual([])
-          await add(tx, 'tickets').execute()
-          await sql`select row_count()`.execute(tx)
-        })
-        expect(warnings()).toEqual([expect.stringContaining('row_count() is read in ds0')])
-      })
-
-      it('warns once of a page of a natural-language search across shards', async () => {
-        const warnings = warningsOf('FenbuFullTextOrder')
-        const search = (mode = '') =>
-          shared.db
-            .selectFrom('orders')
-            .select('title')
-            .where(sql`match (title) against (${'apple'} ${sql.raw(mode)})`)
-        const page = search().limit(3)
-        for (const query of [
-          search(),
-          page.orderBy('ref'),
-          page.where('user_id', '=', 1),
-          search('in boolean mode').limit(3),
-        ])
-          await query.execute()
-        expect(warnings()).toEqual([])
-
-        for (const query of [page, search('with query expansion').limit(3)]) await query.execute()
-        expect(warnings()).toEqual([expect.stringContaining('a full-text search of orders')])
-      })
+          await add(tx, 'tickets').returning('title').execute()
+          expect(await failure(() => selectId(tx))).toMatchObject(REFUSED)
+        }))
     })
   })
 }

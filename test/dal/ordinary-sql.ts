@@ -1,5 +1,5 @@
 import { sql } from 'kysely'
-import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { beforeAll, describe, expect, it } from 'vitest'
 import { route } from '../../src/dal/index.ts'
 import { databases, failure } from './databases.ts'
 
@@ -68,26 +68,6 @@ export function ordinarySql(engine) {
       await sql`alter table ${sql.table('Settings')} add note text`.execute(everyShard)
       await sql`alter table rates add note text`.execute(everyShard)
       await sql`drop table if exists ${name}`.execute(everyShard)
-    })
-
-    it('warns once of a raw subquery that may aggregate the outer rows', async () => {
-      const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-      onTestFinished(() => warned.mockRestore())
-      const select = (call) =>
-        db
-          .selectFrom('orders as o')
-          .select(sql.raw(`(select ${call} from (select 1 as n, 2 as id) t)`).as('v'))
-      for (const call of ['count(*)', 'sum(n)', 'max(t.id)']) await select(call).execute()
-      await select('sum(cents)').where('id', '=', 1).execute()
-      expect(warned).not.toHaveBeenCalled()
-
-      for (const call of ['sum(cents)', 'max(cents)', 'sum(abs(o.id) + 1)']) await select(call).execute()
-      expect(warned.mock.calls).toEqual(
-        ['orders.cents', 'orders.id'].map((column) => [
-          expect.stringContaining(column),
-          { type: 'FenbuRawSubquery' },
-        ]),
-      )
     })
 
     if (engine === 'postgres') return

@@ -13,9 +13,12 @@ const SEARCH = /\b(?:match\b[^()]*(?:\([^()]*\)[\s,]*)?)?against\s*\(/gi
 const MARK = '\0'
 /** A comparison that only asks whether the row matches. */
 const TEST_OF_MATCH = /\0([\s)]*)(?:>|<>|!=|=)\s*0(?:\.0*)?(?![\w.]|\s*[-+*/])/g
-/** A search as an operand, or as an entry of a list, instead of a condition. */
-const AS_VALUE =
-  /(?:[-+*/%<>=,]|\b(?:between|then|else))[\s(]*\0|\0[\s)]*(?:[-+*/%<>=!,]|(?:not\s+)?(?:between|in|div)\b)/i
+/** A search after an operator, as an argument, or before an operator, instead of as a condition. */
+const AS_VALUE = [
+  /(?:[-+*/%<>=,]|\b(?:between|then|else))[\s(]*\0/i,
+  /\b(?!(?:and|x?or|not|when|where|on)\b)\w+\s*\([\s(]*\0/i,
+  /\0[\s)]*(?:[-+*/%<>=!,]|(?:not\s+)?(?:between|in|div)\b)/i,
+]
 
 /** Refuses a statement that fans out, and whose result depends on the relevance of a full-text search. */
 export function checkFullText(analysis: Analysis): void {
@@ -35,7 +38,8 @@ export function checkFullText(analysis: Analysis): void {
     if (searches.length === 0 || !readsShards(scope)) continue
     if (searches.some((search) => /\bquery\s+expansion\b/i.test(search)))
       throw refusal('a full-text search with query expansion', 'leave out the expansion')
-    if (AS_VALUE.test(code.replace(TEST_OF_MATCH, '1$1')))
+    const withoutTests = code.replace(TEST_OF_MATCH, '1$1')
+    if (AS_VALUE.some((pattern) => pattern.test(withoutTests)))
       throw refusal('the relevance of a full-text search', 'use the search only as a condition')
   }
 }

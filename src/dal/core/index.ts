@@ -75,6 +75,7 @@ export { createOwnTableSql, DAL_TABLES, OWN_TABLES, type OwnTable } from './own-
 export { type Plan, planQuery, type Unit } from './plan.ts'
 export { changedTableIn, noRawDdl, partWithoutTable, planRawDdl, type TablePart } from './raw-ddl.ts'
 export { codeOf, isPlainRead, isVolatileDefault } from './raw-sql.ts'
+export { positionsOfReturned, runsOf } from './returned-rows.ts'
 export { rulesOf } from './rules-by-engine.ts'
 export { Analysis, namesOf } from './scopes.ts'
 export {

@@ -3,7 +3,7 @@
 import type * as K from 'kysely'
 import type { Shard } from './algorithms.ts'
 import { is, type Node } from './ast.ts'
-import type { Catalog, Flavor } from './catalog.ts'
+import type { Catalog, ColumnInfo, Flavor } from './catalog.ts'
 import { Conditions } from './conditions.ts'
 import { dalError } from './errors.ts'
 import { checkCopy, checkFanOut, checkUnshardedTables, drivingOccurrence } from './fan-out-checks.ts'
@@ -15,6 +15,7 @@ import { hasPeriods, type Layout, type ShardedTable, type Table } from './layout
 import type { MergePlan } from './merge/merge-plan.ts'
 import { planMerge } from './merge/planner.ts'
 import { isRawDdl } from './raw-ddl.ts'
+import { alsoReturning, identifyingColumnsOf } from './returned-rows.ts'
 import { rulesOf } from './rules-by-engine.ts'
 import { Analysis, namesOf, type Occurrence } from './scopes.ts'
 import { withoutCtes } from './shard-local.ts'
@@ -34,7 +35,12 @@ export type Plan =
   /** The database answers the whole statement. `isPortable`: any source would give the same answer. */
   | { readonly type: 'single'; readonly unit: Unit; readonly isPortable?: boolean }
   /** The units run atomically. With `broadcast` each has the whole result, with `split` a part of it. */
-  | { readonly type: 'split' | 'broadcast'; readonly units: readonly Unit[] }
+  | {
+      readonly type: 'split' | 'broadcast'
+      readonly units: readonly Unit[]
+      /** The columns that each unit of an insert returns after those of the application. */
+      readonly hidden?: readonly ColumnInfo[]
+    }
   | { readonly type: 'merge'; readonly shards: readonly Shard[]; readonly merge: MergePlan }
 
 export interface PlanContext {
@@ -209,7 +215,13 @@ function planInsert(
   const [first] = units
   if (first && units.length === 1) return { type: 'single', unit: first }
   checkFanOut(root, table.name)
-  return { type: 'split', units }
+
+  const hidden = identifyingColumnsOf(root, table, catalog)
+  const withHidden = units.map((unit) => ({
+    ...unit,
+    node: alsoReturning(unit.node as K.InsertQueryNode, hidden),
+  }))
+  return { type: 'split', units: withHidden, hidden }
 }
 
 /** Every source runs a write to a broadcast table, so it must have the same effect in each. */

@@ -1,5 +1,5 @@
-import type { InsertQueryNode, ValuesItemNode, ValuesNode } from 'kysely'
-import { ast, isPlainRead, type Plan, type Unit, withRows } from '../core/index.ts'
+import type { InsertQueryNode } from 'kysely'
+import { ast, isPlainRead, type Plan, positionsOfReturned, runsOf, type Unit } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
@@ -78,8 +78,8 @@ export class UnitRunner {
   }
 
   /**
-   * A result does not say which rows of an insert were skipped. If that leaves the order of `returning` open, the write is rolled
-   * back, and repeated with a statement for each run of rows that are consecutive in the batch.
+   * If the rows that an insert has skipped leave the order of its `returning` open, it is rolled back, and repeated
+   * with a statement for each run of rows that are consecutive in the batch.
    */
   async write(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
     try {
@@ -108,14 +108,11 @@ export class UnitRunner {
           await connection.use(unit.source, {}, (session) => this.#run(session, planned, unit)),
         )
 
-      const unordered = units.filter((unit) => !hasKnownOrder(unit, byUnit.get(unit)!))
-      if (unordered.length > 0) throw new UnknownOrder(unordered)
-
       // Nothing has committed yet, so a write that has missed moved rows or a new copy can fail, whatever it has changed.
       await this.#guard.checkAfterStatement(sources[0]!)
 
       const results = units.map((unit) => byUnit.get(unit)!)
-      if (planned.plan.type !== 'broadcast') return combined(units, aligned(results, name))
+      if (planned.plan.type !== 'broadcast') return combined(planned.plan, units, results, name)
       if (units.length > 1) await checkWrittenCopies(this.#cluster, connection, name, planned.analysis.root)
       return results[0]!
     })
@@ -171,31 +168,16 @@ class UnknownOrder extends Error {
   }
 }
 
-/** True if a unit has returned all its rows or none, or if no row of another unit comes between them. */
-function hasKnownOrder({ positions }: Unit, { rows }: RawResult): boolean {
-  if (!positions || rows.length === 0 || rows.length === positions.length) return true
-  return positions.at(-1)! - positions[0]! === positions.length - 1
-}
-
-/** Divides the insert of a unit wherever a row of another unit comes between two of its own. */
-function runsOf(unit: Unit): Unit[] {
-  const node = unit.node as InsertQueryNode
-  const runs: { rows: ValuesItemNode[]; positions: number[] }[] = []
-  for (const [at, position] of unit.positions!.entries()) {
-    if (runs.at(-1)?.positions.at(-1) !== position - 1) runs.push({ rows: [], positions: [] })
-    const run = runs.at(-1)!
-    run.rows.push((node.values as ValuesNode).values[at]!)
-    run.positions.push(position)
-  }
-  return runs.map(({ rows, positions }) => ({ ...unit, node: withRows(node, rows), positions }))
-}
-
 /** Adds up the counts. The rows of a batch insert return in the order of the batch. */
-function combined(units: readonly Unit[], results: readonly RawResult[]): RawResult {
+function combined(plan: Plan, units: readonly Unit[], given: readonly RawResult[], table: string): RawResult {
+  const hidden = (plan.type === 'split' && plan.hidden) || []
+  const positions = units.map((unit, at) => positionsOfReturned(unit, given[at]!.rows, hidden))
+  if (positions.includes(undefined)) throw new UnknownOrder(units.filter((_, at) => !positions[at]))
+
+  const visible = given.map((result) => withoutLastColumns(result, hidden.length))
+  const results = aligned(visible, table)
   const rows = results
-    .flatMap((result, unit) =>
-      result.rows.map((row, at) => ({ row, position: units[unit]!.positions?.[at] ?? 0 })),
-    )
+    .flatMap((result, unit) => result.rows.map((row, at) => ({ row, position: positions[unit]![at]! })))
     .sort((a, b) => a.position - b.position)
     .map(({ row }) => row)
 
@@ -203,4 +185,13 @@ function combined(units: readonly Unit[], results: readonly RawResult[]): RawRes
     .filter((name) => results[0]![name] !== undefined)
     .map((name) => [name, results.reduce((sum, result) => sum + result[name]!, 0n)])
   return { columns: results[0]!.columns, rows, ...Object.fromEntries(counts) }
+}
+
+function withoutLastColumns(result: RawResult, count: number): RawResult {
+  if (count === 0) return result
+  return {
+    ...result,
+    columns: result.columns.slice(0, -count),
+    rows: result.rows.map((row) => row.slice(0, -count)),
+  }
 }
