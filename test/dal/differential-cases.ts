@@ -1,5 +1,5 @@
 // The fixed cases of the differential test: what shards cannot answer, how to write it instead, and the queries of the manual.
-import { sql } from 'kysely'
+import { Migrator, sql } from 'kysely'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { route } from '../../src/dal/index.ts'
 import { Connection } from '../../src/dal/runtime/connection.ts'
@@ -339,6 +339,15 @@ export function differentialCases(engine, made) {
         await expectSame(
           onConnection(work(IN_DS1, isMysql ? 'set lock_wait_timeout = 60' : 'set lock_timeout = 0')),
         )
+      })
+
+    if (engine !== 'sqlite')
+      it('does not hold the setting of one migration against the next', async () => {
+        const set = isMysql ? sql`set foreign_key_checks = 1` : sql`set enable_seqscan = on`
+        const migrations = { a: { up: (db) => set.execute(db) }, b: { up: (db) => read(db, 'id', IN_DS1) } }
+        const provider = { getMigrations: async () => migrations }
+        const { error, results } = await new Migrator({ db: shared.shards, provider }).migrateToLatest()
+        expect([error, results.length]).toEqual([undefined, 2])
       })
 
     if (!isMysql) return

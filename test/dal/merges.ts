@@ -202,7 +202,7 @@ export function merges(engine) {
         ...inRaw.map((each) => notes(shards).select(each.as('n'))),
       ])
       await expectSame((db) =>
-        notes(db).select(sql`(select count(id) from kinds)`.as('n')).where('id', '<', 9),
+        notes(db).select(sql`(select count(k.id) from kinds k)`.as('n')).where('id', '<', 9),
       )
       await expectRefused('DAL_CROSS_SHARD_QUERY', [shards.selectFrom(outer[0].as('part')).selectAll()])
       await expectSame(counting((eb) => eb.fn.count('id')))
