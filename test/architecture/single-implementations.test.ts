@@ -20,6 +20,7 @@ const REPEATING_TIMERS = {
     'transaction/core/file-participant.ts',
   ],
   "a connection's heartbeats and reconnection, which must not back off or wait for I/O": [
+    'dal/runtime/local-transaction.ts',
     'server/cluster/peers/connection/admin-session.ts',
     'server/cluster/peers/connection/peer-link.ts',
     'platform/host/connection/linger.ts',
@@ -34,6 +35,7 @@ const REPEATING_TIMERS = {
     'rpc/server/connection/keepalive.ts',
   ],
   'a deadline or batching delay that is set again, and runs no asynchronous work': [
+    'dal/runtime/driver.ts',
     'dubbo/provider/triple-call.ts',
     'platform/base/close-deadline.ts',
     'platform/engines/time-limit.ts',

@@ -1,14 +1,19 @@
 // An insert returns its rows in the order of its batch, but does not say which ones it has skipped. To combine the rows of several
 // shards in that order, each also returns the columns that tell its rows apart.
 import type * as K from 'kysely'
-import { column, columnOf, constantOf, selection } from './ast.ts'
+import { column, columnOf, constantOf, type Node, selection } from './ast.ts'
 import type { Catalog, ColumnInfo } from './catalog.ts'
 import { entriesOf, withRows } from './insert.ts'
 import { canonicalKey } from './keys.ts'
 import type { ShardedTable } from './layout.ts'
 import { hiddenName } from './merge/merge-plan.ts'
 import type { RawRow } from './merge/raw-values.ts'
-import type { Unit } from './plan.ts'
+
+/** A statement for one shard. In a split insert, `positions` has the index of each row in the batch. */
+interface Part {
+  readonly node: Node
+  readonly positions?: readonly number[]
+}
 
 /** The columns in which a returned row surely has the values that it was given. Empty unless the insert may skip a row. */
 export function identifyingColumnsOf(
@@ -40,7 +45,7 @@ export function alsoReturning(node: K.InsertQueryNode, columns: readonly ColumnI
 
 /** The index in the batch of each row that a unit has returned, as far as their order needs it. Undefined if that is open. */
 export function positionsOfReturned(
-  { node, positions }: Unit,
+  { node, positions }: Part,
   rows: readonly RawRow[],
   columns: readonly ColumnInfo[],
 ): readonly number[] | undefined {
@@ -79,7 +84,7 @@ function firstMatches(
 }
 
 /** Divides the insert of a unit wherever a row of another unit comes between two of its own. */
-export function runsOf(unit: Unit): Unit[] {
+export function runsOf<Unit extends Part>(unit: Unit): Unit[] {
   const node = unit.node as K.InsertQueryNode
   const runs: { rows: K.ValuesItemNode[]; positions: number[] }[] = []
   for (const [at, position] of unit.positions!.entries()) {
