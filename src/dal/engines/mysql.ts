@@ -24,6 +24,7 @@ import {
 import type { BaseEngine, PoolOptions, UtcOffset } from './engine.ts'
 import { acquireOrWarn, type ReentrantLock } from './lock-wait.ts'
 import { KYSELY_LOCK, namedLock } from './mysql-locks.ts'
+import { MysqlRenewal } from './mysql-renewal.ts'
 import { mysqlReplication } from './mysql-replication.ts'
 import { type CallbackConnection, MysqlRows } from './mysql-rows.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
@@ -403,23 +404,12 @@ async function openDriverPool(
     options,
     `set ${settings.join(', ')}`,
     sockets,
+    { needsAnswer: true },
   )
   const events = pool.pool as unknown as EventEmitter
   // With optional TLS the pool already has a connection, so the event `connection` would miss one.
   if (onSocket) events.on('acquire', ({ stream }: { readonly stream: Socket }) => onSocket(stream))
   return pool
-}
-
-/** Tells which connections of the driver's pool were made before the last call of `renew`. */
-function renewalOf(pool: EventEmitter): { renew(): void; isOutdated(connection: Connection): boolean } {
-  let madeSince: WeakSet<object> | undefined
-  pool.on('connection', (connection: object) => madeSince?.add(connection))
-  return {
-    renew() {
-      madeSince = new WeakSet()
-    },
-    isOutdated: ({ connection }) => madeSince?.has(connection) === false,
-  }
 }
 
 /** Results are read as UTF-8, and the driver must quote text as the session's `sql_mode` says. */
@@ -459,19 +449,19 @@ export function mysqlAt(utcOffset: UtcOffset): BaseEngine {
       const pool = await openDriverPool(url, options, zone)
       // The pool of mysql2 lets a caller wait for a free connection without limit.
       const slots = new Semaphore(nodeTimers, options.size)
-      const renewal = renewalOf(pool.pool as unknown as EventEmitter)
+      const renewal = new MysqlRenewal(pool.pool as unknown as EventEmitter)
 
       const onRelease = (): void => slots.release()
 
       return {
-        renew: renewal.renew,
+        renew: () => renewal.renew(),
         async acquire() {
           if (!(await slots.acquire(options.connectTimeoutMs)))
             throw new Error('timeout while all connections are in use')
           try {
             for (;;) {
               const connection = (await pool.getConnection()) as unknown as Connection
-              if (renewal.isOutdated(connection)) connection.destroy()
+              if (await renewal.isOutdated(connection)) connection.destroy()
               else return new MysqlSession(connection, options.label, zone, onRelease)
             }
           } catch (error) {
@@ -531,6 +521,7 @@ async function readColumns(session: Session, table: string, zone: Zone): Promise
       utcOffsetMs: zone.ms,
       isStoredInUtc: base === 'timestamp',
       cutsToFit: true,
+      characterSet: collation?.split('_', 1)[0],
       uuid: !isUuid ? undefined : comment!.endsWith(MYSQL_UUID_COMMENT) ? 'lower-case' : 'as-given',
       isGenerated,
       isInPrimaryKey: key === 'PRI',

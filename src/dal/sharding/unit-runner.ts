@@ -1,5 +1,5 @@
 import type { InsertQueryNode } from 'kysely'
-import { ast, isPlainRead, type Plan, type RawRow, type Unit } from '../core/index.ts'
+import { ast, isPlainRead, type Plan, positionsOfReturned, runsOf, type Unit } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
@@ -77,7 +77,21 @@ export class UnitRunner {
     yield* resultsOf(await opening)
   }
 
+  /**
+   * If the rows that an insert has skipped leave the order of its `returning` open, it is rolled back, and repeated
+   * with a statement for each run of rows that are consecutive in the batch.
+   */
   async write(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
+    try {
+      return await this.#writeOnce(connection, planned, units)
+    } catch (error) {
+      if (!(error instanceof UnknownOrder)) throw error
+      const divided = units.flatMap((unit) => (error.units.has(unit) ? runsOf(unit) : unit))
+      return this.write(connection, planned, divided)
+    }
+  }
+
+  #writeOnce(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
     const sources = [...new Set(units.map(({ source }) => source))]
     const { name } = planned.analysis.target!
     return connection.writeAtomically(sources, name, async () => {
@@ -98,7 +112,7 @@ export class UnitRunner {
       await this.#guard.checkAfterStatement(sources[0]!)
 
       const results = units.map((unit) => byUnit.get(unit)!)
-      if (planned.plan.type !== 'broadcast') return combined(units, aligned(results, name))
+      if (planned.plan.type !== 'broadcast') return combined(planned.plan, units, results, name)
       if (units.length > 1) await checkWrittenCopies(this.#cluster, connection, name, planned.analysis.root)
       return results[0]!
     })
@@ -144,18 +158,40 @@ export function sourceOfSingle({ transaction }: Connection, plan: Plan, unit: Un
   return (isPortable ? transaction?.sources[0] : undefined) ?? unit.source
 }
 
-/** Adds up the counts. The rows of a batch insert return in the order of the batch, unless some were skipped. */
-function combined(units: readonly Unit[], results: readonly RawResult[]): RawResult {
-  let rows: readonly RawRow[] = results.flatMap((result) => result.rows)
-  const positions = units.flatMap((unit) => unit.positions ?? [])
-  if (positions.length === rows.length) {
-    const ordered = new Array<RawRow>(rows.length)
-    for (const [at, position] of positions.entries()) ordered[position] = rows[at]!
-    rows = ordered
+/** Rolls back an attempt of `UnitRunner.write`, which catches it. */
+class UnknownOrder extends Error {
+  readonly units: ReadonlySet<Unit>
+
+  constructor(units: readonly Unit[]) {
+    super('the order of the returned rows is unknown')
+    this.units = new Set(units)
   }
+}
+
+/** Adds up the counts. The rows of a batch insert return in the order of the batch. */
+function combined(plan: Plan, units: readonly Unit[], given: readonly RawResult[], table: string): RawResult {
+  const hidden = (plan.type === 'split' && plan.hidden) || []
+  const positions = units.map((unit, at) => positionsOfReturned(unit, given[at]!.rows, hidden))
+  if (positions.includes(undefined)) throw new UnknownOrder(units.filter((_, at) => !positions[at]))
+
+  const visible = given.map((result) => withoutLastColumns(result, hidden.length))
+  const results = aligned(visible, table)
+  const rows = results
+    .flatMap((result, unit) => result.rows.map((row, at) => ({ row, position: positions[unit]![at]! })))
+    .sort((a, b) => a.position - b.position)
+    .map(({ row }) => row)
 
   const counts = (['numAffectedRows', 'numChangedRows'] as const)
     .filter((name) => results[0]![name] !== undefined)
     .map((name) => [name, results.reduce((sum, result) => sum + result[name]!, 0n)])
   return { columns: results[0]!.columns, rows, ...Object.fromEntries(counts) }
+}
+
+function withoutLastColumns(result: RawResult, count: number): RawResult {
+  if (count === 0) return result
+  return {
+    ...result,
+    columns: result.columns.slice(0, -count),
+    rows: result.rows.map((row) => row.slice(0, -count)),
+  }
 }
