@@ -45,7 +45,7 @@ export function corrections(engine) {
         return error.message
       }
       const correct = async (changed) => {
-        expect(await rebalance(optionsOf(changed))).toMatchObject({ hasChanged: true })
+        expect(await rebalance(optionsOf(changed), { writersStopped: true })).toMatchObject({ hasChanged: true })
         expect(await rebalance(optionsOf(changed))).toMatchObject({ hasChanged: false })
         return made.sharded(optionsOf(changed))
       }

@@ -143,7 +143,7 @@ export function extension(engine) {
       }
     })
 
-    it('keeps the rows that were written after only the first source had recorded the periods', async () => {
+    it('keeps the periods closed while only the first source has recorded them', async () => {
       const { db, sources, until } = await twoMonths()
       const relay = await startRelay(made, sources.ds1)
       relay.before(/update fenbu_layout/, relay.refuse)
@@ -151,9 +151,42 @@ export function extension(engine) {
         code: 'DAL_CONNECTION_LOST',
       })
 
-      await add(db, 4).execute()
+      await expect(add(db, 4).execute()).rejects.toThrow('fenbu dal extend is still adding')
       expect(await extend(until(5))).toMatchObject({ hasChanged: true })
+      await add(db, 4).execute()
       expect(await monthsIn(made.sharded(until(5)))).toEqual([1, 4])
+    })
+
+    it('lets no reader miss the first row of a new period, not even in an open transaction', async () => {
+      const { db, until } = await twoMonths()
+      const [reader, writer] = [made.sharded(until(3)), made.sharded(until(3))]
+      const isolation = db.transaction().setIsolationLevel('read committed')
+      await isolation.execute(async (open) => {
+        expect(await monthsIn(open)).toEqual([1])
+        const extended = extend(until(5))
+        const refusal = (error) => expect(error.code).toBe('DAL_KEY_INVALID')
+        do await monthsIn(reader)
+        while (!(await add(writer, 4).execute().catch(refusal)))
+
+        expect([await monthsIn(reader), await monthsIn(open)]).toEqual([
+          [1, 4],
+          [1, 4],
+        ])
+        await extended
+      })
+    })
+
+    it('opens the periods of a run that was interrupted after it had recorded them everywhere', async () => {
+      const { db, sources, until } = await twoMonths()
+      const relay = await startRelay(made, sources.ds0)
+      relay.before(/update fenbu_layout/, () => relay.before(/update fenbu_layout/, relay.refuse))
+      await failure(() => extend(until(5, { ds0: relay.url })))
+
+      await add(db, 2).execute()
+      expect((await failure(add(made.sharded(until(5)), 4))).code).toBe('DAL_KEY_INVALID')
+      await extend(until(5))
+      await add(db, 4).execute()
+      expect(await monthsIn(db)).toEqual([1, 2, 4])
     })
 
     it('refuses other changes and a filled table in its way, and a rebalance warns before it removes periods', async () => {
@@ -270,7 +303,7 @@ export function extension(engine) {
         hasChanged: true,
       })
       expect(warnings).toContainEqual(expect.stringContaining('account of this command, keeper@localhost'))
-      await expect(rebalance(options, { guard: true, dryRun: true })).rejects.toThrow('grant it PROCESS')
+      await expect(rebalance(options, { dryRun: true })).rejects.toThrow('grant it PROCESS')
     })
   })
 }

@@ -1,11 +1,14 @@
 // Statements that reach their database only after a rebalance.
 import fc from 'fast-check'
 import { sql } from 'kysely'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { algorithmOf, shardOfStored } from '../../src/dal/core/index.ts'
+import { Session } from '../../src/dal/engines/session.ts'
 import { rebalance, unguard, verify } from '../../src/dal/internal.ts'
 import { clusterOf } from '../../src/dal/sharding/command.ts'
+import { replaceGuards } from '../../src/dal/sharding/guard/insert-guards.ts'
 import { LayoutGuard } from '../../src/dal/sharding/layout-guard.ts'
+import { withLock } from '../../src/dal/sharding/move/start.ts'
 import { resolveShardsOptions } from '../../src/dal/shards/options.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { commandWith } from './commands.ts'
@@ -78,6 +81,8 @@ export function insertGuards(engine) {
         [/insert into .orders/, (db) => db.insertInto('orders').values({ k: 7, note: 'late' }), MISMATCH],
         [/update .orders/, (db) => update(db, 'orders').where('k', '=', 7), MISMATCH],
         [/delete from .orders/, (db) => db.deleteFrom('orders').where('k', '=', 7), MISMATCH],
+        [/begin/, (db) => update(db, 'orders').where('k', 'in', [1, 7]), MISMATCH],
+        [/begin/, (db) => db.deleteFrom('orders'), MISMATCH],
         [/begin/, (db) => update(db, 'wide'), MISMATCH],
         [/begin/, (db) => update(db, 'regions'), MISMATCH],
         [/update .orders/, (db) => update(db, 'orders').where('k', '=', 1), { numUpdatedRows: 1n }],
@@ -98,7 +103,7 @@ export function insertGuards(engine) {
           )
         })
       }
-      await rebalance(optionsOf(2), { guard: true }).finally(release)
+      await rebalance(optionsOf(2)).finally(release)
 
       expect(await Promise.all(outcomes)).toMatchObject(cases.map((each) => each[2]))
       const db = made.sharded(optionsOf(2))
@@ -115,7 +120,8 @@ export function insertGuards(engine) {
       const slow = db
         .updateTable('orders')
         .set({ note: 'a' })
-        .where(isPostgres ? sql`pg_sleep(0.6) is null` : sql`sleep(0.6 + 0 * k)`)
+        .where('k', '=', 1)
+        .where(isPostgres ? sql`pg_sleep(1.1) is null` : sql`sleep(1.1 + 0 * k)`)
 
       expect(await slow.executeTakeFirst()).toMatchObject({ numUpdatedRows: 0n })
       relay.before(/update .orders/, () => relay.before(/fenbu_layout/, relay.refuse))
@@ -160,7 +166,7 @@ export function insertGuards(engine) {
         for (const [table, [type]] of Object.entries(columns))
           for (const shard of algorithm.shards)
             await sql.raw(`create table ${nameOf(table, shard)} (k ${type})`).execute(direct[shard.source])
-        await rebalance(options, { guard: true })
+        await withLock(options, {}, ({ sources, layout }) => replaceGuards(sources, layout, [0, 1]))
 
         for (const [table, [, kind, keys]] of Object.entries(columns))
           for (const key of keys) {
@@ -182,7 +188,7 @@ export function insertGuards(engine) {
         { below: 2n ** 62n, source: 'ds1' },
       ]
       const split = { ...optionsOf(2), tables: { orders: { key: 'k', ranges } } }
-      await rebalance(split, { guard: true })
+      await rebalance(split)
 
       const [low, high] = [sources.ds0, sources.ds1].map((url) => made.plain(url, { poolSize: 1 }))
       const homesOf = async (k) => [await accepts(low, 'orders_0', k), await accepts(high, 'orders_1', k)]
@@ -202,29 +208,59 @@ export function insertGuards(engine) {
       ])
     })
 
-    it('names a table whose shard function it cannot guard', async () => {
+    it('moves a table that can have no guard only after the confirmation, which a resumed run does not need', async () => {
       const { optionsOf } = await oneSource({
         orders: { key: 'k', shard: (key, shards) => Number(key) % shards },
+        regions: { source: 'ds0' },
       })
-      const notes = []
-      await rebalance(optionsOf(2), { guard: true, dryRun: true, onNote: (each) => notes.push(each) })
-      expect(notes).toContainEqual(expect.stringContaining('orders gets no guard'))
-      expect(await unguard(optionsOf(1))).toEqual([])
+      const after = { ...optionsOf(2), tables: { ...optionsOf(2).tables, regions: 'broadcast' } }
+      for (const dryRun of [true, false])
+        await expect(rebalance(after, { dryRun })).rejects.toThrow(
+          /orders can have no insert guard.*--writers-stopped\nregions becomes a broadcast table/,
+        )
+      expect(await accepts(made.sharded(optionsOf(1)), 'orders', 3)).toBe(true)
+
+      const onProgress = () => expect.unreachable('interrupted')
+      await expect(rebalance(after, { writersStopped: true, onProgress })).rejects.toThrow('interrupted')
+      expect(await rebalance(after)).toMatchObject({ hasChanged: true })
+      expect(await verify(after)).toMatchObject([{ rows: 3, misplacedRows: 0 }])
     })
 
-    it('fenbu dal rebalance --guard resumes after kill -9, a later one replaces its guards, and unguard removes them', async () => {
+    if (!isPostgres)
+      it('needs the confirmation in a source that refuses triggers', async () => {
+        const { optionsOf } = await oneSource({ orders: { key: 'k' } })
+        const { query } = Session.prototype
+        // A server with a binary log answers so to an account without SUPER.
+        const refusal = Object.assign(new Error('You do not have the SUPER privilege'), { errno: 1419 })
+        const spy = vi.spyOn(Session.prototype, 'query').mockImplementation(function (statement, ...rest) {
+          if (statement.sql.startsWith('create trigger')) return Promise.reject(refusal)
+          return query.call(this, statement, ...rest)
+        })
+        onTestFinished(() => spy.mockRestore())
+
+        const fenbu = (options) => rebalance(optionsOf(2), options)
+        await expect(fenbu()).rejects.toThrow(/ds0 cannot create the triggers.*--writers-stopped/)
+        await fenbu({ writersStopped: true })
+        expect(await verify(optionsOf(2))).toMatchObject([{ rows: 2, misplacedRows: 0 }])
+        expect(await unguard(optionsOf(2))).toEqual([])
+      })
+
+    it('fenbu dal rebalance resumes after kill -9, a later one replaces its guards, and unguard removes them', async () => {
       const { sources, optionsOf } = await oneSource({ orders: { key: 'k' } })
       const [two, three] = [2, 3].map((count) => commandWith(made, optionsOf(count)))
       const first = made.plain(sources.ds0)
-      expect((await two(['rebalance', '--dry-run'])).stdout).toContain('note: without --guard, a process')
+      const definer = isPostgres ? ';' : ' with the definer root@'
+      expect((await two(['rebalance', '--dry-run'])).stdout).toContain(
+        `note: ds0 gets insert guards${definer}`,
+      )
+      expect((await two(['rebalance', '--guard'])).stderr).toContain("unknown option '--guard'")
 
-      expect(await two(['rebalance', '--guard'], /clean +\[/)).toMatchObject({ signal: 'SIGKILL' })
-      const { stdout } = await two(['rebalance', '--guard'])
-      expect(stdout).toMatch(/guard refuses only inserts.*Run fenbu dal unguard/s)
-      expect(stdout.includes('ds0 has the definer root@')).toBe(!isPostgres)
+      expect(await two(['rebalance'], /clean +\[/)).toMatchObject({ signal: 'SIGKILL' })
+      expect(await two(['rebalance', '--writers-stopped'])).toMatchObject({ code: 0 })
+      expect((await two(['verify'])).stderr).toContain(`warning: ds1 still has insert guards${definer}`)
       expect(await accepts(first, 'orders_0', 7)).toBe(false)
 
-      await rebalance(optionsOf(3), { guard: true })
+      await rebalance(optionsOf(3))
       for (const db of Object.values(sources).map((url) => made.plain(url)))
         for (let k = 100; k < 130; k++) await accepts(db, 'orders_0', k)
       const differences = []
@@ -234,13 +270,14 @@ export function insertGuards(engine) {
       expect(differences).toEqual([])
 
       expect((await three(['unguard'])).stdout).toContain('from ds0.orders_0, ds1.orders_0, ds2.orders_0.')
-      expect(await unguard(optionsOf(3))).toEqual([])
+      await rebalance(optionsOf(3))
+      expect((await three(['verify'])).stderr).not.toContain('guards')
       expect(await accepts(first, 'orders_0', 7)).toBe(true)
     })
 
-    it('has no effect under another recorded layout, and ends with a rebalance that has no guard', async () => {
+    it('has no effect under another recorded layout', async () => {
       const { sources, optionsOf } = await oneSource({ orders: { key: 'k' } })
-      await rebalance(optionsOf(2), { guard: true })
+      await rebalance(optionsOf(2))
       const edit = (from, to) => `update fenbu_layout set layout = replace(layout, '${from}', '${to}')`
       await runSql(
         made,
@@ -250,9 +287,7 @@ export function insertGuards(engine) {
         'delete from orders_0 where k = 7',
         edit('other', 'ds1'),
       )
-
-      await rebalance(optionsOf(3))
-      expect(await unguard(optionsOf(3))).toEqual([])
+      expect(await accepts(made.plain(sources.ds0), 'orders_0', 7)).toBe(false)
     })
   })
 }

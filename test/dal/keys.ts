@@ -134,21 +134,21 @@ export function shardKeys(engine) {
       await expectFindable('quoted', 1)
     })
 
-    it('routes a key that the server cuts or clamps by what it stores', async () => {
+    it('routes a key that the server cuts by what it stores, and refuses one that it would clamp', async () => {
       await create('texts', sql`varchar(2) collate utf8mb4_bin`).execute()
       await create('numbers', sql`smallint unsigned`).execute()
-      const keys = {
-        texts: ['abc', 'a d', '😀😀😀', 'xyz1', 'xyz2', 'qrs'],
-        numbers: [-1, -2, -3, 65_536, 70_000, 2n ** 70n],
-      }
-      for (const [table, values] of Object.entries(keys)) {
-        await shared.db
+      const insert = (table, keys) =>
+        shared.db
           .insertInto(table)
           .ignore()
-          .values(values.map((k) => ({ k })))
-          .execute()
-        await expectFindable(table, values.length)
-      }
+          .values(keys.map((k) => ({ k })))
+      await insert('texts', ['abc', 'a d', '😀😀😀', 'xyz1', 'xyz2', 'qrs']).execute()
+      await expectFindable('texts', 6)
+
+      for (const key of [-1, 65_536, 2n ** 70n])
+        expect((await failure(insert('numbers', [key]))).code).toBe('DAL_KEY_INVALID')
+      await insert('numbers', [0, 65_535]).execute()
+      await expectFindable('numbers', 2)
     })
   })
 }

@@ -74,7 +74,7 @@ export function obstacles(engine) {
       await expect(insert(2, 8)).rejects.toMatchObject({ code: 'DAL_FOREIGN_KEY_VIOLATION' })
     })
 
-    it('both warn of a trigger that makes broadcast copies differ, also through a routine', async () => {
+    it('adopt warns of a trigger that makes broadcast copies differ, and rebalance refuses it, also through a routine', async () => {
       const sources = await made.sources()
       await runSql(
         made,
@@ -95,8 +95,9 @@ export function obstacles(engine) {
       )
 
       const adopted = await report(made, { sources: { ds0: sources.ds0 }, tables }, 'adopt')
-      for (const { exitCode, warnings } of [adopted, await dryRun('rebalance', { sources, tables })])
-        expect([exitCode, warnings.sort()]).toEqual([0, expected])
+      expect([adopted.exitCode, adopted.warnings.sort()]).toEqual([0, expected])
+      const { exitCode, warnings, problems } = await dryRun('rebalance', { sources, tables })
+      expect([exitCode, warnings, problems.sort()]).toEqual([1, expected.slice(0, 1), expected.slice(1)])
 
       await solve(sources.ds0, adopted.warnings.slice(1))
       expect((await dryRun('rebalance', { sources, tables })).warnings).toEqual([])
@@ -123,9 +124,11 @@ export function obstacles(engine) {
           /in ds0, the foreign key from films to notes/,
           /delete trigger forget/,
           /foreign key from ds0.notes/,
+          /forget on users_0 uses notes/,
+          /stamp on films uses now/,
         ),
       )
-      expect(warnings.sort()).toEqual(matching(/forget on users_0 uses notes/, /stamp on films uses now/))
+      expect(warnings).toEqual([])
 
       await solve(ds0, problems)
       expect((await dryRun('rebalance', { sources, tables })).exitCode).toBe(0)

@@ -1,6 +1,7 @@
 // Schema changes of shards while other processes run, which further Kysely instances simulate.
 import { Migrator, sql } from 'kysely'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { route } from '../../src/dal/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { databases, failure } from './databases.ts'
 import { KEYS } from './sharding.ts'
@@ -15,8 +16,8 @@ export function schemaChanges(engine) {
       onTestFinished(() => db.destroy())
       return db
     }
-    const fresh = async () => {
-      const sources = await made.sources()
+    const fresh = async (count = 2) => {
+      const sources = await made.sources(count)
       const open = (options = {}) =>
         forTest(made.sharded({ sources, tables, crossSourceWrites: 'best-effort', poolSize: 2, ...options }))
       return { open, db: open(), direct: Object.values(sources).map((url) => forTest(made.plain(url))) }
@@ -82,6 +83,103 @@ export function schemaChanges(engine) {
         expect(await db.selectFrom('lines').selectAll().execute()).toHaveLength(4 + 4 + 3)
       },
     )
+
+    describe('a migration that changes data', () => {
+      const scale = (on) => on.updateTable('lines').set((eb) => ({ price: eb('price', '*', 100) }))
+      const confirm = (db) => sql`delete from fenbu_step where step = 'migration/data'`.execute(db)
+      const pricesIn = (db) => db.selectFrom('lines').select('price').distinct().execute()
+      const step = (execute) => (on) => ({ execute: () => execute(on) })
+      const priced = async (db) => {
+        await create(db).addColumn('price', 'integer').execute()
+        await db
+          .insertInto('lines')
+          .values(KEYS.map((user_id) => ({ user_id, price: 5 })))
+          .execute()
+        return db
+      }
+      const inTransaction = step((on) =>
+        on.transaction().execute(async (trx) => {
+          await pricesIn(trx)
+          await scale(trx).execute()
+        }),
+      )
+      const inRawSql = step(async (on) => {
+        for (const key of KEYS)
+          await sql`update ${sql.table('lines')} set price = price * 100 where user_id = ${key}`.execute(
+            on.withPlugin(route({ key })),
+          )
+      })
+
+      it.each([
+        ['the builder', 2, scale],
+        ['raw SQL', 2, inRawSql],
+        ['a transaction', 2, inTransaction],
+        ['a transaction', 1, inTransaction],
+      ])('with %s on %i sources is not repeated until the operator confirms', async (_, count, change) => {
+        const { open } = await fresh(count)
+        const db = await priced(open())
+        const addColumn = (on) => alter(on).addColumn('currency', 'integer')
+        expect(await migrate(db, [change], true)).toMatchObject({ message: 'the last step' })
+        for (const steps of [[change, addColumn], [addColumn], []])
+          expect(await migrate(open(), steps)).toMatchObject({ code: 'DAL_MIGRATION_INTERRUPTED' })
+        expect(await pricesIn(db)).toEqual([{ price: 500 }])
+
+        await confirm(db)
+        expect(await migrate(db, [addColumn])).toBeUndefined()
+      })
+
+      it('needs no confirmation for reads, for a write that failed, or for an earlier migration that succeeded', async () => {
+        const db = await priced((await fresh()).db)
+        const read = async (on) => {
+          await on.introspection.getTables()
+          await pricesIn(on)
+          await sql`select count(*) from kysely_migration`.execute(on)
+          await sql`create table if not exists scratch (id integer)`.execute(on)
+          await on.updateTable('lines').set({ missing: 1 }).execute()
+        }
+        const run = (up) => {
+          const migrations = { a: { up: (on) => scale(on).execute() }, b: { up } }
+          return new Migrator({ db, provider: { getMigrations: async () => migrations } }).migrateToLatest()
+        }
+        expect((await run(read)).error.message).toContain('missing')
+        expect((await run((on) => scale(on).execute())).error).toBeUndefined()
+        expect(await pricesIn(db)).toEqual([{ price: 50_000 }])
+      })
+    })
+
+    if (isMysql) {
+      const retype = (db, type) => alter(db).modifyColumn('user_id', type)
+      const insert = (db, user_id) => db.insertInto('lines').ignore().values({ user_id })
+      const WIDE = [40_000, 40_001, 40_002, 40_003, 40_004, 40_005]
+
+      it('takes a wider key only once every shard holds it', async () => {
+        const { db, open, direct } = await fresh()
+        await db.schema.createTable('lines').addColumn('user_id', 'smallint').execute()
+        await insert(db, 1).execute()
+
+        // The change fails at this table, and stays incomplete.
+        const widen = retype(open(), 'integer').addColumn('extra', 'integer')
+        await alter(direct[1], 'lines_0').addColumn('extra', 'integer').execute()
+        expect((await failure(widen)).code).toBe('DAL_DDL_INCOMPLETE')
+        for (const key of WIDE) expect((await failure(insert(db, key))).code).toBe('DAL_KEY_INVALID')
+
+        await alter(direct[1], 'lines_0').dropColumn('extra').execute()
+        await widen.execute()
+        for (const user_id of WIDE) {
+          await insert(db, user_id).execute()
+          const found = db.selectFrom('lines').select('user_id').where('user_id', '=', user_id)
+          expect(await found.execute()).toEqual([{ user_id }])
+        }
+      })
+
+      it('narrows the key only of an empty table', async () => {
+        const { db } = await fresh()
+        await create(db).execute()
+        await retype(db, sql`mediumint`).execute()
+        await insert(db, 1).execute()
+        expect((await failure(retype(db, 'smallint'))).code).toBe('DAL_KEY_UPDATE')
+      })
+    }
 
     it('a rerun applies a change to the shard that was repaired by hand after refusing it', async () => {
       const { db, direct } = await fresh()

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { sql } from 'kysely'
 import Database from 'libsql'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { Session } from '../../src/dal/engines/session.ts'
 import { abortRebalance, rebalance } from '../../src/dal/internal.ts'
 import { effort } from '../effort.ts'
 import { databases } from './databases.ts'
@@ -39,6 +40,28 @@ describe('a loop of queries on SQLite', () => {
     setImmediate(() => (hasRun = true))
     for (let count = 0; count < 200; count++) await sql`select 1`.execute(db)
     expect(hasRun).toBe(true)
+  })
+})
+
+describe('an insert into SQLite files, which have no guards', () => {
+  const made = databases('sqlite')
+
+  it('fails if its process was frozen during a rebalance', async () => {
+    const sources = await made.sources()
+    const tables = { orders: { key: 'k' } }
+    const old = made.sharded({ sources: { ds0: sources.ds0 }, tables })
+    await old.schema.createTable('orders').addColumn('k', 'integer').execute()
+
+    const { atomically } = Session.prototype
+    const spy = vi.spyOn(Session.prototype, 'atomically').mockImplementationOnce(async function (write) {
+      await rebalance({ sources, tables })
+      return atomically.call(this, write)
+    })
+    onTestFinished(() => spy.mockRestore())
+
+    const late = old.insertInto('orders').values({ k: 7 }).execute()
+    await expect(late).rejects.toMatchObject({ code: 'DAL_LAYOUT_MISMATCH' })
+    expect(await made.sharded({ sources, tables }).selectFrom('orders').selectAll().execute()).toEqual([])
   })
 })
 

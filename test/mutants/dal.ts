@@ -149,7 +149,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
     file: 'src/dal/core/insert.ts',
     find: 'shardOf(fitted)',
     replace: 'shardOf(canonical)',
-    why: 'A key that MySQL cuts or clamps would not find its row.',
+    why: 'A key that MySQL cuts would not find its row.',
     tests: ['test/dal/mariadb.interop.test.ts'],
     title: 'routes a key that the server cuts',
   },

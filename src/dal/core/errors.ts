@@ -27,6 +27,7 @@ export type DalErrorCode =
   | 'DAL_PARTIAL_COMMIT'
   | 'DAL_CONSTRAINT_UNSUPPORTED'
   | 'DAL_DDL_INCOMPLETE'
+  | 'DAL_MIGRATION_INTERRUPTED'
   | 'DAL_SCHEMA_CHANGING'
   | 'DAL_TABLE_MISSING'
   | 'DAL_EACH_FAILED'
@@ -143,6 +144,11 @@ export const DAL_ERRORS: ErrorTable<DalErrorCode> = {
     outcome: 'unknown',
     meaning: 'A schema change was applied to some shards only.',
     remedy: 'Remove the cause, then run the same statement or migration again: it resumes.',
+  },
+  DAL_MIGRATION_INTERRUPTED: {
+    outcome: 'not-executed',
+    meaning: 'A migration on shards has changed data and then failed, so a rerun would repeat those changes.',
+    remedy: 'Undo the changes or make the migration safe to repeat, then run the SQL in the message.',
   },
   DAL_SCHEMA_CHANGING: {
     outcome: 'not-executed',

@@ -43,7 +43,7 @@ export { DAL_ERRORS, type DalErrorCode, dalError, STALE_INSERT } from './errors.
 export { isPagedByRelevance } from './full-text.ts'
 export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
 export { type IntegerRange, integerChangeOf, integerRangeOf } from './integer-types.ts'
-export { type KeyLookup, keyLookupOf, shardOfLookup } from './key-lookup.ts'
+export { type KeyLookup, keyLookupOf, shardOfLookup, writesOneKey } from './key-lookup.ts'
 export { type KeySet, keySetOf } from './key-sets.ts'
 export {
   canonicalKey,

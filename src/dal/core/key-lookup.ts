@@ -22,8 +22,6 @@ export function keyLookupOf(analysis: Analysis, parameters: readonly unknown[]):
   if (!occurrence || !isSimple || !is(root, 'SelectQueryNode') || !root.where || root.joins) return undefined
   if (bindsLooserThanAnd(root.where.where, true)) return undefined
 
-  const conjunctsOf = (node: Node): Node[] =>
-    is(node, 'AndNode') ? [...conjunctsOf(node.left), ...conjunctsOf(node.right)] : [node]
   for (const node of conjunctsOf(root.where.where)) {
     if (!is(node, 'BinaryOperationNode') || operatorOf(node) !== '=') continue
     const { leftOperand, rightOperand } = node
@@ -40,6 +38,25 @@ export function keyLookupOf(analysis: Analysis, parameters: readonly unknown[]):
       return { table: occurrence.table, parameter }
   }
   return undefined
+}
+
+/** True for an UPDATE or DELETE whose WHERE requires `key = value`, so that all its rows move together in a rebalance. */
+export function writesOneKey({ root, rootScope, targetOccurrence }: Analysis): boolean {
+  const where = is(root, 'UpdateQueryNode') || is(root, 'DeleteQueryNode') ? root.where?.where : undefined
+  if (!where || bindsLooserThanAnd(where, true)) return false
+
+  return conjunctsOf(where).some(
+    (node) =>
+      is(node, 'BinaryOperationNode') &&
+      operatorOf(node) === '=' &&
+      is(node.rightOperand, 'ValueNode') &&
+      keyOwner(node.leftOperand, rootScope) === targetOccurrence,
+  )
+}
+
+function conjunctsOf(node: Node): Node[] {
+  if (is(node, 'ParensNode')) return bindsLooserThanAnd(node.node, true) ? [] : conjunctsOf(node.node)
+  return is(node, 'AndNode') ? [...conjunctsOf(node.left), ...conjunctsOf(node.right)] : [node]
 }
 
 /** Undefined if these parameters need the full planner. */

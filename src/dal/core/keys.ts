@@ -101,8 +101,8 @@ export function shardOfStored(
 }
 
 /**
- * The canonical key that the engine stores when it is given this one. Outside strict mode, MySQL cuts a text and clamps an
- * integer that do not fit. Undefined for an integer beyond 64 bits that the engine does not clamp.
+ * The canonical key that the engine stores when it is given this one. Outside strict mode, MySQL cuts a text that does not
+ * fit. Undefined for an integer beyond 64 bits, and for one that MySQL could clamp: to what depends on a type that may be changing.
  */
 export function fittedKey(key: string, { kind, type, cutsToFit }: ColumnInfo): string | undefined {
   if (kind === 'text' && cutsToFit) {
@@ -115,8 +115,7 @@ export function fittedKey(key: string, { kind, type, cutsToFit }: ColumnInfo): s
   if (!cutsToFit) return BigInt.asIntN(64, value) === value ? key : undefined
 
   const { min, max } = integerRangeOf(type.replace(' zerofill', '')) ?? INT64
-  if (value < min) return String(min)
-  return String(value > max ? max : value)
+  return min <= value && value <= max ? key : undefined
 }
 
 export function isCapitalUuid(value: unknown): value is string {

@@ -31,6 +31,7 @@ import type { Access, Connection } from '../runtime/connection.ts'
 import { whileEmpty } from './broadcast-guard.ts'
 import { holesForName } from './constraint-names.ts'
 import { dropInvalidIndex } from './invalid-index.ts'
+import { changesIntegerKey } from './key-definition.ts'
 import type { LayoutGuard } from './layout-guard.ts'
 import { mismatch } from './layout-record.ts'
 import { type MigrationRun, readSnapshot } from './migration-run.ts'
@@ -189,6 +190,7 @@ export class DdlJournal {
         `the migration skipped a change whose effect row ${unreached[0]} of fenbu_ddl had replaced, but it no longer contains that statement; run it again`,
       )
     return session.atomically(async () => {
+      await migration.writes.forget(session)
       if (await tableExists(session, 'fenbu_ddl'))
         await runUnindexed(session, raw`update fenbu_ddl set state = 'done' where state = 'applied'`)
       return record()
@@ -328,8 +330,12 @@ export class DdlJournal {
     migration?.seen.add(seq)
     if (ast.is(node, 'CreateTableNode')) migration?.rebuilt.add(change.table)
 
+    // Processes take the range of a key from the first actual table that answers, so that one must be widened last.
+    const ordered = changesIntegerKey(this.#layout.tables.get(change.table ?? ''), node)
+      ? shards.toSorted((a, b) => a.source - b.source).reverse()
+      : shards
     try {
-      for (const shard of shards) await use(shard, (session) => applyChange(session, seq, change, shard))
+      for (const shard of ordered) await use(shard, (session) => applyChange(session, seq, change, shard))
     } catch (cause) {
       const entry: Entry = { seq, state: 'started', change }
       if (

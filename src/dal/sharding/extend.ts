@@ -1,10 +1,19 @@
 // Adds periods to intervals while the application runs. docs/internals/dal.md lists the steps.
+import { sleep } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
 import { intervalOf, isExtension, rulesOf, specOf, type Table } from '../core/index.ts'
 import type { CommandOptions } from './command.ts'
 import { incomplete, stepOf } from './ddl-journal.ts'
 import { Findings } from './findings.ts'
 import { lastPeriodWarnings } from './last-period.ts'
-import { describeLayout, type LayoutRecord, mismatch, readRecord, writeRecord } from './layout-record.ts'
+import {
+  describeLayout,
+  type LayoutRecord,
+  mismatch,
+  RECHECK_MS,
+  readRecord,
+  writeRecord,
+} from './layout-record.ts'
 import { failed } from './move/engine.ts'
 import { discardExtension, EXTENSION_STEPS } from './move/extension-steps.ts'
 import type { Waiting } from './move/sources.ts'
@@ -74,7 +83,7 @@ export function extend(
   return withLock(options, waiting, run, ['migration', 'change'])
 }
 
-/** The tables for which some source has recorded fewer periods. Fails if the configuration changes anything else. */
+/** The tables for which some source has recorded fewer periods, or closed ones. Fails if the configuration changes anything else. */
 function tablesToExtend({ sources, layout, records }: Start): Table[] {
   const [first] = records
   if (rulesOf(sources.flavor).isFile)
@@ -96,7 +105,7 @@ function tablesToExtend({ sources, layout, records }: Start): Table[] {
   }
 
   return [...layout.tables.values()].filter(({ name }) =>
-    records.some((each) => isExtension(each!.tables[name], tables[name])),
+    records.some((each) => isExtension(each!.tables[name], tables[name]) || each!.closedFrom?.[name]),
   )
 }
 
@@ -142,22 +151,37 @@ async function createTables(
       await sources.write(shard.source, (session) => once(session, stepOf(seq, shard), async () => {}))
 }
 
-/** The first source comes first, because its record tells a later run and each schema change that the tables are in use. */
+/**
+ * Records the periods as closed, and opens them once every process reads them. The first source comes first, because its record
+ * tells a later run and each schema change that the tables are in use.
+ */
 async function record({ sources, layout, records }: Start): Promise<void> {
   const { tables } = describeLayout(layout)
-  for (const [source, old] of records.entries()) {
-    const specs = Object.entries(old!.tables).map(([name, spec]) => [
-      name,
-      isExtension(spec, tables[name]) ? tables[name] : spec,
-    ])
-    const extended: LayoutRecord = { ...old!, tables: Object.fromEntries(specs) }
+  const closed = records.map((old): LayoutRecord => {
+    const names = Object.keys(old!.tables).filter((name) => isExtension(old!.tables[name], tables[name]))
+    const ends = Object.fromEntries(names.map((name) => [name, intervalOf(old!.tables[name])!.to]))
+    return {
+      ...old!,
+      tables: { ...old!.tables, ...Object.fromEntries(names.map((name) => [name, tables[name]!])) },
+      closedFrom: { ...ends, ...old!.closedFrom },
+    }
+  })
 
-    await sources.write(source, async (session) => {
-      await writeRecord(session, old, extended)
-      if (JSON.stringify(await readRecord(session)) !== JSON.stringify(extended))
-        throw failed(
-          `a process has recorded a new table in ${session.label} meanwhile; run the command again`,
-        )
-    })
-  }
+  for (const [source, each] of closed.entries()) await replace(sources, source, records[source]!, each)
+  await sleep(nodeTimers, RECHECK_MS)
+  for (const [source, each] of closed.entries())
+    await replace(sources, source, each, { ...each, closedFrom: undefined })
+}
+
+async function replace(
+  sources: Start['sources'],
+  source: number,
+  old: LayoutRecord,
+  extended: LayoutRecord,
+): Promise<void> {
+  await sources.write(source, async (session) => {
+    await writeRecord(session, old, extended)
+    if (JSON.stringify(await readRecord(session)) !== JSON.stringify(extended))
+      throw failed(`a process has recorded a new table in ${session.label} meanwhile; run the command again`)
+  })
 }

@@ -14,6 +14,7 @@ import {
   type Node,
   rulesOf,
   type ShardedTable,
+  type Table,
 } from '../core/index.ts'
 import { quoted } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
@@ -55,7 +56,17 @@ export async function checkKeyDefinition(cluster: Cluster, layout: Layout, root:
   if (kind) checkKeyKind(table, { kind, type: column })
 }
 
-/** Fails unless each actual table has an integer key whose values fit into the range. Outside strict mode, MySQL would clamp the others. */
+/** True if a schema change gives the key of a sharded table an integer type. */
+export function changesIntegerKey(table: Table | undefined, root: Node): boolean {
+  return (
+    table?.type === 'sharded' && ast.nodesOf(root).some((node) => integerChangeOf(node)?.column === table.key)
+  )
+}
+
+/**
+ * Fails unless each actual table has an integer key whose values fit into the range. MySQL may clamp a key that another process
+ * still routes by the old type, so there a table with rows takes only a type that holds all values of the old one.
+ */
 async function checkIntegerKey(
   { engine, sources }: Cluster,
   table: ShardedTable,
@@ -64,13 +75,16 @@ async function checkIntegerKey(
   // SQLite cannot change the type of a column, and all its integers have 64 bits.
   if (rulesOf(engine.name).isFile) throw keyChangeError(table)
 
+  let clampedType: string | undefined
+  let hasBegun = false
   for (const shard of table.algorithm.shards)
     await sources[shard.source]!.control.use(async (session) => {
       const actual = actualName(table.name, shard)
-      const { kind, type } = keyColumnIn(table, await engine.sharding!.columnsOf(session, actual))
+      const { kind, type, cutsToFit } = keyColumnIn(table, await engine.sharding!.columnsOf(session, actual))
       if (kind !== 'integer') throw keyChangeError(table)
 
       const old = integerRangeOf(type)
+      hasBegun ||= old?.min === min && old.max === max
       if (old && min <= old.min && old.max <= max) return
 
       const key = quoted(engine.name, table.key)
@@ -82,5 +96,14 @@ async function checkIntegerKey(
           'DAL_KEY_UPDATE',
           `${session.label}.${actual} has the shard key ${outside}, but the new type of ${table.key} holds only ${min} to ${max}; choose a wider type`,
         )
+      if (cutsToFit && (await session.scalar(`select 1 from ${quoted(engine.name, actual)} limit 1`)))
+        clampedType = type
     })
+
+  // A change that has reached some shards must be able to end.
+  if (clampedType && !hasBegun)
+    throw dalError(
+      'DAL_KEY_UPDATE',
+      `the new type of ${table.name}.${table.key} holds only ${min} to ${max}, so MySQL could clamp a key of ${clampedType} that another process inserts meanwhile; choose a type that holds all values of the old one`,
+    )
 }

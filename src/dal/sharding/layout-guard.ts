@@ -31,6 +31,8 @@ import { rowCountOf, tableExists } from './own-tables.ts'
 export class LayoutGuard {
   /** Tables that the databases have recorded and this configuration lacks. Statements on them are refused. */
   readonly unconfigured: Set<string> = new Set()
+  /** For each interval, the latest `to` up to which a record has allowed inserts. */
+  readonly openUntil: Map<Algorithm, string> = new Map()
   readonly #cluster: Cluster<BaseEngine>
   readonly #layout: Layout
   /** The layout as the options give it, and with the periods that it has adopted since. */
@@ -70,8 +72,12 @@ export class LayoutGuard {
     await this.#record()
   }
 
+  isFresh(source: number): boolean {
+    return performance.now() - (this.#checkedAtMs[source] ?? -Infinity) < RECHECK_MS
+  }
+
   check(source: number): Promise<void> | undefined {
-    if (performance.now() - (this.#checkedAtMs[source] ?? -Infinity) < RECHECK_MS) return undefined
+    if (this.isFresh(source)) return undefined
     this.#checks[source] ??= this.#read(source).finally(() => {
       this.#checks[source] = undefined
     })
@@ -100,12 +106,13 @@ export class LayoutGuard {
   async readPeriods(tables: readonly (Table | undefined)[], source = 0): Promise<void> {
     if (!tables.some(hasPeriods)) return
     const record = await this.#cluster.inspect(source, readRecord)
-    if (record && record.id === (this.#id ?? record.id)) this.#adoptPeriods(record)
+    if (record && record.id === (this.#id ?? record.id)) this.adoptPeriods(record)
   }
 
-  #adoptPeriods({ tables, source }: LayoutRecord): void {
+  adoptPeriods({ tables, source, closedFrom = {} }: LayoutRecord): void {
     // Bound tables share their periods, so one of them cannot adopt any that the other lacks.
-    const ends = new Map<Algorithm, string | undefined>()
+    const ends = new Map<Algorithm, string>()
+    const closed = new Map<Algorithm, string>()
     for (const table of this.#layout.tables.values()) {
       const to = intervalOf(tables[table.name])?.to
       if (table.type !== 'sharded' || to === undefined) continue
@@ -114,6 +121,12 @@ export class LayoutGuard {
           `${source} has recorded other periods for ${table.name} than for a table that is bound with it; run fenbu dal extend with this configuration`,
         )
       ends.set(table.algorithm, to)
+      if (Object.hasOwn(closedFrom, table.name)) closed.set(table.algorithm, closedFrom[table.name]!)
+    }
+
+    for (const [algorithm, end] of ends) {
+      const to = closed.get(algorithm) ?? end
+      if (to > (this.openUntil.get(algorithm) ?? '')) this.openUntil.set(algorithm, to)
     }
 
     const { extensions } = this.#layout
@@ -300,7 +313,7 @@ export class LayoutGuard {
         `${table} is configured as ${JSON.stringify(tables[table])}, but ${name} has recorded ${JSON.stringify(spec)}; use that, or change the layout with fenbu dal rebalance${orExtend}`,
       )
     }
-    this.#adoptPeriods(record)
+    this.adoptPeriods(record)
   }
 
   #refuseEmpty(source: number): never {

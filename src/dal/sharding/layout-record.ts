@@ -28,6 +28,8 @@ export interface LayoutRecord {
   readonly state: 'creating' | 'ready' | 'copying' | 'cleaning'
   readonly sources: readonly string[]
   readonly tables: Readonly<Record<string, TableSpec>>
+  /** During `fenbu dal extend`, the earlier `to` of each extended table. The periods from that date on take no inserts yet. */
+  readonly closedFrom?: Readonly<Record<string, string>> | undefined
   /**
    * The layout that a rebalance leads to. `run` is `backward` once an abort has begun. A stored target without
    * `run` belongs to a rebalance that has set no fence, and that created its tables by replaying schema changes.

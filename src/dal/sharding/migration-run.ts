@@ -11,6 +11,7 @@ import {
 } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'
 import { readDefinition } from './definitions.ts'
+import { MigrationWrites } from './migration-writes.ts'
 
 /** A journal entry, as far as a rerun needs it. */
 interface Applied {
@@ -22,6 +23,7 @@ interface Applied {
 export class MigrationRun {
   /** The migrator's own table: the first one that it reads. */
   table: string | undefined
+  readonly writes: MigrationWrites = new MigrationWrites()
   /** The entries that this run has executed or skipped. */
   readonly seen: Set<number> = new Set()
   /** The tables that this run has created, or on which it has repeated a change that was undone. */

@@ -7,7 +7,8 @@ import { tryFileLock } from '../shards/file-lock.ts'
 import { type CommandOptions, isDriverError } from './command.ts'
 import { applyChange, createSteps, type Entry, incomplete } from './ddl-journal.ts'
 import { Findings } from './findings.ts'
-import { guardedTablesIn, guardNotes, replaceGuards } from './guard/insert-guards.ts'
+import { guardedTablesIn, plannedGuardNotes, replaceGuards } from './guard/insert-guards.ts'
+import { CONFIRM_STOPPED, unguardedProblem } from './guard/unguarded.ts'
 import { type LayoutRecord, RECHECK_MS, readRecord, type Target, writeRecord } from './layout-record.ts'
 import { cleanUp } from './move/cleanup.ts'
 import { checkCorrections } from './move/correction-checks.ts'
@@ -23,7 +24,7 @@ import type { MoveSources, Waiting } from './move/sources.ts'
 import { type Start, withLock } from './move/start.ts'
 import { isCorrected, MoveSteps, type OldLayout, oldLayoutOf, shardsIn } from './move/steps.ts'
 import { undoMove } from './move/undo.ts'
-import { sourceWarnings, warningsAbout } from './move/warnings.ts'
+import { hazardsIn, sourceWarnings, warningsAbout } from './move/warnings.ts'
 import { tableExists } from './own-tables.ts'
 import { newTableWarnings, TableMove } from './table-move.ts'
 
@@ -48,9 +49,9 @@ export interface RebalanceResult {
 export interface RebalanceOptions extends Partial<Waiting> {
   /** Only run the checks, and count the rows that would move. */
   readonly dryRun?: boolean
-  /** Whether the tables get insert guards, also if the layout is unchanged. */
-  readonly guard?: boolean
-  /** Called for each limit of the guards, or of their absence. Every rebalance has some, and scripts expect a clean one to have no warnings. */
+  /** The operator's confirmation that no process can write any more. It is needed where no guard is possible. */
+  readonly writersStopped?: boolean
+  /** Called for each source that gets insert guards. Scripts expect a clean rebalance to have no warnings. */
   readonly onNote?: (note: string) => void
   /** If it throws, the rebalance stops where it is, and the same call resumes. */
   readonly onProgress?: (progress: RebalanceProgress) => void
@@ -72,7 +73,7 @@ export function rebalance(
   options: CommandOptions,
   {
     dryRun = false,
-    guard = false,
+    writersStopped = false,
     onNote = () => {},
     onProgress = () => {},
     onWarning = () => {},
@@ -83,7 +84,7 @@ export function rebalance(
   return withLock(options, waiting, async (start) =>
     new Rebalance(start, await targetOf(start), onProgress, onProblem).run({
       dryRun,
-      guard,
+      writersStopped,
       onWarning,
       onNote,
     }),
@@ -121,6 +122,8 @@ class Rebalance {
   readonly #problems = new Findings()
   /** The sources to which an earlier run has written. */
   readonly #started: Set<number>
+  /** The sources in which this account can create the triggers of the fence and the guards. */
+  readonly #withTriggers: number[] = []
   /** Parents before the tables that refer to them. */
   #moves: readonly TableMove[] = []
   #parents = new Map<TableMove, Set<TableMove>>()
@@ -150,11 +153,11 @@ class Rebalance {
 
   async run({
     dryRun: isDryRun,
-    guard,
+    writersStopped,
     onWarning,
     onNote,
   }: Required<
-    Pick<RebalanceOptions, 'dryRun' | 'guard' | 'onWarning' | 'onNote'>
+    Pick<RebalanceOptions, 'dryRun' | 'writersStopped' | 'onWarning' | 'onNote'>
   >): Promise<RebalanceResult> {
     const { state, sources, tables, target } = this.#old
     const isSame =
@@ -164,28 +167,27 @@ class Rebalance {
       )
     const isDone = state === 'ready' && isSame && !this.#target.origins
 
+    const isResumed = state === 'cleaning' || target?.run === 'forward'
+
     if (isDryRun || !isDone) {
       const recorded = Object.keys(tables).map((name) => this.#layout.tables.get(name)!)
       for (const warning of await warningsAbout(this.#sources, this.#old, recorded)) onWarning(warning)
       for (const warning of await sourceWarnings(this.#sources, this.#old, this.#layout)) onWarning(warning)
-    }
-
-    if (guard || !isDone)
-      for (const note of await guardNotes(this.#sources, this.#layout, guard)) onNote(note)
-    const guarded = guard ? this.#recordedPart() : undefined
-    if (isDone && guarded) {
-      await this.#checkPrivileges(guarded)
-      this.#refuseProblems()
-      if (!isDryRun) await replaceGuards(this.#sources, guarded)
+      // A rebalance that has begun must be able to end, and one that spreads no table further causes no new harm.
+      const spreads = this.#target.sources.length > sources.length || this.#target.origins !== undefined
+      for (const hazard of await hazardsIn(this.#sources, this.#old, this.#layout))
+        if (spreads && !isResumed && this.#target.sources.length > 1) this.#problems.add(hazard)
+        else onWarning(hazard)
     }
     if (isDone) return { hasChanged: false, tables: [] }
 
     const unfinished = this.#entries.find((entry) => entry.state === 'started')
     if (unfinished) throw incomplete(unfinished, '')
-    await this.#checkPrivileges(guarded)
+    await this.#checkPrivileges(writersStopped)
     if (!isDryRun) this.#refuseProblems()
+    for (const note of await plannedGuardNotes(this.#sources, this.#recordedPart(), this.#withTriggers))
+      onNote(note)
 
-    const isResumed = state === 'cleaning' || target?.run === 'forward'
     if (!isDryRun && !isResumed) {
       // Copies that were made without a fence, or were partly discarded, cannot be trusted.
       await undoMove(this.#sources, this.#entries)
@@ -195,6 +197,9 @@ class Rebalance {
     if (isDryRun || !isResumed) {
       await this.#check(() => this.#sources.drainPrepared([...sources.keys()]))
       await this.#plan(state === 'cleaning', isDryRun)
+      for (const move of writersStopped || isResumed ? [] : this.#moves)
+        this.#problems.add(unguardedProblem(this.#sources, this.#recorded, move))
+      this.#refuseProblems()
       for (const warning of newTableWarnings(this.#moves)) onWarning(warning)
     }
     if (isDryRun) return this.#result()
@@ -205,23 +210,30 @@ class Rebalance {
         // A rebalance whose target has no `run` has set no fence.
         await this.#fence()
         await this.#plan(true)
+        this.#refuseProblems()
       } else await this.#copy().catch((error) => this.#giveUp(error))
-      await this.#clean(guarded)
+      await this.#clean()
     } finally {
       unlock?.()
     }
     return this.#result()
   }
 
-  async #checkPrivileges(guarded: Layout | undefined): Promise<void> {
+  async #checkPrivileges(writersStopped: boolean): Promise<void> {
+    const { engine } = this.#sources
     for (const source of this.#sources.names.keys())
       await this.#problems.collect(() =>
-        this.#sources.use(source, (session) =>
-          this.#sources.engine.checkPrivileges(session, [
-            ...this.#fencedIn(source),
-            ...(guarded ? guardedTablesIn(guarded, source) : []),
-          ]),
-        ),
+        this.#sources.use(source, async (session) => {
+          const guarded = guardedTablesIn(this.#recordedPart(), source)
+          await engine.checkPrivileges(session, [...this.#fencedIn(source), ...guarded])
+          try {
+            await engine.checkCreatesTriggers?.(session, 'that refuse the writes of old processes')
+            this.#withTriggers.push(source)
+          } catch (error) {
+            if (!isFenbuError(error, 'DAL_REBALANCE_FAILED')) throw error
+            if (!writersStopped) throw failed(`${error.message}. Otherwise ${CONFIRM_STOPPED}`, error)
+          }
+        }),
       )
   }
 
@@ -243,7 +255,7 @@ class Rebalance {
     )
   }
 
-  /** Counts the rows and runs every check. It leaves the databases unchanged. Only a dry run tries rows: a copy fails in the same way. */
+  /** Counts the rows and collects the problems. It leaves the databases unchanged. Only a dry run tries rows: a copy fails in the same way. */
   async #plan(isCleaning: boolean, isDryRun = false): Promise<void> {
     const { isPlain } = this.#layout
     if (isPlain && !isCleaning)
@@ -277,7 +289,6 @@ class Rebalance {
 
     for (const source of this.#sources.names.keys())
       if (!isCleaning) await this.#check(() => this.#rehearse(source, isDryRun))
-    this.#refuseProblems()
   }
 
   /** Adds the refusal of a check to the problems. An earlier problem may make its statements fail, which must not hide the list. */
@@ -359,7 +370,7 @@ class Rebalance {
     await this.#sources.drain(old)
     for (const source of old) {
       await this.#sources.write(source, createSteps)
-      for (const table of this.#fencedIn(source))
+      for (const table of this.#withTriggers.includes(source) ? this.#fencedIn(source) : [])
         await this.#sources.write(source, async (session) => {
           if (await tableExists(session, table)) await this.#sources.engine.fence(session, table)
         })
@@ -382,6 +393,7 @@ class Rebalance {
     await this.#record('copying')
     await this.#fence()
     await this.#plan(false)
+    this.#refuseProblems()
 
     for (const source of this.#sources.names.keys())
       await this.#sources.write(source, (session) => this.#createTypes(source, session))
@@ -429,10 +441,10 @@ class Rebalance {
     throw failed(`${isFenbuError(error) ? error.message : shownError(error)}. ${outcome}`, error)
   }
 
-  async #clean(guarded: Layout | undefined): Promise<void> {
+  async #clean(): Promise<void> {
     await this.#record('cleaning')
     // The guards are in place before the fence ends. Those of the old layout would have no effect any more.
-    await replaceGuards(this.#sources, guarded)
+    await replaceGuards(this.#sources, this.#recordedPart(), this.#withTriggers)
 
     const step = this.#progress(
       'clean',
@@ -451,6 +463,7 @@ class Rebalance {
             tables: this.#target.tables,
             state,
             target: undefined,
+            closedFrom: undefined,
           }
         : { ...this.#recorded, state, target: { ...this.#target, run: 'forward' } }
     const sources = [...this.#target.sources.entries()]

@@ -18,6 +18,7 @@ import { LayoutGuard } from './layout-guard.ts'
 import { LookupCache } from './lookup-cache.ts'
 import { type MergePlanned, MergeRunner } from './merge-runner.ts'
 import { retiredPeriodError } from './missing-tables.ts'
+import { NewPeriods } from './new-periods.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 import { checkOwnTables } from './own-tables.ts'
 import { type Planned, QueryPlanner, withTables } from './query-planner.ts'
@@ -50,6 +51,7 @@ export class ShardRouter implements Router {
   readonly #units: UnitRunner
   readonly #options: ResolvedShardedOptions
   readonly #guard: LayoutGuard
+  readonly #periods: NewPeriods
   readonly #catalog: CatalogCache
   readonly #sessionValues: SessionValues
   readonly #lookups = new LookupCache()
@@ -71,6 +73,7 @@ export class ShardRouter implements Router {
       coordinator: () => this.#coordinator,
     })
     this.#guard = new LayoutGuard(this.cluster, layout)
+    this.#periods = new NewPeriods(this.#guard)
     this.journal = new DdlJournal(this.cluster, layout, this.sharded, this.#guard)
     const lags = options.sources.map(({ replicas, maxLagMs }) => (replicas.length > 0 ? 2 * maxLagMs : 0))
     this.#catalog = new CatalogCache(this.cluster, layout, Math.max(...lags))
@@ -131,6 +134,7 @@ export class ShardRouter implements Router {
       let planned: Planned | undefined
       try {
         planned = await this.planner.plan(query)
+        if (connection.transaction) await this.#periods.refreshIn(connection, planned.analysis.tables)
         for await (const result of this.#streamPlan(connection, planned, size)) {
           hasYielded = true
           yield result
@@ -197,7 +201,8 @@ export class ShardRouter implements Router {
       let planned: Planned | undefined
       try {
         planned = this.planner.planNow(query) ?? (await this.planner.plan(query))
-        return await this.#executePlan(connection, planned)
+        if (connection.transaction) await this.#periods.refreshIn(connection, planned.analysis.tables)
+        return await this.#executeInMigration(connection, planned)
       } catch (error) {
         if (!(await this.#mayPlanAgain(query, planned, error, attempt)))
           throw await this.#final(error, planned)
@@ -222,8 +227,23 @@ export class ShardRouter implements Router {
     return isOutdated() || isFenbuError(error, 'DAL_SCHEMA_CHANGING')
   }
 
+  /** The statements on the migrator's own table are no data changes of a migration. */
+  #executeInMigration(connection: Connection, planned: Planned): Promise<RawResult> {
+    const migration = this.journal.migrations.get(connection)
+    const send = (): Promise<RawResult> => this.#executePlan(connection, planned)
+    if (!migration) return send()
+
+    const { root, tables } = planned.analysis
+    const isOwn = migration.table === undefined || tables[0]?.name === migration.table
+    if (!isOwn) return migration.writes.run(this.cluster, connection, planned.analysis, send)
+    return ast.isWrite(root) ? migration.writes.check(this.cluster).then(send) : send()
+  }
+
   async #executePlan(connection: Connection, planned: Planned): Promise<RawResult> {
     const { query, plan, analysis, hint } = planned
+    if (analysis.root.kind === 'InsertQueryNode' && !this.#periods.areOpen(planned))
+      await this.#periods.checkOpen(planned)
+
     const template = plan.type === 'single' && !hint && this.planner.templateOf(query)
     if (template) this.#lookups.add(template, analysis)
     if (this.#sessionValues.needsCheck(connection, planned.query))
@@ -245,7 +265,7 @@ export class ShardRouter implements Router {
   async *#streamPlan(connection: Connection, planned: Planned, size: number): AsyncGenerator<RawResult> {
     const { plan } = planned
     const canStream = plan.type === 'single' || (plan.type === 'merge' && !plan.merge.grouping)
-    if (!canStream) return yield await this.#executePlan(connection, planned)
+    if (!canStream) return yield await this.#executeInMigration(connection, planned)
     if (this.#sessionValues.needsCheck(connection, planned.query))
       await this.#checkSessionValues(connection, planned)
 
@@ -280,6 +300,8 @@ export class ShardRouter implements Router {
   async #executeDdl(connection: Connection, query: Query): Promise<RawResult> {
     for (const node of ast.nodesOf(query.query))
       if (ast.is(node, 'TableNode')) this.planner.checkConfigured(ast.tableName(node))
+
+    await this.journal.migrations.get(connection)?.writes.check(this.cluster)
 
     const source = this.planner.sourceOf(query[COMPILED]?.hint)
     try {

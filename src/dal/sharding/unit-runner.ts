@@ -1,5 +1,14 @@
 import type { InsertQueryNode } from 'kysely'
-import { ast, isPlainRead, type Plan, type RawRow, type Unit } from '../core/index.ts'
+import {
+  ast,
+  hasPeriods,
+  isPlainRead,
+  type Plan,
+  type RawRow,
+  rulesOf,
+  type Unit,
+  writesOneKey,
+} from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
@@ -44,9 +53,12 @@ export class UnitRunner {
     const recordsMigration =
       migration && ast.isWrite(unit.node) && analysis.tables[0]?.name === migration.table
 
+    const mayBeLate = this.#mayBeLate(planned, unit)
+
     const runIn = (chosen: number): Promise<RawResult> =>
       connection.use(chosen, this.#planner.accessOf(planned, chosen), (session) => {
         checkCurrent(planned)
+        if (mayBeLate && !connection.hasState) return this.#runChecked(session, planned, unit)
         if (!recordsMigration) return this.#run(session, planned, unit)
         return this.#journal.completeMigration(session, migration, () => this.#run(session, planned, unit))
       })
@@ -54,6 +66,8 @@ export class UnitRunner {
 
     const result = runIn(source)
     const isUpdateOrDelete = unit.node.kind === 'UpdateQueryNode' || unit.node.kind === 'DeleteQueryNode'
+    if (mayBeLate && connection.transaction)
+      return result.then((rows) => this.#guard.checkAfterStatement(source).then(() => rows))
     if (isUpdateOrDelete && analysis.target) return this.#checkedIfEmpty(source, result)
 
     const isDdl = unit.node.kind === 'RawNode' && /^\s*(?:alter|create|drop)\b/i.test(planned.query.sql)
@@ -101,6 +115,27 @@ export class UnitRunner {
       if (planned.plan.type !== 'broadcast') return combined(units, aligned(results, name))
       if (units.length > 1) await checkWrittenCopies(this.#cluster, connection, name, planned.analysis.root)
       return results[0]!
+    })
+  }
+
+  /**
+   * True for a write that no trigger would refuse if it were delayed until after a rebalance, and that could then change the
+   * rows that have stayed and miss the others. Files have no insert guards, and a moved period loses its old table.
+   */
+  #mayBeLate({ analysis, hint }: Planned, { node }: Unit): boolean {
+    if (analysis.target?.type !== 'sharded' || hasPeriods(analysis.target) || hint?.source !== undefined)
+      return false
+    if (!ast.is(node, 'InsertQueryNode')) return hint?.key === undefined && !writesOneKey(analysis)
+    return rulesOf(this.#cluster.engine.name).isFile || !ast.is(node.values, 'ValuesNode')
+  }
+
+  /** Commits only if the layout is still current. A rebalance that begins later waits for this transaction. */
+  #runChecked(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
+    return session.atomically(async () => {
+      await session.limitIdleTime()
+      const result = await this.#run(session, planned, unit)
+      await this.#guard.checkAfterStatement(unit.source)
+      return result
     })
   }
 

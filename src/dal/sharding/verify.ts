@@ -11,6 +11,7 @@ import {
 } from '../core/index.ts'
 import { type CommandOptions, clusterOf, configuredBy, isDriverError, noLayoutIn } from './command.ts'
 import { differencesIn } from './differences.ts'
+import { leftGuardNotes } from './guard/insert-guards.ts'
 import { lastPeriodWarnings } from './last-period.ts'
 import { LayoutGuard } from './layout-guard.ts'
 import { mismatch, readRecord } from './layout-record.ts'
@@ -47,7 +48,7 @@ interface Scan {
  * Reads the key of every row of the sharded tables, and reports the rows that are not in the shard of their key. It changes
  * nothing and takes no lock that a write needs. A table that exists in no source is left out. `onDifference` is called for
  * each difference between the schemas of actual tables, and between the copies of a broadcast table. `onWarning` is called
- * for each interval that ends soon.
+ * for each interval that ends soon, and for each source that still has insert guards.
  */
 export async function verify(
   options: CommandOptions,
@@ -70,6 +71,7 @@ export async function verify(
       )
 
     for (const warning of lastPeriodWarnings(layout, sources.flavor, Date.now())) onWarning(warning)
+    for (const note of await leftGuardNotes(sources)) onWarning(note)
     for (const difference of await differencesIn(sources, layout)) onDifference(difference)
 
     const planned = new Map<ShardedTable, Scan[]>()

@@ -225,6 +225,13 @@ class OpenShards<Client extends object> implements Shards<Client> {
     const settled = await Promise.allSettled(
       clients.map(async (client, source) => work(client, names[source]!)),
     )
+    // Work that was delayed until after a rebalance has missed the new sources.
+    if (!this.#isFile && !this.#closing)
+      await this.#guard.checkAfterStatement(0).catch((cause) => {
+        const message = `each has run only for ${names.join(', ')}, and the layout has changed meanwhile: ${cause.message}`
+        throw dalError('DAL_EACH_FAILED', message, { cause })
+      })
+
     const failure = settled.find((each) => each.status === 'rejected')
     if (!failure) return settled.map((each) => (each as PromiseFulfilledResult<Result>).value)
 

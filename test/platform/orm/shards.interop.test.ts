@@ -110,6 +110,13 @@ describe('shards() on PostgreSQL', () => {
     expect(await ids()).toEqual([[], [], []])
   })
 
+  it('fails an each whose work has lasted until after a rebalance, because it has missed a source', async () => {
+    const { open, three } = await threeSources(made, 'drizzle')
+    const db = await open()
+    const late = db.each((_, source) => source === 'ds0' && rebalance({ sources: three, tables: TABLES }))
+    await expect(late).rejects.toMatchObject({ code: 'DAL_EACH_FAILED', cause: { code: 'DAL_LAYOUT_MISMATCH' } })
+  })
+
   it('starts with the client of a source that is slow to connect', async () => {
     const { open, two, helpers, ids } = await threeSources(made, 'typeorm')
     await (await open()).close()

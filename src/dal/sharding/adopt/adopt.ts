@@ -30,7 +30,7 @@ export interface AdoptProgress extends Omit<RebalanceProgress, 'phase'> {
   readonly phase: 'check' | RebalanceProgress['phase']
 }
 
-export interface AdoptOptions extends Omit<RebalanceOptions, 'onProgress'> {
+export interface AdoptOptions extends Omit<RebalanceOptions, 'onProgress' | 'writersStopped'> {
   readonly onProgress?: (progress: AdoptProgress) => void
 }
 
@@ -58,8 +58,9 @@ export async function adopt(options: CommandOptions, given: AdoptOptions = {}): 
   })
   if (!needsSplit) return result
 
+  // The old application knows only the names that the tables have just lost, so it cannot write to them.
   if (!given.dryRun)
-    await rebalance(options, { ...given, onWarning: () => {} }).catch((error) => {
+    await rebalance(options, { ...given, writersStopped: true, onWarning: () => {} }).catch((error) => {
       if (!isFenbuError(error)) throw error
       throw adoptFailed(
         `the tables are adopted, but not yet split into their actual tables: ${error.message}. Run fenbu dal adopt again before you start the application`,

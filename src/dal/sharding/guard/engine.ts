@@ -17,7 +17,7 @@ export interface Guard {
 export interface GuardEngine {
   /** A trigger runs with the rights of the account that has created it, and fails without that account. */
   readonly hasDefiners: boolean
-  /** Selects the name of each object of a guard, its table or the empty text, and the statement that drops it, in that order. */
+  /** Selects the name of each object of a guard, its table or the empty text, the statement that drops it, and any definer, in that order. */
   readonly listSql: string
   createSql(name: string, guard: Guard): string[]
 }

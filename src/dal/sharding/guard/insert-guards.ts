@@ -13,7 +13,7 @@ import {
   specOf,
 } from '../../core/index.ts'
 import type { CommandOptions } from '../command.ts'
-import { failed, GUARD, runAll, textRows } from '../move/engine.ts'
+import { GUARD, runAll, textRows } from '../move/engine.ts'
 import type { MoveSources, Waiting } from '../move/sources.ts'
 import { withLock } from '../move/start.ts'
 import type { Guard, GuardEngine } from './engine.ts'
@@ -30,20 +30,24 @@ export function unguard(options: CommandOptions, waiting: Partial<Waiting> = {})
   return withLock(options, waiting, async ({ sources }) => {
     for (const source of sources.names.keys())
       await sources.use(source, async (session) => sources.engine.checkSeesTriggers?.(session))
-    return replaceGuards(sources, undefined)
+    return replaceGuards(sources, undefined, [...sources.names.keys()])
   })
 }
 
 /**
  * Gives each hashed or ranged actual table of `layout` its guard, and then removes all other guards. It can be repeated after a
- * crash. Returns the tables from which it has removed a guard.
+ * crash. It changes only the sources `within`, and returns the tables from which it has removed a guard.
  */
-export async function replaceGuards(sources: MoveSources, layout: Layout | undefined): Promise<string[]> {
+export async function replaceGuards(
+  sources: MoveSources,
+  layout: Layout | undefined,
+  within: readonly number[],
+): Promise<string[]> {
   const engine = ENGINES[sources.flavor]
   if (!engine) return []
 
   const unguarded = new Set<string>()
-  for (const [source, sourceName] of sources.names.entries()) {
+  for (const source of within) {
     const run = (statements: string[]): Promise<void> =>
       sources.write(source, (session) => runAll(session, statements))
     const existing = await sources.use(source, (session) => textRows(session, engine.listSql))
@@ -58,7 +62,7 @@ export async function replaceGuards(sources: MoveSources, layout: Layout | undef
     for (const [name, table, dropSql] of existing) {
       if (wanted.has(name!)) continue
       await run([dropSql!])
-      if (table) unguarded.add(`${sourceName}.${table}`)
+      if (table) unguarded.add(`${sources.names[source]}.${table}`)
     }
   }
   return [...unguarded].sort()
@@ -69,44 +73,45 @@ export function guardedTablesIn(layout: Layout, source: number): string[] {
   return guardedShardsIn(layout, source).map(({ table, shard }) => actualName(table.name, shard))
 }
 
-/** Says what a process with the old layout can still do after the rebalance. Fails if the engine has no guards. */
-export async function guardNotes(
+/** Names the guards that a rebalance will leave in these sources, and the account on which they depend. */
+export async function plannedGuardNotes(
   sources: MoveSources,
   layout: Layout,
-  isGuarded: boolean,
+  within: readonly number[],
 ): Promise<string[]> {
   const engine = ENGINES[sources.flavor]
-  if (!engine && isGuarded)
-    throw failed('--guard needs PostgreSQL, MySQL or MariaDB; leave it out, and stop every process')
   if (!engine) return []
 
-  const misplaces =
-    'a process that was frozen, or has kept a connection, can insert a row into its old shard after the rebalance, where queries by its key do not find it'
-  if (!isGuarded)
-    return [
-      `without --guard, ${misplaces}; add that flag, or make sure that every process has stopped. This rebalance removes any earlier guard`,
-    ]
-
-  const tables = [...layout.tables.values()]
-  const notes = tables
-    .filter((table) => table.type === 'sharded' && table.algorithm.spec.type === 'function')
-    .map(
-      ({ name }) =>
-        `${name} gets no guard, because the database cannot run its shard function, so ${misplaces}`,
-    )
-
-  const hasCopies = tables.some(({ type }) => type === 'broadcast')
-  notes.push(
-    `the guard refuses only inserts into sharded tables: a late read, update or delete can still miss the moved rows${hasCopies ? ', and a late write to a broadcast table its new copies' : ''}`,
-  )
-
-  for (const [source, name] of engine.hasDefiners ? sources.names.entries() : []) {
+  const notes = []
+  for (const source of within) {
     if (guardedTablesIn(layout, source).length === 0) continue
-    notes.push(
-      `the guard in ${name} has the definer ${await accountIn(sources, source)}, and every insert fails if that account is dropped or loses TRIGGER or SELECT; run fenbu dal unguard before that`,
-    )
+    const definers = engine.hasDefiners ? [await accountIn(sources, source)] : []
+    notes.push(guardNote(`${sources.names[source]} gets`, definers))
   }
   return notes
+}
+
+/** Names the sources that still have guards. */
+export async function leftGuardNotes(sources: MoveSources): Promise<string[]> {
+  const engine = ENGINES[sources.flavor]
+  if (!engine) return []
+
+  const notes = []
+  for (const [source, name] of sources.names.entries()) {
+    const objects = await sources.use(source, (session) => textRows(session, engine.listSql))
+    const triggers = objects.filter(([, table]) => table)
+    const definers = engine.hasDefiners ? triggers.map(([, , , definer]) => definer!) : []
+    if (triggers.length > 0) notes.push(guardNote(`${name} still has`, [...new Set(definers)]))
+  }
+  return notes
+}
+
+function guardNote(subject: string, definers: readonly string[]): string {
+  const dependence =
+    definers.length > 0
+      ? ` with the definer ${definers.join(', ')}, and every insert fails if that account is dropped or loses TRIGGER or SELECT`
+      : ''
+  return `${subject} insert guards${dependence}; run fenbu dal unguard once the old processes are gone`
 }
 
 function guardedShardsIn(

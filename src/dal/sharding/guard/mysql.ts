@@ -30,7 +30,7 @@ const HASH = `set bytes = k;
 export const mysqlGuards: GuardEngine = {
   hasDefiners: true,
 
-  listSql: `select trigger_name, event_object_table, concat('drop trigger if exists \`', replace(trigger_name, '\`', '\`\`'), '\`')
+  listSql: `select trigger_name, event_object_table, concat('drop trigger if exists \`', replace(trigger_name, '\`', '\`\`'), '\`'), definer
   from information_schema.triggers where trigger_schema = database() and instr(trigger_name, '${GUARD}') = 1`,
 
   createSql(name, guard) {

@@ -37,7 +37,7 @@ export interface MoveEngine {
   openTransactions(session: Session): Promise<Map<string, string>>
   /** The ids of the prepared transactions that may belong to this database. */
   preparedTransactions(session: Session): Promise<string[]>
-  /** Fails unless the session can list transactions, create tables, and fence `tables`. Leaves nothing behind. */
+  /** Fails unless the session can list transactions, create tables and, apart from `checkCreatesTriggers`, fence `tables`. Leaves nothing behind. */
   checkPrivileges(session: Session, tables: readonly string[]): Promise<void>
   /** Fails if the catalog hides triggers from the session. `checkPrivileges` implies this check. */
   checkSeesTriggers?(session: Session): Promise<void>

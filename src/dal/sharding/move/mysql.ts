@@ -68,6 +68,8 @@ order by index_name, seq_in_index`
 /** The longest prefix that every row format can index, in characters of utf8mb4. */
 const PREFIX_LENGTH_MAX = 191
 
+const DROP_PROBE = `drop table if exists ${PROBE}`
+
 const quote = (name: string): string => quoted('mysql', name)
 const isFence = ([, name]: readonly string[]): boolean => name!.startsWith(FENCE)
 const isOfFenbu = (row: readonly string[]): boolean => isFence(row) || row[1]!.startsWith(GUARD)
@@ -129,20 +131,19 @@ export const mysqlMoves: MoveEngine = {
       session.scalar('select count(*) from information_schema.innodb_trx'),
     )
     await checkAction(session, 'list prepared transactions', () => this.preparedTransactions(session))
-    await this.checkCreatesTriggers!(session, 'that refuse writes during the move')
+    await checkChangesTables(session)
+    await runAll(session, [DROP_PROBE])
+    await this.checkSeesTriggers!(session)
   },
 
   async checkCreatesTriggers(session, purpose) {
-    const drop = `drop table if exists ${PROBE}`
-    await checkPrivilege(session, 'change tables', 'grant it all privileges on the database', () =>
-      runAll(session, [drop, `create table ${PROBE} (id integer primary key)`, `delete from ${PROBE}`]),
-    )
+    await checkChangesTables(session)
     await checkPrivilege(
       session,
       `create the triggers ${purpose}`,
       'grant it TRIGGER and, with a binary log, set log_bin_trust_function_creators = 1 or grant it SUPER',
       () => this.fence(session, PROBE),
-    ).finally(() => runAll(session, [drop]))
+    ).finally(() => runAll(session, [DROP_PROBE]))
   },
 
   async checkSeesTriggers(session) {
@@ -246,6 +247,13 @@ export const mysqlMoves: MoveEngine = {
       ...variables.map((variable) => `set ${variable} = null`),
     ])
   },
+}
+
+/** Leaves an empty probe table. */
+function checkChangesTables(session: Session): Promise<void> {
+  return checkPrivilege(session, 'change tables', 'grant it all privileges on the database', () =>
+    runAll(session, [DROP_PROBE, `create table ${PROBE} (id integer primary key)`, `delete from ${PROBE}`]),
+  )
 }
 
 async function readIndexes(session: Session, table: string): Promise<Index[]> {

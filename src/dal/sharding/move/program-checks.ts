@@ -13,6 +13,8 @@ export interface ProgramFinding {
   readonly sql?: string
   /** The program's own statements use a table that they cannot use on shards. Any other finding may be harmless. */
   readonly isCertain: boolean
+  /** On several sources, writes succeed and leave wrong data. */
+  readonly isHazard: boolean
 }
 
 interface Surroundings {
@@ -90,12 +92,12 @@ function findingsOf(program: Program, around: Surroundings): ProgramFinding[] {
     const actor = each === program ? subject : `${subject}, through the routine ${each.name},`
     const isCertain = each === program && kind !== 'policy'
     for (const fault of tableFaultsOf(each, own, around))
-      findings.push({ message: `${actor} ${fault}; ${REMEDY}`, sql, isCertain })
+      findings.push({ message: `${actor} ${fault}; ${REMEDY}`, sql, isCertain, isHazard: kind !== 'policy' })
 
     const [volatile] = VOLATILE.exec(textOf(each, around)) ?? []
     if (volatile && own?.type === 'broadcast' && kind !== 'policy') {
       const message = `${actor} uses ${volatile}, which each source evaluates by itself, so the copies of the broadcast table will differ; drop it wherever it exists, and pass the value from the application`
-      findings.push({ message, sql, isCertain: false })
+      findings.push({ message, sql, isCertain: false, isHazard: true })
     }
   }
 
@@ -103,7 +105,7 @@ function findingsOf(program: Program, around: Surroundings): ProgramFinding[] {
   const isCopied = kind === 'trigger' && own?.type !== 'unsharded' && !around.layout.isPlain
   for (const routine of isCopied ? called : []) {
     const message = `${subject} calls the routine ${routine.name}, which a rebalance does not copy; make sure that each new source has it`
-    findings.push({ message, isCertain: false })
+    findings.push({ message, isCertain: false, isHazard: false })
   }
   return findings
 }

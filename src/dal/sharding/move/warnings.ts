@@ -1,6 +1,6 @@
 // Finds the parts of a schema that work on one database, and behave differently or slowly on several. `createTable` and
 // `fenbu dal adopt` refuse most of them, but an ORM or raw SQL can create them, and an application may allow for them. So a
-// rebalance names them and continues.
+// rebalance names them and continues, except for the hazards, for which no application can allow.
 import {
   actualName,
   type ColumnInfo,
@@ -62,9 +62,27 @@ export async function sourceWarnings(
 
   for (const source of old.sources.keys()) {
     const findings = await sources.use(source, (session) => checkPrograms(session, layout, 'rebalance'))
-    warnings.push(...findings.map(({ message, sql }) => withSql(message, sql)))
+    warnings.push(
+      ...findings.flatMap(({ message, sql, isHazard }) => (isHazard ? [] : withSql(message, sql))),
+    )
   }
   return [...new Set(warnings)]
+}
+
+/** The shard keys that the database chooses, and the triggers that would leave wrong data on several sources. */
+export async function hazardsIn(sources: MoveSources, old: Placement, layout: Layout): Promise<string[]> {
+  const hazards = []
+  for (const name of Object.keys(old.tables)) {
+    const table = layout.tables.get(name)!
+    for (const shard of table.type === 'sharded' ? shardsIn(old, name) : [])
+      hazards.push(...chosenKeyFindings(table, await sources.columnsOf(name, shard)))
+  }
+
+  for (const source of old.sources.keys()) {
+    const findings = await sources.use(source, (session) => checkPrograms(session, layout, 'rebalance'))
+    hazards.push(...findings.flatMap(({ message, sql, isHazard }) => (isHazard ? withSql(message, sql) : [])))
+  }
+  return [...new Set(hazards)]
 }
 
 /** `foreignKeys` are those of the whole source. The result has no columns if the actual table does not exist. */
@@ -94,17 +112,25 @@ export function isCounter(column: ColumnInfo): boolean {
   return column.hasVolatileDefault && /\bnextval\(/i.test(column.default)
 }
 
-/** Names the counters, and the other values that the database may choose for a shard key or an updated broadcast row. */
+/** Names a shard key whose value the database may choose. `sharded()` refuses an insert without a key, but an ORM does not. */
+function chosenKeyFindings(table: Table, columns: readonly ColumnInfo[]): string[] {
+  if (table.type !== 'sharded' || table.algorithm.spec.type !== 'source') return []
+  const key = columns.find(({ name }) => name === table.key)
+  if (!key || key.isGenerated || !(isCounter(key) || key.hasVolatileDefault)) return []
+
+  const origin = isCounter(key) ? 'a counter' : `the default ${key.default}`
+  return [
+    `${table.name}.${key.name} is the shard key and has ${origin}, so a row whose key the database chooses is in the wrong shard; remove it from the column and the model, and choose the key in the application`,
+  ]
+}
+
+/** Names the counters other than the shard key, and the values that the database chooses for an updated broadcast row. */
 export function defaultWarnings({ table, columns }: CatalogTable): string[] {
   return columns.flatMap((column) => {
     const name = `${table.name}.${column.name}`
     if (table.type === 'unsharded' || column.isGenerated) return []
 
-    if (table.type === 'sharded' && column.name === table.key) {
-      if (!isCounter(column) && !column.hasVolatileDefault) return []
-      const origin = isCounter(column) ? 'a counter' : `the default ${column.default}`
-      return `${name} is the shard key and has ${origin}, so a row whose key the database chooses is in the wrong shard; remove it from the column and the model, and choose the key in the application`
-    }
+    if (table.type === 'sharded' && column.name === table.key) return []
 
     if (table.type === 'broadcast' && column.changesOnUpdate)
       return `${name} has ON UPDATE, which each copy of the broadcast table evaluates by itself; give the value in each update`

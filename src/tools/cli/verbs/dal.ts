@@ -17,7 +17,7 @@ interface Flags {
   readonly dryRun?: true
   readonly strict?: true
   readonly abort?: true
-  readonly guard?: true
+  readonly writersStopped?: true
   readonly timeoutMs: number
 }
 
@@ -35,7 +35,7 @@ Examples:
   fenbu dal adopt --config shards.js                   rename its tables; stop the application first
   fenbu dal verify --config shards.js                  the exit code is 1 if a row is in the wrong shard
   fenbu dal rebalance --config shards.js --dry-run     list the obstacles, and count the rows that would move
-  fenbu dal rebalance --config shards.js --guard       move them; stop the application first
+  fenbu dal rebalance --config shards.js               move them; stop the application first
   fenbu dal rebalance --config shards.js --abort       return to the old layout after an interruption
   fenbu dal unguard --config shards.js                 remove the guard once the old processes are gone
   fenbu dal extend --config shards.js                  add the periods of a later to while the application runs`
@@ -71,7 +71,7 @@ export function dalCommand(): Command {
     .addCommand(
       subcommand(
         'verify',
-        'Find misplaced rows, and compare the schemas and the broadcast copies. It only reads.',
+        'Find misplaced rows and leftover guards, and compare the schemas and the broadcast copies. It only reads.',
       )
         .option('--strict', 'also exit with 1 if schemas or broadcast copies differ')
         .action(verifyShards),
@@ -81,8 +81,8 @@ export function dalCommand(): Command {
         .option('--dry-run', 'only run the checks, list the problems and warnings, and count the rows')
         .addOption(
           new Option(
-            '--guard',
-            'leave triggers that refuse an insert into the wrong shard; on MySQL they depend on this account',
+            '--writers-stopped',
+            'confirm that no process can write any more, where no guard is possible',
           ).conflicts('abort'),
         )
         .addOption(
@@ -94,7 +94,7 @@ export function dalCommand(): Command {
         .action((flags: Flags) => (flags.abort ? abortMove(flags) : rebalanceShards(flags))),
     )
     .addCommand(
-      subcommand('unguard', 'Remove the triggers of rebalance --guard. The application may keep running.')
+      subcommand('unguard', 'Remove the insert guards of a rebalance. The application may keep running.')
         .addOption(timeout())
         .action(removeGuards),
     )
@@ -148,7 +148,9 @@ async function adoptDatabase(flags: Flags): Promise<void> {
   const { config, json, dryRun } = flags
   const { adopt } = await import('../../../dal/internal.ts')
   const options = await readConfig(config)
-  const result = await withFindings(flags, (reporting) => adopt(options, reporting))
+  const result = await withFindings(flags, (reporting) =>
+    adopt(options, { ...reporting, onNote: (note) => printMessage(`note: ${note}`) }),
+  )
 
   if (json) return printJson(result)
   if (!result.hasChanged) return void print('The database already has this layout.')
@@ -202,16 +204,16 @@ async function verifyShards({ config, json, strict }: Flags): Promise<void> {
 }
 
 async function rebalanceShards(flags: Flags): Promise<void> {
-  const { config, json, dryRun, guard = false } = flags
+  const { config, json, dryRun, writersStopped = false } = flags
   const { rebalance } = await import('../../../dal/internal.ts')
   const options = await readConfig(config)
   const notes: string[] = []
   const onNote = (note: string): unknown => (json ? notes.push(note) : print(`note: ${note}`))
-  const result = await withFindings(flags, (reporting) => rebalance(options, { ...reporting, guard, onNote }))
+  const result = await withFindings(flags, (reporting) =>
+    rebalance(options, { ...reporting, writersStopped, onNote }),
+  )
 
   if (json) return printJson({ ...result, notes })
-  if (guard && !dryRun)
-    print('The hashed and ranged tables are guarded. Run fenbu dal unguard once the old processes are gone.')
   if (!result.hasChanged) return void print('The databases already have this layout.')
   print(
     ...result.tables.flatMap(({ name, rows, newShards }) =>
