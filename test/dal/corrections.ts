@@ -45,7 +45,9 @@ export function corrections(engine) {
         return error.message
       }
       const correct = async (changed) => {
-        expect(await rebalance(optionsOf(changed), { writersStopped: true })).toMatchObject({ hasChanged: true })
+        expect(await rebalance(optionsOf(changed), { writersStopped: true })).toMatchObject({
+          hasChanged: true,
+        })
         expect(await rebalance(optionsOf(changed))).toMatchObject({ hasChanged: false })
         return made.sharded(optionsOf(changed))
       }
@@ -183,7 +185,10 @@ export function corrections(engine) {
       const config = join(made.directory, `${randomUUID()}.json`)
       writeFileSync(config, JSON.stringify(optionsOf(tables)))
       const killAt = async (pattern) => {
-        const killed = await node(['dist/cli/main.js', 'dal', 'rebalance', '--config', config], pattern)
+        const killed = await node(
+          ['dist/cli/main.js', 'dal', 'rebalance', '--writers-stopped', '--config', config],
+          pattern,
+        )
         expect(killed).toMatchObject({ signal: 'SIGKILL' })
         await expect(direct[0].deleteFrom('products').execute()).rejects.toThrow('is being rebalanced')
       }
@@ -264,7 +269,8 @@ export function corrections(engine) {
           wrong: 'broadcast',
           audit: 'local',
         }
-        const run = (killAt?, ...flags) => command(['rebalance', ...flags], { sources: two, tables, killAt })
+        const run = (killAt?, flag = '--writers-stopped') =>
+          command(['rebalance', flag], { sources: two, tables, killAt })
         expect((await run()).stderr).toContain('ds1.wrong has other rows than ds0.wrong')
         await query(0, 'delete from wrong')
 
@@ -327,8 +333,9 @@ export function corrections(engine) {
         expect(await failure(refused)).toMatchObject({ code: 'DAL_KEY_UPDATE' })
 
       await db.deleteFrom('orders').where('user_id', 'in', large).execute()
-      await retype('integer').execute()
-      expect(await find(7)).toEqual([{ user_id: 7, id: 7 }])
+      if (isMysql) expect(await failure(retype('integer'))).toMatchObject({ code: 'DAL_KEY_UPDATE' })
+      else await retype('integer').execute()
+      expect(await find(7)).toEqual([{ user_id: isMysql ? '7' : 7, id: 7 }])
     })
   })
 }

@@ -164,7 +164,7 @@ export function extension(engine) {
       await isolation.execute(async (open) => {
         expect(await monthsIn(open)).toEqual([1])
         const extended = extend(until(5))
-        const refusal = (error) => expect(error.code).toBe('DAL_KEY_INVALID')
+        const refusal = (error) => void expect(error.code).toBe('DAL_KEY_INVALID')
         do await monthsIn(reader)
         while (!(await add(writer, 4).execute().catch(refusal)))
 
@@ -303,7 +303,8 @@ export function extension(engine) {
         hasChanged: true,
       })
       expect(warnings).toContainEqual(expect.stringContaining('account of this command, keeper@localhost'))
-      await expect(rebalance(options, { dryRun: true })).rejects.toThrow('grant it PROCESS')
+      const later = { ...options, tables: until(6).tables }
+      await expect(rebalance(later, { dryRun: true })).rejects.toThrow('grant it PROCESS')
     })
   })
 }

@@ -117,7 +117,8 @@ export function obstacles(engine) {
         trigger('forget', 'delete', 'users_0', 'delete from notes'),
       )
 
-      const { exitCode, problems, warnings } = await dryRun('rebalance', { sources, tables })
+      const confirmed = () => report(made, { sources, tables }, 'rebalance', '--dry-run', '--writers-stopped')
+      const { exitCode, problems, warnings } = await confirmed()
       expect(exitCode).toBe(1)
       expect(problems.toSorted()).toEqual(
         matching(
@@ -131,7 +132,7 @@ export function obstacles(engine) {
       expect(warnings).toEqual([])
 
       await solve(ds0, problems)
-      expect((await dryRun('rebalance', { sources, tables })).exitCode).toBe(0)
+      expect((await confirmed()).exitCode).toBe(0)
     })
 
     it('rebalance and the start of a process name a setting that differs, until its SQL has run', async () => {

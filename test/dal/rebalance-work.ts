@@ -99,8 +99,11 @@ export function rebalanceWork(engine) {
     const warningsOf = async (options) => {
       const file = join(made.directory, 'shards.json')
       writeFileSync(file, JSON.stringify(options))
-      const { exitCode, stdout } = await fenbu('dal', 'rebalance', '--config', file, '--dry-run')
-      expect(exitCode).toBe(0)
+      const { exitCode, stdout, stderr } = await fenbu('dal', 'rebalance', '--config', file, '--dry-run')
+      expect([exitCode, ...stderr.match(/(?<=^problem: ).*?(?=, so)/gm)]).toEqual([
+        1,
+        'tenants.id is the shard key and has a counter',
+      ])
       return stdout.match(/(?<=^warning: ).*?(?=, so|, which)/gm).sort()
     }
     const expected = [
@@ -109,7 +112,6 @@ export function rebalanceWork(engine) {
       'notes has no index on (tenant_id), its shard key',
       'notes.id has a counter',
       'plans.id has a counter',
-      'tenants.id is the shard key and has a counter',
       'the unique index on notes (id) lacks the shard key tenant_id',
       'the unique index on tenants (email) lacks the shard key id',
     ]

@@ -114,7 +114,10 @@ describe('shards() on PostgreSQL', () => {
     const { open, three } = await threeSources(made, 'drizzle')
     const db = await open()
     const late = db.each((_, source) => source === 'ds0' && rebalance({ sources: three, tables: TABLES }))
-    await expect(late).rejects.toMatchObject({ code: 'DAL_EACH_FAILED', cause: { code: 'DAL_LAYOUT_MISMATCH' } })
+    await expect(late).rejects.toMatchObject({
+      code: 'DAL_EACH_FAILED',
+      cause: { code: 'DAL_LAYOUT_MISMATCH' },
+    })
   })
 
   it('starts with the client of a source that is slow to connect', async () => {

@@ -9,7 +9,11 @@ export const CONFIRM_STOPPED =
   'make sure that every process that writes has ended, and confirm that with --writers-stopped'
 
 /** The problem of a table that can be moved only after the operator has confirmed that its writers are stopped. */
-export function unguardedProblem(sources: MoveSources, recorded: Placement, move: TableMove): string | undefined {
+export function unguardedProblem(
+  sources: MoveSources,
+  recorded: Placement,
+  move: TableMove,
+): string | undefined {
   const { table, old, added, removed } = move
   // A write to a table that the rebalance drops fails by itself.
   if (removed.length === old.length) return undefined

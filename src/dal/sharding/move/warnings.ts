@@ -112,11 +112,12 @@ export function isCounter(column: ColumnInfo): boolean {
   return column.hasVolatileDefault && /\bnextval\(/i.test(column.default)
 }
 
-/** Names a shard key whose value the database may choose. `sharded()` refuses an insert without a key, but an ORM does not. */
+/** Names a shard key whose value the database may choose. `sharded()` never leaves a key to its default, but MySQL's counter also replaces 0. */
 function chosenKeyFindings(table: Table, columns: readonly ColumnInfo[]): string[] {
-  if (table.type !== 'sharded' || table.algorithm.spec.type !== 'source') return []
+  if (table.type !== 'sharded') return []
   const key = columns.find(({ name }) => name === table.key)
-  if (!key || key.isGenerated || !(isCounter(key) || key.hasVolatileDefault)) return []
+  if (!key || key.isGenerated) return []
+  if (!isCounter(key) && !(key.hasVolatileDefault && table.algorithm.spec.type === 'source')) return []
 
   const origin = isCounter(key) ? 'a counter' : `the default ${key.default}`
   return [
