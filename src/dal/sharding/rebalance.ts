@@ -176,7 +176,7 @@ class Rebalance {
       // A rebalance that has begun must be able to end, and one that spreads no table further causes no new harm.
       const spreads = this.#target.sources.length > sources.length || this.#target.origins !== undefined
       for (const hazard of await hazardsIn(this.#sources, this.#old, this.#layout))
-        if (spreads && !isResumed && this.#target.sources.length > 1) this.#problems.add(hazard)
+        if (spreads && state === 'ready' && this.#target.sources.length > 1) this.#problems.add(hazard)
         else onWarning(hazard)
     }
     if (isDone) return { hasChanged: false, tables: [] }
@@ -197,7 +197,7 @@ class Rebalance {
     if (isDryRun || !isResumed) {
       await this.#check(() => this.#sources.drainPrepared([...sources.keys()]))
       await this.#plan(state === 'cleaning', isDryRun)
-      for (const move of writersStopped || isResumed ? [] : this.#moves)
+      for (const move of writersStopped || state !== 'ready' ? [] : this.#moves)
         this.#problems.add(unguardedProblem(this.#sources, this.#recorded, move))
       this.#refuseProblems()
       for (const warning of newTableWarnings(this.#moves)) onWarning(warning)

@@ -7,6 +7,7 @@ import {
   intervalOf,
   isExtension,
   type Layout,
+  rulesOf,
   specOf,
   type Table,
 } from '../../core/index.ts'
@@ -72,7 +73,8 @@ export async function sourceWarnings(
 /** The shard keys that the database chooses, and the triggers that would leave wrong data on several sources. */
 export async function hazardsIn(sources: MoveSources, old: Placement, layout: Layout): Promise<string[]> {
   const hazards = []
-  for (const name of Object.keys(old.tables)) {
+  // Every `integer primary key` of SQLite is a counter, but it replaces only NULL.
+  for (const name of rulesOf(sources.flavor).isFile ? [] : Object.keys(old.tables)) {
     const table = layout.tables.get(name)!
     for (const shard of table.type === 'sharded' ? shardsIn(old, name) : [])
       hazards.push(...chosenKeyFindings(table, await sources.columnsOf(name, shard)))
