@@ -20,6 +20,7 @@ import { LayoutGuard } from './layout-guard.ts'
 import { LookupCache } from './lookup-cache.ts'
 import { type MergePlanned, MergeRunner } from './merge-runner.ts'
 import { retiredPeriodError } from './missing-tables.ts'
+import { NewPeriods } from './new-periods.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 import { checkOwnTables } from './own-tables.ts'
 import { type Planned, QueryPlanner, withTables } from './query-planner.ts'
@@ -52,6 +53,7 @@ export class ShardRouter implements Router {
   readonly #units: UnitRunner
   readonly #options: ResolvedShardedOptions
   readonly #guard: LayoutGuard
+  readonly #periods: NewPeriods
   readonly #catalog: CatalogCache
   readonly #utc: UtcCheck | undefined
   readonly #settings: FirstSourceSettings
@@ -84,6 +86,7 @@ export class ShardRouter implements Router {
       setups,
     )
     this.#guard = new LayoutGuard(this.cluster, layout)
+    this.#periods = new NewPeriods(this.#guard)
     this.journal = new DdlJournal(this.cluster, layout, this.sharded, this.#guard)
     const lags = options.sources.map(({ replicas, maxLagMs }) => (replicas.length > 0 ? 2 * maxLagMs : 0))
     this.#catalog = new CatalogCache(this.cluster, layout, Math.max(...lags))
@@ -155,6 +158,7 @@ export class ShardRouter implements Router {
       let planned: Planned | undefined
       try {
         planned = await this.planner.plan(query)
+        if (connection.transaction) await this.#periods.refreshIn(connection, planned.analysis.tables)
         for await (const result of this.#streamPlan(connection, planned, size)) {
           hasYielded = true
           yield result
@@ -221,7 +225,8 @@ export class ShardRouter implements Router {
       let planned: Planned | undefined
       try {
         planned = this.planner.planNow(query) ?? (await this.planner.plan(query))
-        return await this.#executePlan(connection, planned)
+        if (connection.transaction) await this.#periods.refreshIn(connection, planned.analysis.tables)
+        return await this.#executeInMigration(connection, planned)
       } catch (error) {
         if (!(await this.#mayPlanAgain(query, planned, error, attempt)))
           throw await this.#final(error, planned)
@@ -246,8 +251,23 @@ export class ShardRouter implements Router {
     return isOutdated() || isFenbuError(error, 'DAL_SCHEMA_CHANGING')
   }
 
+  /** The statements on the migrator's own table are no data changes of a migration. */
+  #executeInMigration(connection: Connection, planned: Planned): Promise<RawResult> {
+    const migration = this.journal.migrations.get(connection)
+    const send = (): Promise<RawResult> => this.#executePlan(connection, planned)
+    if (!migration) return send()
+
+    const { root, tables } = planned.analysis
+    const isOwn = migration.table === undefined || tables[0]?.name === migration.table
+    if (!isOwn) return migration.writes.run(this.cluster, connection, planned.analysis, send)
+    return ast.isWrite(root) ? migration.writes.check(this.cluster).then(send) : send()
+  }
+
   async #executePlan(connection: Connection, planned: Planned): Promise<RawResult> {
     const { query, plan, analysis, hint } = planned
+    if (analysis.root.kind === 'InsertQueryNode' && !this.#periods.areOpen(planned))
+      await this.#periods.checkOpen(planned)
+
     const template = plan.type === 'single' && !hint && this.planner.templateOf(query)
     if (template) this.#lookups.add(template, analysis)
     const routed = routedOf(connection, planned)
@@ -277,7 +297,7 @@ export class ShardRouter implements Router {
   async *#streamPlan(connection: Connection, planned: Planned, size: number): AsyncGenerator<RawResult> {
     const { plan, query } = planned
     const canStream = plan.type === 'single' || (plan.type === 'merge' && !plan.merge.grouping)
-    if (!canStream) return yield await this.#executePlan(connection, planned)
+    if (!canStream) return yield await this.#executeInMigration(connection, planned)
 
     // A stream does not follow its transaction to another source, and has statements of fenbu around it.
     const sources = plan.type === 'single' ? [plan.unit.source] : plan.shards.map(({ source }) => source)
@@ -309,6 +329,8 @@ export class ShardRouter implements Router {
   async #executeDdl(connection: Connection, query: Query): Promise<RawResult> {
     for (const node of ast.nodesOf(query.query))
       if (ast.is(node, 'TableNode')) this.planner.checkConfigured(ast.tableName(node))
+
+    await this.journal.migrations.get(connection)?.writes.check(this.cluster)
 
     const source = this.planner.sourceOf(query[COMPILED]?.hint)
     try {
