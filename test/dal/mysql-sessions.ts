@@ -3,7 +3,7 @@ import { sql } from 'kysely'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { route } from '../../src/dal/index.ts'
 import { rebalance, verify } from '../../src/dal/internal.ts'
-import { databases, failure, streamed, warningsOf } from './databases.ts'
+import { databases, failure, streamed } from './databases.ts'
 import { startRelay } from './relay.ts'
 
 /** Rows of 4 KB in each source, which are more than the buffers of a socket hold. */
