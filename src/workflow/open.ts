@@ -120,7 +120,7 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
     get problems() {
       return runtime.problems
     },
-    metrics: () => runtime.metrics.families(monitor, worker.executing.length, runtime.problems.length),
+    metrics: () => runtime.metrics.families(monitor, worker.running, runtime.problems.length),
     // Other arguments are ignored, because `close` may be a listener, as in `process.on('SIGTERM', workflows.close)`.
     close: async (options) => runtime.close(drainTimeOf('workflows.close', options, settings.drainTimeoutMs)),
     [Symbol.asyncDispose]: () => runtime.close(),

@@ -1,10 +1,10 @@
 import { type BackgroundTask, boundedWait } from '../platform/base/index.ts'
-import { keepAlive, nodeTimers } from '../platform/engines/index.ts'
+import { keepAlive, nodeClock, nodeTimers } from '../platform/engines/index.ts'
 import { closeTask, PollDelay } from '../platform/sql/internal.ts'
 import { type Run, type RunKey, runLabel, workflowError } from './core/index.ts'
 import { notFound, type RunStore } from './store/run-store.ts'
 import { keyOf, runOf } from './store/table.ts'
-import { workflowTask } from './tasks.ts'
+import { QUICK_POLL_MS, RECENT_MS, workflowTask } from './tasks.ts'
 import { decode, errorOf } from './values.ts'
 
 /** Gets a function that returns the result or throws, so that each caller has its own copy. */
@@ -20,6 +20,8 @@ export class Results {
   readonly #waiting = new Map<string, RunKey & { readonly listeners: Set<Listener> }>()
   readonly #delay: PollDelay
   readonly #poll: BackgroundTask
+  /** The monotonic time until which the poll is quick. */
+  #quickUntilMs = 0
   #isClosed = false
 
   constructor(store: RunStore, pollMs: number, executing: () => readonly RunKey[]) {
@@ -44,11 +46,13 @@ export class Results {
         this.#waiting.set(keyOf(key), waiting)
         waiting.listeners.add(listener)
         this.#delay.stored()
-        this.#poll.schedule(this.#delay.ms)
+        this.#noteWork()
+        this.#poll.schedule(this.#delayMs)
 
         const allowExit = keepAlive()
         return () => {
           allowExit()
+          this.#noteWork()
           waiting.listeners.delete(listener)
           if (waiting.listeners.size === 0) this.#waiting.delete(keyOf(key))
         }
@@ -68,13 +72,23 @@ export class Results {
     for (const key of this.#waiting.values()) reject(this.#listenersOf(key), closed(key))
   }
 
+  get #delayMs(): number {
+    const isQuick = nodeClock.monotonicMs() < this.#quickUntilMs
+    return isQuick ? Math.min(this.#delay.ms, QUICK_POLL_MS) : this.#delay.ms
+  }
+
+  /** A call has begun or ended. */
+  #noteWork(): void {
+    this.#quickUntilMs = nodeClock.monotonicMs() + RECENT_MS
+  }
+
   async #check(signal: AbortSignal): Promise<number> {
     this.#delay.polled()
     const executing = new Set(this.#executing().map(keyOf))
     const keys = [...this.#waiting.values()].filter((key) => !executing.has(keyOf(key)))
 
     while (keys.length > 0) await this.#checkBatch(keys.splice(0, KEYS_MAX), signal)
-    return this.#waiting.size > 0 ? this.#delay.ms : Number.POSITIVE_INFINITY
+    return this.#waiting.size > 0 ? this.#delayMs : Number.POSITIVE_INFINITY
   }
 
   async #checkBatch(keys: readonly RunKey[], signal: AbortSignal): Promise<void> {

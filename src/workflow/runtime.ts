@@ -5,6 +5,7 @@ import { isLogging, log } from '../platform/telemetry/index.ts'
 import { hasFailedUnexpectedly, type Run, stateOf, workflowError } from './core/index.ts'
 import { WorkflowMetrics } from './metrics.ts'
 import { Monitor } from './monitor.ts'
+import { Notifier } from './notifier.ts'
 import { resolveOptions, type Settings, type WorkflowsOptions } from './options.ts'
 import { Results } from './results.ts'
 import { type Schedule, Scheduler } from './scheduler.ts'
@@ -39,6 +40,7 @@ export class Runtime {
   readonly spans: Spans | undefined = Spans.find()
   readonly #isTesting: boolean
   readonly #connection: WorkerConnection | undefined
+  readonly #notifier: Notifier | undefined
   readonly #sweep: BackgroundTask
   #allowExit: (() => void) | undefined
   /** True if this process has a schedule, or a definition whose runs it executes. */
@@ -58,11 +60,14 @@ export class Runtime {
     this.store = store
     this.#isTesting = isTesting
     this.#connection = connection
+    const isNotifying = store.database.dialect === 'postgres' && !isTesting
+    this.#notifier = isNotifying ? new Notifier(store, settings.pollMs) : undefined
 
     const onReleased = this.#onReleased.bind(this)
     this.worker = new Worker(client, store, {
       ...settings,
       connection,
+      notifier: this.#notifier,
       spans: this.spans,
       isTesting,
       onReleased,
@@ -158,7 +163,7 @@ export class Runtime {
     await this.drain(drainTimeoutMs)
 
     // Runs that have finished during the drain have delivered their results by now.
-    await this.results.close()
+    await Promise.all([this.results.close(), this.#notifier?.close()])
     this.store.database.local.stopPolling()
     this.#allowExit?.()
   }

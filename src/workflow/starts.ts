@@ -6,6 +6,7 @@ import { type Run, runLabel, started, workflowError } from './core/index.ts'
 import { deadlineOf, idOf } from './options.ts'
 import type { Runtime } from './runtime.ts'
 import { type Query, request } from './store/database.ts'
+import { RUN_SQL } from './store/dialects.ts'
 import { insertBatch, insertWithin, reserveSeqs } from './store/starts.ts'
 import { batchesOf } from './store/table.ts'
 import { encode, isEqual } from './values.ts'
@@ -20,6 +21,7 @@ export function startsOf<Input, Client>(
   version: number,
 ): Pick<Workflow<Input, unknown, Client>, 'start' | 'startAll'> {
   const { database, clock } = store
+  const { startedMax } = RUN_SQL[database.dialect]
 
   /** Returns the function that creates the runs of one call, which all have the same time and trace. */
   function runMaker(where: string, options: StartOptions<Client>): (id: unknown, value: unknown) => Run {
@@ -65,9 +67,10 @@ export function startsOf<Input, Client>(
     if (tx !== undefined) {
       const { query } = await database.local.within(where, tx)
       if (runs.length === 0) return
-      for (const batch of batchesOf(byId(numbered(await reserveSeqs(database, query, runs.length))))) {
+      const ordered = byId(numbered(await reserveSeqs(database, query, runs.length)))
+      for (const batch of batchesOf(ordered, startedMax)) {
         check(await insertBatch(database, query, batch, (run) => insertWithin(database, query, run)))
-        worker.expectCommit()
+        if (batch[0]) worker.expectCommit(batch[0], runs.length > 1)
       }
       return
     }
@@ -81,13 +84,13 @@ export function startsOf<Input, Client>(
     const first = await request(where, (signal) => reserveSeqs(database, queryUntil(signal), runs.length))
 
     // Each batch commits by itself and has its own time limit. Workers may begin it at once, so the batches keep the given order.
-    for (const batch of batchesOf(numbered(first))) {
+    for (const batch of batchesOf(numbered(first), startedMax)) {
       check(
         await request(where, (signal) =>
           insertBatch(database, queryUntil(signal), byId(batch), (run) => insertAlone(run, signal)),
         ),
       )
-      if (batch[0]) worker.noteDue(batch[0])
+      if (batch[0]) worker.noteDue(batch[0], runs.length > 1)
 
       // A synchronous driver would otherwise block the event loop, and with it all runs, until the last batch.
       if (database.dialect === 'sqlite' && batch.at(-1)?.id !== runs.at(-1)?.id) await setImmediate()
@@ -106,7 +109,7 @@ export function startsOf<Input, Client>(
       } else {
         const { query } = await database.local.within(where, options.tx)
         existing = await insertWithin(database, query, run)
-        worker.expectCommit()
+        worker.expectCommit(run)
       }
       if (existing && !isRepeat(run, existing)) {
         const text = `${runLabel(run)} exists with another input: give the new run another id, or repeat the same input`

@@ -3,6 +3,10 @@ import { nodeTaskWorld } from '../platform/engines/index.ts'
 import { RUN_TIMEOUT_MS } from '../platform/sql/internal.ts'
 import { TaskLog } from '../platform/telemetry/index.ts'
 
+/** Interval of the quick poll, and the time after the last work for which it continues, in ms. */
+export const QUICK_POLL_MS = 40
+export const RECENT_MS = 5_000
+
 /** Creates one of this module's background tasks. `name` is for the log. It does not keep the process alive. */
 export function workflowTask(
   name: string,

@@ -21,6 +21,9 @@ import { describeUnstorable } from './unstorable.ts'
 const ERROR_END_LENGTH = 400
 const ERROR_DATA_BYTES_MAX = 16 * 1024
 
+/** Most jobs and steps return nothing. */
+let encodedUndefined: Encoded | undefined
+
 /** Throws `WORKFLOW_VALUE_INVALID`. `what` names the value. */
 export function encode(what: string, value: unknown): Encoded {
   try {
@@ -33,6 +36,8 @@ export function encode(what: string, value: unknown): Encoded {
 
 /** Like `encode`, for a value of a workflow function, which makes its run stuck if it cannot be stored. */
 export function encodeResult(what: string, result: unknown): Encoded | Defect {
+  encodedUndefined ??= encodeChecked(undefined)
+  if (result === undefined) return encodedUndefined
   try {
     return encode(what, result)
   } catch (error) {

@@ -7,7 +7,7 @@ import { WorkflowDatabase } from '../../src/workflow/store/database.ts'
 import { expireRuns } from '../../src/workflow/store/deadlines.ts'
 import { queueOf } from '../../src/workflow/store/queues.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
-import { changingColumnsOf } from '../../src/workflow/store/table.ts'
+import { changingColumnsOf, runOf } from '../../src/workflow/store/table.ts'
 import { encode } from '../../src/workflow/values.ts'
 import { Admission } from '../../src/workflow/worker/admission.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
@@ -146,13 +146,24 @@ it.each([
   for (const expiredByMs of [undefined, nowMs]) {
     const claimable = { dueByMs: nowMs + HOUR_MS, expiredByMs, except: expiredByMs ? keys : [] }
     expect((await within(100, () => store.findWork(queues, claimable, signal))).due).toHaveLength(1)
-    expect(
-      await within(400, () => store.claim(sourceOf('mail', 'due'), claimable, 16, DAY_MS, signal)),
-    ).toHaveLength(16)
+    const claimOf = (source, ahead = 0) => ({ source, claimable, limit: 16, ahead, leaseMs: DAY_MS })
+    const rows = await within(400, () => store.claim(claimOf(sourceOf('mail', 'due')), signal))
+    expect(rows).toHaveLength(16)
+
+    const updates = rows.map(runOf).map((run) => ({
+      key: run,
+      columns: changingColumnsOf({ ...run, stamp: `after ${run.id}` }),
+      expected: run.stamp,
+    }))
+    const { stamps, claimed } = await within(1_000, () =>
+      store.commit({ updates, inserts: [] }, claimOf(sourceOf('mail', 'due'), 32), signal),
+    )
+    expect([stamps.size, claimed.length]).toEqual([16, 48])
+
     for (const source of [sourceOf('asleep', 'due'), sourceOf('import', 'admitted')])
-      expect(await within(400, () => store.claim(source, claimable, 16, DAY_MS, signal))).toEqual([])
+      expect(await within(400, () => store.claim(claimOf(source), signal))).toEqual([])
     const waiting = sourceOf('sms', 'waiting', 'admitted')
-    expect(await within(400, () => store.claim(waiting, claimable, 16, DAY_MS, signal))).toHaveLength(16)
+    expect(await within(400, () => store.claim(claimOf(waiting), signal))).toHaveLength(16)
   }
   expect(await within(100, () => store.findFinished(keys, signal))).toHaveLength(10)
   await within(20, () => store.change(keys[0], cancelled, signal))

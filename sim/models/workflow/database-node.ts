@@ -127,6 +127,13 @@ export class DatabaseNode implements ModelNode<WorkflowTypes> {
         return this.#runs.get(statement.run.id)?.stamp === statement.expected
           ? [statement.run, ...this.#relativesOf(statement, nowMs)]
           : []
+      case 'batch': {
+        const written = statement.writes
+          .filter(({ isLocked }) => !isLocked)
+          .flatMap((write) => this.#rowsOf({ type: 'replace', ...write }, nowMs))
+        const claimed = statement.claim ? this.#rowsOf(statement.claim, nowMs) : []
+        return [...written, ...claimed.filter((row) => !written.some(({ id }) => id === row.id))]
+      }
       case 'read': {
         const row = this.#runs.get(statement.id)
         return row ? [row] : []

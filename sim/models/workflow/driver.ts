@@ -5,6 +5,7 @@ import {
   type Command,
   execute,
   type FailureReason,
+  hasRelatives,
   OwnedRun,
   type Request,
   type Run,
@@ -14,6 +15,7 @@ import {
   type Write,
 } from '../../../src/workflow/core/index.ts'
 import { between, chance } from '../../simulator/index.ts'
+import type { Batches } from './batches.ts'
 import type { Process } from './process.ts'
 import { EVENT, eventsReceived, nextRequest, type Script, scriptOf } from './script.ts'
 import type { Effect } from './statements.ts'
@@ -27,6 +29,7 @@ const CHILD_FAULT_SHARE = 0.15
 /** Executes one claimed run with the production core, and carries out its commands on the simulated network. */
 export class Driver {
   readonly #worker: Process
+  readonly #batches: Batches
   readonly #world: WorkerWorld
   readonly #id: string
   readonly #uid: string
@@ -39,13 +42,16 @@ export class Driver {
   #awaiting: Command | undefined
   #hasCrashed = false
 
-  constructor(worker: Process, claimed: Run, world: WorkerWorld) {
+  /** With `givenBackAtMs`, it only releases the run with that due time. */
+  constructor(worker: Process, batches: Batches, claimed: Run, world: WorkerWorld, givenBackAtMs?: number) {
+    this.#batches = batches
     this.#worker = worker
     this.#world = world
     this.#id = claimed.id
     this.#uid = claimed.record.uid
     this.#script = scriptOf(claimed)
-    this.#execution = execute(new OwnedRun(claimed, world))
+    const owned = new OwnedRun(claimed, world)
+    this.#execution = givenBackAtMs === undefined ? execute(owned) : owned.release(givenBackAtMs)
   }
 
   /** Passes the reply to the last command to the core, and carries out the next one. */
@@ -226,6 +232,7 @@ export class Driver {
       children: write.children,
       ...(effect && { effect }),
     } as const
+    const isBatched = write.run.id === this.#id && !effect && !hasRelatives(write)
     const isFaulty = (): boolean => write.run.id !== this.#id && chance(random, CHILD_FAULT_SHARE)
     const replied = (rows: readonly Run[] | undefined): void => {
       const isWritten = isFaulty() ? undefined : rows && rows.length > 0
@@ -236,6 +243,7 @@ export class Driver {
     this.#mayInterrupt(write, () => {
       coverage.sent(host.node, write)
       if (isFaulty()) replied(undefined)
+      else if (isBatched) this.#batches.write({ run: write.run, expected: write.expected }, replied)
       else connections.query(statement, replied)
     })
   }

@@ -17,14 +17,22 @@ export interface StepCall extends BarrierCall {
   readonly effect: Effect
 }
 
+export interface Claim {
+  readonly type: 'claim'
+  readonly token: string
+  readonly dueByMs: number
+  readonly expiredByMs: number | undefined
+}
+
 /** `effect` commits if and only if the row is replaced. */
 export type Statement =
   | { readonly type: 'insert'; readonly run: Run }
+  | Claim
+  /** One transaction. It leaves out the writes whose rows are locked. */
   | {
-      readonly type: 'claim'
-      readonly token: string
-      readonly dueByMs: number
-      readonly expiredByMs: number | undefined
+      readonly type: 'batch'
+      readonly writes: readonly (Write & { readonly isLocked: boolean })[]
+      readonly claim: Claim | undefined
     }
   /** Cancels the runs whose deadlines have passed, parks new runs with a key, and gives the free places. */
   | { readonly type: 'admit'; readonly token: string; readonly nowMs: number }

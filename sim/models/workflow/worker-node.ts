@@ -7,20 +7,27 @@ import {
   withOnAbort,
 } from '../../../src/workflow/core/index.ts'
 import { between, chance, type ModelNode } from '../../simulator/index.ts'
+import { Batches } from './batches.ts'
 import { startOrder } from './caller.ts'
 import { Driver } from './driver.ts'
 import type { Process } from './process.ts'
 import { LIMITS, scriptOf } from './script.ts'
 import { LEASE_MS, TIMEOUT_MS, type WorkflowTypes } from './workflow-types.ts'
 
+/** The share of the runs that wait for a slot after their claim, and of those, the share that is given back. */
+const AHEAD_SHARE = 0.2
+const GIVEN_BACK_SHARE = 0.3
+
 /** A process that starts, claims and executes runs. After a graceful stop, a new worker takes its place while it drains. */
 export class WorkerNode implements ModelNode<WorkflowTypes> {
   readonly #process: Process
+  readonly #batches: Batches
   readonly #grace: TakeoverGrace
   #world: WorkerWorld & { isStopping: boolean }
 
   constructor(worker: Process) {
     this.#process = worker
+    this.#batches = new Batches(worker)
     this.#grace = new TakeoverGrace(LEASE_MS, worker.connections.nowMs())
     this.#world = this.#newWorld()
   }
@@ -31,7 +38,7 @@ export class WorkerNode implements ModelNode<WorkflowTypes> {
     const dueByMs = connections.nowMs()
     const expiredByMs = this.#grace.expiredByMs(dueByMs)
     connections.query({ type: 'admit', token: connections.token(), nowMs: dueByMs }, () => {})
-    connections.query({ type: 'claim', token: connections.token(), dueByMs, expiredByMs }, (rows) => {
+    this.#batches.claim({ type: 'claim', token: connections.token(), dueByMs, expiredByMs }, (rows) => {
       if (rows) this.#grace.answered(connections.nowMs())
       rows?.forEach(execute)
     })
@@ -56,9 +63,25 @@ export class WorkerNode implements ModelNode<WorkflowTypes> {
     const world = this.#world
     return (claimed) => {
       const { key, hasOnAbort = false } = scriptOf(claimed)
+      const { random } = this.#process
+      const execute = (): void =>
+        new Driver(this.#process, this.#batches, withOnAbort(claimed, hasOnAbort), world).advance()
       if (key !== undefined && nextLimitOf(claimed.record, LIMITS)) this.#readmit(claimed)
-      else new Driver(this.#process, withOnAbort(claimed, hasOnAbort), world).advance()
+      else if (key === undefined && claimed.takeovers === 0 && chance(random, AHEAD_SHARE))
+        this.#keepWaiting(claimed, world, execute)
+      else execute()
     }
+  }
+
+  /** Signals, cancellations, a stop and even a takeover can reach a run that is claimed ahead. */
+  #keepWaiting(claimed: Run, world: WorkerWorld, execute: () => void): void {
+    const { host, random, simulation } = this.#process
+    simulation.saw('run claimed ahead')
+    host.after(between(random, 0, LEASE_MS / 3), () => {
+      if (!world.isStopping && !chance(random, GIVEN_BACK_SHARE)) return execute()
+      simulation.saw('run given back')
+      new Driver(this.#process, this.#batches, claimed, world, claimed.record.startedMs).advance()
+    })
   }
 
   /** If this write is lost, the lease expires. */

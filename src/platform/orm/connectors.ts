@@ -90,12 +90,12 @@ async function ofPrisma(adapter: PrismaAdapter | undefined): Promise<Connector |
 
   // Reading the settings needs a connection, whose failure must not stop the start.
   let connector: Connector | undefined
-  return async (signal, onLost) => {
+  return async (signal, events) => {
     if (connector === undefined) {
       const opened = await adapter.connect()
       connector = await mariaDbConnectorOf(opened.underlyingDriver()).finally(() => opened.dispose())
     }
-    return connector(signal, onLost)
+    return connector(signal, events)
   }
 }
 
@@ -105,30 +105,30 @@ function ofKnex(client: KnexClient): Connector | undefined {
   if (!hasMethods(client, 'getPoolSettings')) return undefined
 
   const { create, destroy } = client.getPoolSettings(pool)
-  return async (signal, onLost) => {
+  return async (signal, events) => {
     const connection = await create()
-    return adopt(connection, async () => destroy(connection), signal, onLost)
+    return adopt(connection, async () => destroy(connection), signal, events)
   }
 }
 
 function ofSequelize(manager: SequelizeManager): Connector | undefined {
   if (!hasMethods(manager, '_connect', '_disconnect')) return undefined
 
-  return async (signal, onLost) => {
+  return async (signal, events) => {
     const connection = await manager._connect(manager.config.replication?.write ?? manager.config)
 
     // With replicas, the error listener of Sequelize would throw without this member.
     Object.assign(connection, { queryType: 'write' })
-    return adopt(connection, () => manager._disconnect(connection), signal, onLost)
+    return adopt(connection, () => manager._disconnect(connection), signal, events)
   }
 }
 
 function ofDal({ fenbuDriverPool }: DalAdapter): Connector | undefined {
   if (fenbuDriverPool === undefined) return undefined
 
-  return async (signal, onLost) => {
+  return async (signal, events) => {
     const connector = ofPool(await fenbuDriverPool())
     assert(connector !== undefined, 'the pools of fenbu/dal are those of pg and mysql2')
-    return connector(signal, onLost)
+    return connector(signal, events)
   }
 }

@@ -11,6 +11,8 @@ export interface DedicatedOptions {
   readonly connectTimeoutMs: number
   /** Called when the connection has ended for any reason but `close`. */
   onLost(): void
+  /** PostgreSQL: called for each notification on a channel to which the present connection listens. */
+  onNotification(channel: string, payload: string): void
 }
 
 interface Link {
@@ -91,7 +93,7 @@ export class DedicatedConnection {
 
   async #connect(lifetime: AbortController): Promise<Query> {
     const { signal } = lifetime
-    const { connectTimeoutMs } = this.#options
+    const { connectTimeoutMs, onNotification } = this.#options
     const fail = (text: string): void => lifetime.abort(engineError('ENGINE_UNREACHABLE', text))
     const timer = peerTimers.after(connectTimeoutMs, () =>
       fail(`no connection within ${connectTimeoutMs} ms`),
@@ -103,7 +105,8 @@ export class DedicatedConnection {
       isLost = true
       setImmediate(fail, 'the server has closed the connection')
     }
-    const query = await abortable(this.#connector(signal, onLost), signal).finally(() => timer.cancel())
+    const connecting = this.#connector(signal, { onLost, onNotification })
+    const query = await abortable(connecting, signal).finally(() => timer.cancel())
 
     // `postgres-js` would reconnect, and send the rest of a transaction outside of it.
     return async (text, values) => {

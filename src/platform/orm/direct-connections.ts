@@ -12,9 +12,14 @@ import { mysqlRowsOf } from './write-result.ts'
 
 /**
  * Opens one connection, and resolves with its query function. An abort of `signal` closes it, also while it is opening.
- * `onLost` is called if the server or the network has ended it.
+ * `onLost` is called if the server or the network has ended it, and `onNotification` for each notification of PostgreSQL.
  */
-export type Connector = (signal: AbortSignal, onLost: () => void) => Promise<Query>
+export type Connector = (signal: AbortSignal, events: ConnectionEvents) => Promise<Query>
+
+export interface ConnectionEvents {
+  onLost(): void
+  onNotification(channel: string, payload: string): void
+}
 
 /** A client of `pg`, a callback connection of `mysql2`, or a connection of `mariadb`. */
 export interface DriverConnection {
@@ -23,6 +28,7 @@ export interface DriverConnection {
   /** `mysql2`. */
   readonly stream?: Socket
   on(event: 'error' | 'end', listener: () => void): unknown
+  on(event: 'notification', listener: (message: { channel: string; payload: string }) => void): unknown
   query(statement: object, ...rest: unknown[]): unknown
 }
 
@@ -64,10 +70,10 @@ export function pgConnectorOf(given: object): Connector | undefined {
   const pool = given as PgPool
   if (typeof pool.Client !== 'function' || pool.options === undefined) return undefined
 
-  return async (signal, onLost) => {
+  return async (signal, events) => {
     const { options } = pool
     const client = new pool.Client(options)
-    const query = adopt(client, () => client.end(), signal, onLost)
+    const query = adopt(client, () => client.end(), signal, events)
     await client.connect()
 
     await options.onConnect?.(client)
@@ -82,14 +88,14 @@ export function mysqlConnectorOf(given: object): Connector | undefined {
   const pool = given as MysqlPool
   if (pool.config?.connectionConfig === undefined) return undefined
 
-  return async (signal, onLost) => {
+  return async (signal, events) => {
     // The pool is the only way to the driver's classes. Its constructor changes the settings that it is given.
     const connectionConfig = copyOf(pool.config.connectionConfig)
     const config = Object.assign(copyOf(pool.config), { connectionConfig, connectionLimit: 1, maxIdle: 1 })
     const own: MysqlPool = Reflect.construct(pool.constructor, [{ config }])
 
     const connection = await promisify(own.getConnection).call(own)
-    const query = adopt(connection, async () => own.end(() => {}), signal, onLost)
+    const query = adopt(connection, async () => own.end(() => {}), signal, events)
     pool.emit('connection', connection)
     return query
   }
@@ -114,14 +120,14 @@ export async function mariaDbConnectorOf(given: object): Promise<Connector> {
 
   const { opts, constructor: Core } = sample
   const Connection = lent.constructor
-  return async (signal, onLost) => {
+  return async (signal, events) => {
     // The settings of a connection also hold its listeners.
     const core: MariaDbCore = Reflect.construct(Core, [{ ...opts, ...new EventEmitter() }])
     const connection: DriverConnection & { end(): Promise<void> } = Reflect.construct(Connection, [core])
     await core.connect()
 
     // Its `destroy` would send KILL with this connection's id, which after a failover is that of another session.
-    const query = adopt(connection, () => connection.end(), signal, onLost, core.socket)
+    const query = adopt(connection, () => connection.end(), signal, events, core.socket)
     pool.emit('connection', connection)
     return query
   }
@@ -133,11 +139,17 @@ export async function postgresJsConnectorOf(client: object): Promise<Connector |
   const postgres = options && (await loadPostgresJs())
   if (postgres === undefined) return undefined
 
-  return async (signal, onLost) => {
+  return async (signal, events) => {
     // With `shared`, the driver would take the options as parsed, and both clients would share their state.
     const own = { shared: undefined, shared_types: undefined, transform: undefined, types: undefined }
-    const lasting = { max: 1, idle_timeout: null, max_lifetime: null, fetch_types: false, onclose: onLost }
-    const sql = postgres({ ...options, ...own, ...lasting })
+    const lasting = {
+      max: 1,
+      idle_timeout: null,
+      max_lifetime: null,
+      fetch_types: false,
+      onclose: events.onLost,
+    }
+    const sql = postgres({ ...options, ...own, ...lasting, onnotify: events.onNotification })
     onAbort(signal, () => void sql.end({ timeout: 0 }).catch(() => {}))
 
     await sql.unsafe('select 1')
@@ -150,11 +162,12 @@ export function adopt(
   connection: DriverConnection,
   end: () => Promise<unknown>,
   signal: AbortSignal,
-  onLost: () => void,
+  { onLost, onNotification }: ConnectionEvents,
   socket?: Socket,
 ): Query {
   connection.on('error', onLost)
   connection.on('end', onLost)
+  connection.on('notification', ({ channel, payload }) => onNotification(channel, payload))
   onAbort(signal, () => {
     end().catch(() => {})
     nodeUnrefTimers.after(CLOSE_MS, () =>

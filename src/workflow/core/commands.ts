@@ -1,6 +1,15 @@
 // The interface between the core and its driver. The core is a generator: it yields one command at a time, and the driver passes
 // the reply to `next`. The driver of the product runs SQL and the application's functions; the simulator has its own.
-import type { Defect, Encoded, Run, RunKey, RunRecord, StoredError, StoredOutcome } from './run.ts'
+import {
+  type Defect,
+  type Encoded,
+  parentToWake,
+  type Run,
+  type RunKey,
+  type RunRecord,
+  type StoredError,
+  type StoredOutcome,
+} from './run.ts'
 
 /** A part of an execution, which ends with a `Result`. */
 export type Procedure<Result> = Generator<Command, Result, unknown>
@@ -47,6 +56,11 @@ export interface Write {
   readonly run: Run
   readonly expected: string
   readonly children?: ChildrenWrite | undefined
+}
+
+/** True if further rows change in the transaction of a write, which then joins no batch. */
+export function hasRelatives({ run, children }: Write): boolean {
+  return children !== undefined || parentToWake(run.record) !== undefined
 }
 
 export type ChildrenWrite =

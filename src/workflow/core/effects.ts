@@ -3,6 +3,7 @@ import { assert } from '../../platform/base/index.ts'
 import type { Attempt, Call, EffectOperation, Procedure, Settlement, Write } from './commands.ts'
 import { labelOf, newEntry, reasonOf } from './entries.ts'
 import { errorRoomAfter, fitted } from './error-limit.ts'
+import { SHORT_MS } from './leases.ts'
 import { excessOf } from './limits.ts'
 import { BACKOFF_MS_MAX, type OwnedRun } from './owned-run.ts'
 import {
@@ -10,6 +11,7 @@ import {
   type Encoded,
   type Entry,
   hasWorkToUndo,
+  NEVER_MS,
   needsCompensation,
   type Run,
   withEntry,
@@ -37,6 +39,8 @@ export class Effect {
   /** True if the last attempt has no stored result, because its worker has lost the run. */
   #isInterrupted: boolean
   #mustRunTwice: boolean
+  /** True while the first attempt runs with an entry that is only in memory. */
+  #isUnannounced = false
   #conflicts = 0
 
   constructor(run: OwnedRun, index: number, operation: EffectOperation) {
@@ -111,6 +115,13 @@ export class Effect {
     return this.#operation.kind === 'transaction' ? this.#operation.timeoutMs : 0
   }
 
+  /** Such a step follows no result, and leaves nothing to undo. Like a plain job, it can begin without a write. */
+  get #isPlainFirstStep(): boolean {
+    const { kind, hasCompensation } = this.#operation
+    const { record, world } = this.#run
+    return this.#index === 0 && kind === 'step' && !hasCompensation && !record.continued && !world.isTesting
+  }
+
   *#attempt(previous: Entry | undefined): Procedure<void> {
     const run = this.#run
 
@@ -119,8 +130,10 @@ export class Effect {
     if (run.record.outcome) return
 
     const announced = yield* this.#announcementAfter(previous)
-    const mayBegin = yield* run.tryAnnounce(withEntry(run.record, this.#index, announced), this.#busyMs)
-    if (!mayBegin || run.record.outcome) return
+    this.#isUnannounced = previous === undefined && this.#isPlainFirstStep && run.isJustClaimed
+    if (this.#isUnannounced) run.amend(this.#index, announced)
+    else if (!(yield* run.tryAnnounce(withEntry(run.record, this.#index, announced), this.#busyMs))) return
+    if (run.record.outcome) return
 
     const attempt = yield* this.#execute('action', (value) => this.#completed(value))
     if (attempt === undefined) return
@@ -144,7 +157,12 @@ export class Effect {
     if (previous === undefined || previous.state === 'result-lost') {
       const entry = yield* newEntry(run, this.#index, this.#operation, 'running')
       const compensation = this.#operation.hasCompensation ? 'declared' : undefined
-      return { ...entry, compensation, failures: previous?.failures }
+      if (previous || !this.#isPlainFirstStep || run.takeovers === 0)
+        return { ...entry, compensation, failures: previous?.failures }
+
+      // The lost worker may have begun the step at any time since the start of the run.
+      run.amend(this.#index, { ...entry, startedMs: run.record.startedMs })
+      return yield* this.#announcementAfter(this.#entry)
     }
 
     const { problem } = run.record
@@ -228,7 +246,7 @@ export class Effect {
     yield { type: 'call', ...call, progress: { last: progress, report } }
 
     // The delay is counted down, because the database's clock may step back or, in a test, stand still.
-    for (let delayMs = run.renewalDelayMs; ; ) {
+    for (let delayMs = Math.min(run.renewalDelayMs, this.#isUnannounced ? SHORT_MS : NEVER_MS); ; ) {
       const timeoutMs = Math.min(HEARTBEAT_MS, delayMs)
       const attempt = (yield { type: 'await', timeoutMs }) as Attempt | undefined
       const hasReported = progress !== this.#entry.progress

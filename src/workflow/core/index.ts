@@ -30,11 +30,11 @@ export type {
   WorkerWorld,
   Write,
 } from './commands.ts'
-export { ON_ABORT_INDEX } from './commands.ts'
+export { hasRelatives, ON_ABORT_INDEX } from './commands.ts'
 export { labelOf, reasonOf } from './entries.ts'
 export { WORKFLOW_ERRORS, type WorkflowErrorCode, workflowError } from './errors.ts'
 export { execute } from './execution.ts'
-export { retryDelayMsMax, TakeoverGrace } from './leases.ts'
+export { retryDelayMsMax, SHORT_MS, TakeoverGrace } from './leases.ts'
 export { bytesOf } from './limits.ts'
 export { withOnAbort } from './on-abort.ts'
 export { OwnedRun } from './owned-run.ts'
@@ -45,6 +45,7 @@ export {
   type Defect,
   type Encoded,
   type Entry,
+  endsWithoutCode,
   FAILURE_REPORT_MS,
   formatOf,
   hasExpired,

@@ -268,6 +268,11 @@ export function owesOnAbort({ onAbort, outcome }: RunRecord): boolean {
   return isAborted && (onAbort === 'unknown' || onAbort === 'declared')
 }
 
+/** True for a finished record after whose write no code of the application runs, even if a cancellation comes first. */
+export function endsWithoutCode({ endedMs, journal, onAbort }: RunRecord): boolean {
+  return endedMs !== undefined && onAbort !== 'declared' && !journal.some(needsCompensation)
+}
+
 /** True if a failure of the operation at `index` would undo earlier work of the run or of an ancestor. */
 export function hasWorkToUndo({ journal, onAbort, parent }: RunRecord, index: number): boolean {
   return (

@@ -4,11 +4,13 @@ import type { Run, RunKey } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 import { RUN_SQL } from './dialects.ts'
 import {
-  batchesOf,
   type ColumnValues,
   changingColumnsOf,
+  chunksOf,
   keyOf,
   Parameters,
+  ROWS_MAX,
+  type RowUpdate,
   RUN_COLUMNS,
   type RunRow,
   readableRunOf,
@@ -48,25 +50,34 @@ export async function lockRows(
 }
 
 /** Stores runs whose rows this transaction has locked, with a new stamp. */
-export async function replaceLocked(
+export function replaceLocked(database: WorkflowDatabase, query: Query, runs: readonly Run[]): Promise<void> {
+  const stamp = randomUUID()
+  const updates = runs.map((run) => ({ key: run, columns: changingColumnsOf({ ...run, stamp }) }))
+  return updateLocked(database, query, updates)
+}
+
+/** Gives new values to rows that this transaction has locked. */
+export async function updateLocked(
   { dialect, table }: WorkflowDatabase,
   query: Query,
-  runs: readonly Run[],
+  updates: readonly Pick<RowUpdate, 'key' | 'columns'>[],
 ): Promise<void> {
   const sql = RUN_SQL[dialect]
-  const stamp = randomUUID()
-  for (const name of new Set(runs.map((run) => run.name)))
-    for (const batch of batchesOf(runs.filter((run) => run.name === name))) {
+  for (const name of new Set(updates.map(({ key }) => key.name))) {
+    const ofName = updates.filter(({ key }) => key.name === name)
+    for (const batch of chunksOf(ofName, ROWS_MAX, ({ columns }) => columns.record.length)) {
       const parameters = new Parameters()
       const assignments = assignmentsOf(
         parameters,
-        batch.map((run) => [[run.id], changingColumnsOf({ ...run, stamp })]),
+        batch.map(({ key, columns }) => [[key.id], columns]),
       )
+      const keys = batch.map(({ key }) => key)
       await query(
-        `update ${table} ${sql.using('primary')} set ${assignments} where ${sql.hasKey(table, parameters, batch)}`,
+        `update ${table} ${sql.using('primary')} set ${assignments} where ${sql.hasKey(table, parameters, keys)}`,
         parameters.values,
       )
     }
+  }
 }
 
 /** The `set` list that gives each group of one workflow's runs its values. All groups have the same columns. */

@@ -14,6 +14,7 @@ import {
   changingColumnsOf,
   INDEXES,
   Parameters,
+  ROWS_MAX,
   type RowUpdate,
   RUN_COLUMNS,
   type RunRow,
@@ -35,6 +36,8 @@ export interface RunSql {
   using(index: string): string
   /** The expression for the size of the column `record`, which need not read it. */
   readonly recordBytes: string
+  /** Most runs that one statement of `startAll` inserts. */
+  readonly startedMax: number
   /** Most queues that one statement of a poll reads. Default: all. */
   readonly polledQueuesMax?: number
   /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
@@ -70,6 +73,8 @@ export interface ClaimSql {
   readonly isBySeq: boolean
   readonly assignments: string
   readonly limit: number
+  /** Number of further runs, which must meet `mayWait`. It is 0 on SQLite. */
+  readonly ahead: number
 }
 
 /** The order of the runs of one queue in the index `order`. */
@@ -77,6 +82,8 @@ export const BY_SEQ = 'priority_rank, seq, id'
 
 /** Number of further candidates, which replace those that other workers claim at the same time. */
 const SPARE_CANDIDATES = 64
+/** Largest record of a run that is claimed ahead, in bytes. */
+const AHEAD_BYTES_MAX = 8 * 1024
 /** Most expired rows that one statement deletes. */
 const REMOVED_MAX = 1_000
 
@@ -91,6 +98,7 @@ const MYSQL: RunSql = {
   recordBytes: 'length(record)',
   // The time of a statement grows faster than the number of its subqueries, above all on MariaDB.
   polledQueuesMax: 200,
+  startedMax: 500,
   hasKey: hasPlainKey,
   removeExpired,
   // After an update that has committed by itself, a read of the stamp would race with other writers.
@@ -120,21 +128,27 @@ const MYSQL: RunSql = {
   },
 
   /** InnoDB locks every row and gap that a locking read scans. So a plain read finds the rows, which are then locked by key. */
-  async claim(query, table, { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, limit }) {
+  async claim(query, table, claim) {
+    const { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, ahead } = claim
+    const limit = claim.limit + ahead
     const isDue = `${isInQueue} and ${isClaimable} and ${isEligible}`
     const { values } = parameters
     const primary = `${table} force index (primary)`
     const [hint, order] = isBySeq ? [MYSQL.using(INDEXES.order.name), BY_SEQ] : ['', 'due_ms, id']
-    const count = limit + SPARE_CANDIDATES
+    const count = candidatesOf(claim)
     const earliest = `select name, id from (select name, id, due_ms, priority_rank, seq from ${table} ${hint}
   where ${isInQueue} and ${isClaimable} order by ${order} limit ${count}) as earliest where ${isEligible} order by ${order} limit ${count}`
     const candidates = [...(await query<RunKey>(earliest, values))]
 
     const locked: RunKey[] = []
+    let forSlots = 0
     while (candidates.length > 0 && locked.length < limit) {
       const isNext = parameters.isAnyOf(candidates.splice(0, limit - locked.length))
-      const lock = `select name, id from ${primary} where ${isNext} and ${isDue} limit ${limit} ${MYSQL_UNLOCKED}`
-      locked.push(...(await query<RunKey>(lock, values)))
+      const lock = `select name, id, case when ${mayWait(MYSQL)} then 1 else 0 end as may_wait from ${primary} where ${isNext} and ${isDue} limit ${limit} ${MYSQL_UNLOCKED}`
+      const rows = await query<RunKey & { readonly may_wait: unknown }>(lock, values)
+      const taken = rows.filter((row) => Number(row.may_wait) === 1 || forSlots++ < claim.limit)
+      locked.push(...taken)
+      if (taken.length < rows.length) break
     }
     if (locked.length === 0) return []
 
@@ -153,19 +167,11 @@ const POSTGRES: RunSql = {
   ...withReturning(hasPostgresKey, postgresWritten),
   using: () => '',
   recordBytes: 'octet_length(record)',
+  startedMax: 2_000,
   lockOrSkip: 'for update skip locked',
   lockedColumns: `${RUN_COLUMNS}, ${postgresWritten(OWN_IDLE_MS)}`,
 
-  /** The planner cannot evaluate the inner limit. It then prefers the order of the index to sorting a queue that it believes short. */
-  claim(query, table, { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, limit }) {
-    const text = `update ${table} set ${assignments} where ctid = any (array(
-  select locked.ctid
-  from (select ctid, stamp, due_ms, seq from ${table} where ${isInQueue} and ${isClaimable} order by ${isBySeq ? BY_SEQ : 'due_ms'} limit (select ${limit + SPARE_CANDIDATES})) as earliest,
-    lateral (select ctid from ${table} where ctid = earliest.ctid and stamp = earliest.stamp for update skip locked) as locked
-  where ${isEligible} limit ${limit}
-)) returning ${RUN_COLUMNS}`
-    return query(text, parameters.values)
-  },
+  claim: (query, table, claim) => query(postgresClaimOf(table, claim), claim.parameters.values),
 
   async removeExpired(database, state, beforeMs, signal) {
     const text = `delete from ${database.table} where ctid = any (array(
@@ -179,6 +185,8 @@ const SQLITE: RunSql = {
   ...withReturning(hasPlainKey, () => 'stamp'),
   using: (index) => (index === 'primary' ? '' : `indexed by ${index}`),
   recordBytes: 'length(record)',
+  // Its drivers block the event loop during a statement.
+  startedMax: ROWS_MAX,
   lockOrSkip: '',
   removeExpired,
 
@@ -204,7 +212,7 @@ export const RUN_SQL: Readonly<Record<SqlDialect, RunSql>> = {
 function withReturning(
   hasKey: RunSql['hasKey'],
   written: (commitMs?: number) => string,
-): Omit<RunSql, 'using' | 'recordBytes' | 'lockOrSkip' | 'claim' | 'removeExpired'> {
+): Omit<RunSql, 'using' | 'recordBytes' | 'startedMax' | 'lockOrSkip' | 'claim' | 'removeExpired'> {
   return {
     hasKey,
     joined: (numbers) => numbers.join(` || ' ' || `),
@@ -225,11 +233,39 @@ function hasPlainKey(_table: string, parameters: Parameters, keys: readonly RunK
   return parameters.isAnyOf(keys)
 }
 
-/** Reads the first row at or after each key, and then compares it with the key. */
-function hasPostgresKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string {
-  const lookUp = (key: string): string =>
-    `(select case when (name, id) = ${key} then ctid end from ${table} where (name, id) >= ${key} order by name, id limit 1)`
+/** The planner cannot evaluate the inner limit. It then prefers the order of the index to sorting a queue that it believes short. */
+export function postgresClaimOf(table: string, claim: ClaimSql): string {
+  const { isInQueue, isClaimable, isEligible, isBySeq, assignments, limit, ahead } = claim
+  const first = `select ctid, stamp, due_ms, seq, ${mayWait(POSTGRES)} as may_wait from ${table} where ${isInQueue} and ${isClaimable}
+  order by ${isBySeq ? BY_SEQ : 'due_ms'} limit (select ${candidatesOf(claim)})`
+  const earliest = ahead === 0 ? first : `select *, row_number() over () as place from (${first}) as numbered`
+  return `update ${table} set ${assignments} where ctid = any (array(
+  select locked.ctid from (${earliest}) as earliest,
+    lateral (select ctid from ${table} where ctid = earliest.ctid and stamp = earliest.stamp for update skip locked) as locked
+  where ${isEligible}${ahead === 0 ? '' : ` and (place <= ${limit} or may_wait)`} limit ${limit + ahead}
+)) returning ${RUN_COLUMNS}`
+}
 
+/**
+ * The condition for a run that may wait in a worker's memory. One that was taken over may not, so crashes that others cause
+ * cannot count towards its crash loop again and again.
+ */
+function mayWait({ recordBytes }: RunSql): string {
+  return `(owner is null and takeovers = 0 and ${recordBytes} <= ${AHEAD_BYTES_MAX})`
+}
+
+/** Other workers claim as far ahead. */
+function candidatesOf({ limit, ahead }: ClaimSql): number {
+  return limit + SPARE_CANDIDATES + 3 * ahead
+}
+
+/** The `ctid` of the row with a key. It reads the first row at or after the key, and then compares the two. */
+export function postgresLookUp(table: string, key: string): string {
+  return `(select case when (name, id) = ${key} then ctid end from ${table} where (name, id) >= ${key} order by name, id limit 1)`
+}
+
+function hasPostgresKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string {
+  const lookUp = (key: string): string => postgresLookUp(table, key)
   const wanted = keys.map(({ name, id }) => `(${parameters.of(name)}::text, ${parameters.of(id)}::text)`)
   if (wanted.length === 1) return `ctid = ${lookUp(wanted.join())}`
   return `ctid = any (array(select ${lookUp('(wanted.name, wanted.id)')} from (values ${wanted}) as wanted (name, id)))`

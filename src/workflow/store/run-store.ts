@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
 import {
+  hasRelatives,
   type Lineage,
   NEVER_MS,
   notRestartable,
@@ -15,11 +16,12 @@ import {
   workflowError,
 } from '../core/index.ts'
 import { warnOfReplayedFailures } from '../warnings.ts'
+import { type Batch, type BatchResult, COMMIT_BATCH } from './batches.ts'
 import { writeChildren } from './children.ts'
 import type { DatabaseClock } from './clock.ts'
 import { backOff, type Query, type WorkflowDatabase } from './database.ts'
 import { firstDeadlineSql } from './deadlines.ts'
-import { byKey, RUN_SQL, type RunSql, replaceRun, runAlone } from './dialects.ts'
+import { byKey, type ClaimSql, RUN_SQL, type RunSql, replaceRun, runAlone } from './dialects.ts'
 import { hasEarlierQueuesSql } from './earlier-queues.ts'
 import { queryWithLockTimeout } from './lock-timeout.ts'
 import { QUEUES_PER_DEFINITION, queueOf, type Version } from './queues.ts'
@@ -65,6 +67,16 @@ export interface ClaimSource extends Version {
   readonly takes: 'due' | 'admitted' | 'waiting'
 }
 
+export interface Claim {
+  readonly source: ClaimSource
+  readonly claimable: Claimable
+  /** Number of runs that can begin at once. */
+  readonly limit: number
+  /** Number of further runs. They are small, and were never taken over. */
+  readonly ahead: number
+  readonly leaseMs: number
+}
+
 const FINISHED = ['done', 'unread'] as const
 
 /** Reads and writes the rows of runs. */
@@ -94,7 +106,7 @@ export class RunStore {
 
   /** False if the row no longer has the expected stamp. `commitMs` applies if further rows change with it. */
   replace(write: Write, signal: AbortSignal, commitMs?: number): Promise<boolean> {
-    if (!parentToWake(write.run.record) && !write.children)
+    if (!hasRelatives(write))
       return runAlone(this.database, 'replace', (query) => this.replaceWithin(query, write), signal)
 
     return this.database.transaction(
@@ -294,14 +306,19 @@ export class RunStore {
     return { due, deadlineMs: Number(deadlineMs), hasEarlierQueues: earlier === '1' }
   }
 
-  /** Takes a lease on up to `limit` runs. A run that still has an owner has an expired lease, and counts a takeover. */
-  claim(
-    source: ClaimSource,
-    claimable: Claimable,
-    limit: number,
-    leaseMs: number,
-    signal: AbortSignal,
-  ): Promise<readonly RunRow[]> {
+  /** Takes a lease on the first runs of a queue. A run that still has an owner has an expired lease, and counts a takeover. */
+  claim(given: Claim, signal: AbortSignal): Promise<readonly RunRow[]> {
+    const claim = this.#sqlOf(given)
+    return runAlone(this.database, 'claim', (query) => this.#sql.claim(query, this.#table, claim), signal)
+  }
+
+  /** Commits at least one update or insert, and a claim. It leaves out the rows that are locked or have another stamp. */
+  commit(rows: Omit<Batch, 'claim'>, claim: Claim | undefined, signal: AbortSignal): Promise<BatchResult> {
+    const batch = { ...rows, claim: claim && this.#sqlOf(claim) }
+    return COMMIT_BATCH[this.database.dialect](this.database, batch, signal)
+  }
+
+  #sqlOf({ source, claimable, limit, ahead, leaseMs }: Claim): ClaimSql {
     const parameters = new Parameters()
     const isBySeq = source.takes === 'waiting'
     const isInQueue = `queue = ${parameters.of(source.queue)}${isBySeq ? ' and seq is not null' : ''}`
@@ -321,8 +338,7 @@ export class RunStore {
     const assignments = `takeovers = takeovers + case when owner is null then 0 else 1 end,
   owner = ${token}, stamp = ${token}, due_ms = ${this.clock.nowMs() + leaseMs}, seq = null${endsWait}`
 
-    const claim = { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, limit }
-    return runAlone(this.database, 'claim', (query) => this.#sql.claim(query, this.#table, claim), signal)
+    return { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, limit, ahead }
   }
 
   /** The rows of those runs that exist. The record of an unfinished one is left out, and is null. */

@@ -20,13 +20,14 @@ import {
   stateOf,
   workflowError,
 } from '../core/index.ts'
+import { postgresRowsOf } from './column-lists.ts'
 import { queueOf } from './queues.ts'
 
 export const TABLE = 'fenbu_workflow'
 
-/** Most rows of one statement, and the length of their inputs from which it takes no further one. */
+/** Most rows of one statement, and the length of their values from which it takes no further one. */
 export const ROWS_MAX = 128
-const INPUT_LENGTH_MAX = 512 * 1024
+export const LENGTH_MAX: number = 512 * 1024
 
 /** The indexes that hold only the runs which need them. docs/internals/workflows.md names the queries of each. */
 export const INDEXES: Readonly<Record<'order' | 'key' | 'deadline', AddedIndex>> = {
@@ -150,7 +151,7 @@ export type ColumnValues = Readonly<Record<string, string | number | undefined>>
 /** The new values of a row's columns, which replace the old ones if its stamp is still `expected`. */
 export interface RowUpdate {
   readonly key: RunKey
-  readonly columns: ColumnValues & { readonly stamp: string }
+  readonly columns: ColumnValues & { readonly stamp: string; readonly record: string }
   readonly expected: string
 }
 
@@ -181,24 +182,30 @@ export function keyColumnsOf(name: string, key: string | undefined): ColumnValue
   return { run_key: key && asciiJsonOf(key), key_hash: key && keyHashOf(name, key) }
 }
 
+/** All columns of a new run. */
+export function columnsOf(run: Run): ColumnValues & RowUpdate['columns'] {
+  return { name: run.name, id: run.id, ...changingColumnsOf(run) }
+}
+
 /** The statement that inserts at least one run, with its parameters. Those without a `seq` yet get one in their order. */
 export function insertOf(
   { table, dialect }: { readonly table: string; readonly dialect: SqlDialect },
   runs: readonly Run[],
 ): readonly [string, readonly string[]] {
   const parameters = new Parameters()
+  const rows = runs.map(columnsOf)
+  const into = `insert into ${table} (${Object.keys(rows[0] ?? {})})`
+  if (dialect === 'postgres' && runs.length > 1 && runs.every(({ seq }) => seq !== 0)) {
+    const { source, columns } = postgresRowsOf(parameters, rows)
+    return [`${into} select ${Object.values(columns)} from ${source}`, parameters.values]
+  }
+
   const nowUs = nextSeqSql(dialect, runs.length)
-  let columns: readonly string[] = []
-  const tuples = runs.map((run, index) => {
-    const row = Object.entries<ColumnValues[string]>({
-      name: run.name,
-      id: run.id,
-      ...changingColumnsOf(run),
-    })
-    if (index === 0) columns = row.map(([column]) => column)
-    return `(${row.map(([column, value]) => (column === 'seq' && value === 0 ? `${nowUs} + ${index}` : parameters.of(value)))})`
-  })
-  return [`insert into ${table} (${columns}) values ${tuples}`, parameters.values]
+  const tuples = rows.map(
+    (row, index) =>
+      `(${Object.entries(row).map(([column, value]) => (column === 'seq' && value === 0 ? `${nowUs} + ${index}` : parameters.of(value)))})`,
+  )
+  return [`${into} values ${tuples}`, parameters.values]
 }
 
 let nextLocalSeq = 0
@@ -218,19 +225,27 @@ export function nextSeqSql(dialect: SqlDialect, count: number): string {
   return String(first)
 }
 
-/** Divides runs among statements. */
-export function* batchesOf(runs: readonly Run[]): Generator<readonly Run[]> {
-  let batch: Run[] = []
+/** Divides new runs among statements. */
+export function batchesOf(runs: readonly Run[], rowsMax: number = ROWS_MAX): Generator<readonly Run[]> {
+  return chunksOf(runs, rowsMax, ({ record }) => record.input.length)
+}
+
+export function* chunksOf<Row>(
+  rows: readonly Row[],
+  rowsMax: number,
+  lengthOf: (row: Row) => number,
+): Generator<readonly Row[]> {
+  let chunk: Row[] = []
   let length = 0
-  for (const run of runs) {
-    batch.push(run)
-    length += run.record.input.length
-    if (batch.length < ROWS_MAX && length < INPUT_LENGTH_MAX) continue
-    yield batch
-    batch = []
+  for (const row of rows) {
+    chunk.push(row)
+    length += lengthOf(row)
+    if (chunk.length < rowsMax && length < LENGTH_MAX) continue
+    yield chunk
+    chunk = []
     length = 0
   }
-  if (batch.length > 0) yield batch
+  if (chunk.length > 0) yield chunk
 }
 
 /** Stands for a key of `perKey` in the columns, which could not hold it together with the name. */
@@ -243,7 +258,8 @@ export function placeMutexOf(keyHash: string, index: number): string {
   return `place ${keyHash} ${index}`
 }
 
-function unfinishedQueueOf(run: Run, format: number): string {
+/** The column `queue` of an unfinished run. */
+export function unfinishedQueueOf(run: Run, format: number = formatOf(run.record)): string {
   if (run.waitsFor) return queueOf(run, run.waitsFor === 'perKey' ? 'keyed' : 'admitted')
   return queueOf(run, hasExpired(run.record) ? 'expired' : format)
 }

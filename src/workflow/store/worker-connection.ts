@@ -12,6 +12,7 @@ import { reaching, sharesPool } from '../../platform/sql/internal.ts'
 import type { Settings, WorkflowsOptions } from '../options.ts'
 import { workflowTask } from '../tasks.ts'
 import { request, WorkflowDatabase, withDeadline } from './database.ts'
+import { CHANNEL } from './notifications.ts'
 import { RunStore } from './run-store.ts'
 
 /** The way to the runs that remains when the application's pool is full or silent. */
@@ -23,6 +24,8 @@ export interface WorkerConnection {
   start(): void
   /** Replaces the connection if it leads to a read-only server. */
   check(): void
+  /** Sets the receiver of the payloads that other processes send on `CHANNEL`. */
+  onNotification(listener: (payload: string) => void): void
   close(): Promise<void>
 }
 
@@ -34,6 +37,8 @@ const CONNECT_SHARE = 1 / 6
 const CONNECT_MS_MIN = 2_000
 /** Least time between two reconnects that no statement waits for, in ms. */
 const RECONNECT_GAP_MS = 1_000
+
+const FEATURE_NOT_SUPPORTED = '0A000'
 
 /** The expressions for the name of the current database. */
 const DATABASE_NAME = { postgres: 'current_database()::text', mysql: 'database()' }
@@ -55,10 +60,13 @@ export async function deriveConnection(
   )
   if (connector === undefined) return undefined
 
+  let listener: ((payload: string) => void) | undefined
+  let mayListen = dialect === 'postgres'
   const connection = new DedicatedConnection(connector, {
     dialect,
     connectTimeoutMs: Math.max(CONNECT_MS_MIN, Math.ceil(leaseMs * CONNECT_SHARE)),
     onLost: () => connecting.schedule(0),
+    onNotification: (channel, payload) => channel === CHANNEL && listener?.(payload),
   })
   const database = main.through(local.through(connection.orm), turnMsOf(leaseMs))
   const connecting: BackgroundTask = workflowTask("the workflow worker's own connection", {
@@ -66,6 +74,13 @@ export async function deriveConnection(
     async run(signal) {
       await abortable(connection.open(), signal)
       await checkPrivileges(database, signal)
+      if (!mayListen) return
+
+      // A failure closes the connection, which a server or a proxy without LISTEN would cause again and again.
+      await database.query(`listen ${CHANNEL}`, [], signal).catch((error: unknown) => {
+        if (Object(error).code !== FEATURE_NOT_SUPPORTED) throw error
+        mayListen = false
+      })
     },
   })
 
@@ -81,6 +96,9 @@ export async function deriveConnection(
       isStarted = true
     },
     check: () => connecting.schedule(0),
+    onNotification(given) {
+      listener = given
+    },
     async close() {
       const stopped = connecting.stop()
       connection.close()
@@ -145,7 +163,14 @@ export async function openLeaseClient(
 
   // Its pool connects by itself, and the application closes it.
   const store = new RunStore(main.through(lease.local, turnMsOf(leaseMs)))
-  return { store, problem: undefined, start() {}, check() {}, close: async () => lease.local.stopPolling() }
+  return {
+    store,
+    problem: undefined,
+    start() {},
+    check() {},
+    onNotification() {},
+    close: async () => lease.local.stopPolling(),
+  }
 }
 
 function turnMsOf(leaseMs: number): number {

@@ -1,4 +1,4 @@
-import { abortable, isFenbuError, LinkedSignal } from '../../platform/base/index.ts'
+import { isFenbuError, LinkedSignal } from '../../platform/base/index.ts'
 import { AttemptTimer } from '../../platform/base/internal.ts'
 import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
 import { guardListeners, log, loggable } from '../../platform/telemetry/index.ts'
@@ -20,7 +20,9 @@ import type { ActionCall, FlowCall } from '../flow.ts'
 import type { Spans } from '../spans.ts'
 import type { RunStore } from '../store/run-store.ts'
 import { decode, encodeResult, storedErrorOf } from '../values.ts'
+import { CurrentAttempt } from './current-attempt.ts'
 import { isAnswer, readableErrorOf } from './failures.ts'
+import type { RunWriter } from './run-writer.ts'
 import type { RunningFunction } from './running-function.ts'
 import type { Steps } from './steps.ts'
 import type { Transactions } from './transactions.ts'
@@ -30,6 +32,7 @@ export interface AttemptTools {
   readonly store: RunStore
   /** The runs as the worker's own connection reaches them. */
   readonly ownStore: RunStore | undefined
+  readonly writer: RunWriter
   readonly steps: Steps
   readonly transactions: Transactions
   readonly spans: Spans | undefined
@@ -54,9 +57,7 @@ export class Attempts {
   readonly #function: RunningFunction
   readonly #tools: AttemptTools
   /** Ends the attempt in flight. */
-  #current: AbortController | undefined
-  /** The signal of the step in flight. Unlike `#current`, its abort does not end the wait for the step. */
-  #stepSignal: LinkedSignal | undefined
+  #current: CurrentAttempt | undefined
   #interruption: Error | undefined
 
   constructor(run: Run, running: RunningFunction, tools: AttemptTools) {
@@ -126,7 +127,7 @@ export class Attempts {
 
   /** Tells the step in flight to stop, which then costs no attempt. A step that has not read its signal keeps its result. */
   requestStop(reason: Error): void {
-    this.#stepSignal?.abort(reason)
+    this.#current?.requestStop(reason)
   }
 
   /** `work` resolves with undefined if it was interrupted. */
@@ -137,9 +138,9 @@ export class Attempts {
     const isAction = call.step.operation === 'action'
     if (defect && isAction) return { type: 'defect', defect }
 
-    const current = new AbortController()
-    this.#current = current
     const isTransaction = operation.kind === 'transaction'
+    const current = new CurrentAttempt(isTransaction)
+    this.#current = current
     const timedOut = (poolAdvice: string): void => {
       const pool = isTransaction ? ', which includes the wait for a connection of the pool' : ''
       const text = `${labelOf(operation)} has passed its timeoutMs of ${operation.timeoutMs}${pool}${poolAdvice}`
@@ -147,13 +148,12 @@ export class Attempts {
     }
     const world = { timers: nodeTimers, clock: nodeClock }
     const timer = new AttemptTimer(world, operation.timeoutMs, timedOut, !isTransaction)
-    this.#stepSignal = isTransaction ? undefined : new LinkedSignal([current.signal])
-    const { signal } = this.#stepSignal ?? current
+    const { signal } = current
     timer.attachTo(signal)
     if (!isTransaction) guardListeners(signal)
 
     const name = `${isAction ? operation.kind : 'compensate'} ${operation.name}`
-    const limited = (): Promise<Encoded | undefined> => abortable(work(signal), current.signal)
+    const limited = (): Promise<Encoded | undefined> => current.run(work)
     try {
       if (this.#interruption) throw this.#interruption
       const value = await context.run(() => (spans ? spans.attempt(this.#run, name, limited) : limited()))
@@ -162,7 +162,7 @@ export class Attempts {
       const error = readableErrorOf(thrown)
       // An action that has timed out may still be running, so it has not stopped.
       const isStop = this.#function.isStoppedBy(error) || (signal.aborted && !isAnswer(error))
-      const hasStopped = isStop && !current.signal.aborted
+      const hasStopped = isStop && !current.isAborted
 
       // An ORM may report a lost connection while the application's work is still running.
       if (isTransaction) current.abort(error)
@@ -176,7 +176,6 @@ export class Attempts {
     } finally {
       timer.cancel()
       this.#current = undefined
-      this.#stepSignal = undefined
     }
   }
 

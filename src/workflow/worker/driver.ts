@@ -5,7 +5,6 @@ import {
   type Timer,
   unlessCode,
   unreachable,
-  withTimeout,
 } from '../../platform/base/index.ts'
 import { nodeClock, nodeTimers, peerTimers } from '../../platform/engines/index.ts'
 import { log, TaskLog } from '../../platform/telemetry/index.ts'
@@ -14,6 +13,7 @@ import {
   type Command,
   type Defect,
   defaultTickLimitMs,
+  endsWithoutCode,
   execute,
   OwnedRun,
   type Request,
@@ -44,7 +44,11 @@ export class Driver {
   readonly #function: RunningFunction
   readonly #attempts: Attempts
   readonly #statements: Statements
+  /** Most executions never read its signal, which would cost them more than their statements. */
   readonly #abandoned = new AbortController()
+  #isAbandoned = false
+  /** Ends the wait for `#work`. */
+  #endWait: (() => void) | undefined
   readonly #log = new TaskLog('write of a workflow run')
   #work: Promise<Request | Attempt | undefined> = Promise.resolve(undefined)
   /** True while the function or a step runs. Unlike a transaction, neither can be stopped by force. */
@@ -68,7 +72,7 @@ export class Driver {
     this.#function = new RunningFunction(claimed, definition)
     this.#function.defect = defect
     this.#attempts = new Attempts(claimed, this.#function, tools)
-    this.#statements = new Statements(tools.store, tools.ownStore, tools.leaseMs)
+    this.#statements = new Statements(tools.store, tools.ownStore, tools.writer, tools.leaseMs)
   }
 
   get leaseEndMs(): number {
@@ -80,26 +84,37 @@ export class Driver {
     return this.#function.thrown
   }
 
-  /** Resolves with the row that the execution has left, or with undefined if it has lost or abandoned the run. */
-  async run(): Promise<Run | undefined> {
-    const { signal } = this.#abandoned
+  /**
+   * Resolves with the row that the execution has left, or with undefined if it has lost or abandoned the run. `onEnding` is called
+   * when only the write of the run's end is left.
+   */
+  run(onEnding: () => void): Promise<Run | undefined> {
+    return this.#drive(execute(this.#owned), onEnding)
+  }
+
+  /** Like `run`, but releases the run with this due time instead of executing it. */
+  giveBack(dueMs: number): Promise<Run | undefined> {
+    return this.#drive(this.#owned.release(dueMs))
+  }
+
+  async #drive(execution: ReturnType<typeof execute>, onEnding?: () => void): Promise<Run | undefined> {
     let timeLimit: Timer | undefined
     try {
       timeLimit = this.#limitTime()
 
-      const execution = execute(this.#owned)
       let command = execution.next().value
       while (command.type !== 'stop') {
         this.#watchLease(command)
+        if (command.type === 'write' && endsWithoutCode(command.run.record)) onEnding?.()
         const reply = await this.#carryOut(command)
-        signal.throwIfAborted()
+        if (this.#isAbandoned) return undefined
         command = execution.next(reply).value
         this.#reportCancellation()
       }
       if (command.released) return command.released
       log('workflow.lost', { workflow: this.claimed.name, id: this.claimed.id })
     } catch (error) {
-      if (!signal.aborted) throw error
+      if (!this.#isAbandoned) throw error
     } finally {
       timeLimit?.cancel()
       this.#leaseWatch?.timer.cancel()
@@ -123,7 +138,9 @@ export class Driver {
   /** Ends the execution without a further statement. The run keeps its lease until that expires. */
   abandon(): void {
     const reason = this.#interruption('no longer executes')
+    this.#isAbandoned = true
     this.#abandoned.abort(reason)
+    this.#endWait?.()
     this.#attempts.interrupt(reason)
     this.#function.requestStop(reason)
   }
@@ -193,15 +210,15 @@ export class Driver {
   }
 
   #begin(work: Promise<Request | Attempt>): undefined {
-    const tracked = work.finally(() => {
-      if (this.#work === tracked) this.#isWorking = false
-    })
-    this.#work = tracked
+    const onEnd = (): void => {
+      if (this.#work === work) this.#isWorking = false
+    }
+    work.then(onEnd, onEnd)
+    this.#work = work
     this.#isWorking = true
   }
 
   #carryOut(command: Exclude<Command, { type: 'stop' }>): Promise<unknown> | undefined {
-    const { signal } = this.#abandoned
     switch (command.type) {
       case 'write':
         return this.#write(command)
@@ -224,25 +241,36 @@ export class Driver {
         return this.#begin(this.#attempts.step(command))
       case 'await': {
         const remainingMs = Math.max(1, Math.ceil(this.#timeoutAtMs - nodeClock.monotonicMs()))
-        const timeoutMs = Math.min(command.timeoutMs, remainingMs)
-        return withTimeout(nodeTimers, timeoutMs, this.#work, () => undefined, signal)
+        return this.#awaitWork(Math.min(command.timeoutMs, remainingMs))
       }
       case 'transact':
         return this.#attempts.transaction(command)
       case 'sleep':
-        return sleep(nodeTimers, command.delayMs, signal)
+        return sleep(nodeTimers, command.delayMs, this.#abandoned.signal)
       default:
         return unreachable(command)
     }
   }
 
+  /** Resolves with undefined after the timeout, or when the execution is abandoned. */
+  #awaitWork(timeoutMs: number): Promise<Request | Attempt | undefined> {
+    return new Promise((resolve, reject) => {
+      const end = (reply?: Request | Attempt): void => {
+        timer.cancel()
+        resolve(reply)
+      }
+      const timer = nodeTimers.after(timeoutMs, end)
+      this.#endWait = end
+      this.#work.then(end, (error: unknown) => {
+        timer.cancel()
+        reject(error)
+      })
+    })
+  }
+
   async #write(write: Extract<Command, { type: 'write' }>): Promise<boolean> {
     try {
-      const isWritten = await this.#statements.write(
-        (store, signal) => store.replace(write, signal, this.#tools.leaseMs),
-        this.leaseEndMs,
-        this.#abandoned.signal,
-      )
+      const isWritten = await this.#statements.write(write, this.leaseEndMs, this.#abandoned)
       this.problem = undefined
       this.#log.recovered()
       return isWritten

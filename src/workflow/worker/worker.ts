@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto'
+import { nextTick } from 'node:process'
 import { runDetached } from '../../platform/async-context/index.ts'
 import {
+  abortable,
   type BackgroundTask,
   describeError,
   invalidOption,
@@ -21,10 +23,12 @@ import {
   type RunRecord,
   readmitted,
   runLabel,
+  SHORT_MS,
   TakeoverGrace,
   type WorkerWorld,
   withOnAbort,
 } from '../core/index.ts'
+import type { Notifier } from '../notifier.ts'
 import type { Settings } from '../options.ts'
 import type { Spans } from '../spans.ts'
 import { changeAll } from '../store/bulk-changes.ts'
@@ -36,17 +40,22 @@ import { type RunRow, runOf } from '../store/table.ts'
 import type { WorkerConnection } from '../store/worker-connection.ts'
 import { workflowTask } from '../tasks.ts'
 import type { AttemptTools } from './attempts.ts'
+import { ClaimsAhead } from './claims-ahead.ts'
 import { Driver } from './driver.ts'
 import { keyOfRun } from './keys.ts'
 import { ON_ABORT } from './operations.ts'
 import { Preparation } from './preparation.ts'
+import { RunWriter } from './run-writer.ts'
 import type { Definition } from './running-function.ts'
 import { isLimited, roomOf, type Share, shareKeyOf, shareOf } from './share.ts'
+import { firstAttemptMs } from './statements.ts'
 import { Steps } from './steps.ts'
 import { Transactions } from './transactions.ts'
+import { WakeUps } from './wake-ups.ts'
 
 export interface WorkerOptions extends Settings {
   readonly connection: WorkerConnection | undefined
+  readonly notifier: Notifier | undefined
   readonly spans: Spans | undefined
   readonly isTesting: boolean
   /** Called when an execution has released its run and its slot. `thrown` is the value that its function has thrown. */
@@ -63,8 +72,12 @@ const UNEQUAL_SLICE_MS = 1_000
 const SLICE_MS = 10_000
 /** Operations that a run also gets before it waits behind the whole backlog of its own definition. */
 const SLICE_OPERATIONS = 10
-/** Most runs that one statement claims. */
+/** Most runs that one statement claims for free slots. */
 const CLAIMED_MAX = 100
+/** Most executions that wait for their last write without a slot. */
+const ENDING_MAX = 1_024
+/** Time after a poll in which the worker claims from a backlog without looking at the other queues, in ms. */
+const BACKLOG_POLL_MS = 100
 
 /** Finds and claims the due runs of this process's definitions, and executes up to `concurrency` of them at once. */
 export class Worker {
@@ -77,6 +90,10 @@ export class Worker {
   /** By `shareKeyOf`, in the order of their last claims. */
   readonly #shares = new Map<string, Share>()
   readonly #drivers = new Set<Driver>()
+  /** The drivers that have a slot. The others only write the end or the return of their runs. */
+  readonly #running = new Set<Driver>()
+  readonly #ahead: ClaimsAhead
+  readonly #wakeUps: WakeUps
   readonly #preparation: Preparation
   readonly #poll: BackgroundTask
   readonly #delay: PollDelay
@@ -86,6 +103,13 @@ export class Worker {
   #reserved = 0
   /** The definitions whose due runs may be waiting for a slot of the process. New runs then queue behind them. */
   #backlog = new Set<Share>()
+  /** The queues that are known to have due runs, so that a claim needs no poll. Their definitions have no limits. */
+  readonly #dueQueues = new Set<string>()
+  /** True if the next run of the task is to claim from those queues. */
+  #isClaimRequested = false
+  /** The monotonic times of the last poll and of the next one. */
+  #polledMs = Number.NEGATIVE_INFINITY
+  #nextPollMs = Number.NEGATIVE_INFINITY
   #grace: TakeoverGrace | undefined
   #isPaused = false
   #isClosed = false
@@ -99,6 +123,7 @@ export class Worker {
       spans,
       leaseMs,
       ownStore: options.connection?.store,
+      writer: new RunWriter(store, firstAttemptMs(leaseMs, options.connection !== undefined)),
       steps: new Steps(),
       transactions: new Transactions(client, store, leaseMs),
     }
@@ -118,7 +143,18 @@ export class Worker {
     this.#grace = new TakeoverGrace(leaseMs, store.clock.nowMs())
     this.#delay = new PollDelay(options.pollMs)
     this.#writable = new WritableCheck(store.database.local, nodeClock, new TaskLog('workflow worker'))
-    this.#poll = workflowTask('workflow poll', { run: (signal) => this.poll(signal) })
+    this.#poll = workflowTask('workflow poll', { run: (signal) => this.#claimOrPoll(signal) })
+    this.#ahead = new ClaimsAhead((share, run, dueMs) => this.#giveBack(share, run, dueMs))
+    this.#wakeUps = new WakeUps({
+      findDue: (queues, signal) => this.#findDue(queues, signal),
+      onDue: (share, queue) => this.#onDue(share, queue),
+    })
+    options.connection?.onNotification((payload) => this.#wakeUps.notified(payload))
+  }
+
+  /** Number of slots in use. */
+  get running(): number {
+    return this.#running.size
   }
 
   /** The runs that this process is executing. */
@@ -133,7 +169,7 @@ export class Worker {
   }
 
   get isIdle(): boolean {
-    return this.#freeSlots === this.#options.concurrency
+    return this.#drivers.size + this.#reserved + this.#ahead.size === 0
   }
 
   define(where: string, definition: Definition): void {
@@ -144,7 +180,9 @@ export class Worker {
         definition.version,
         withReloadAdvice('one that is not defined yet for this name'),
       )
-    this.#shares.set(shareKeyOf(definition), shareOf(definition))
+    const share = shareOf(definition)
+    this.#shares.set(shareKeyOf(definition), share)
+    this.#wakeUps.define(share)
     this.#preparation.define(definition)
     this.#pollWithin(0)
   }
@@ -189,30 +227,41 @@ export class Worker {
 
     const claimed = { ...run, seq: undefined, owner: randomUUID(), dueMs: run.dueMs + this.#options.leaseMs }
     return this.#withSlots(share, 1, async () => {
-      const isNew = await this.#store[insert](claimed, signal)
+      const batched = insert === 'insert' ? await this.#tools.writer.insert(claimed) : undefined
+      const isNew = batched ?? (await this.#store[insert](claimed, signal))
       if (isNew) this.#execute(share, claimed)
       return isNew
     })
   }
 
-  /** Polls in time for a row that this process has just written. */
-  noteDue(run: Run): void {
+  /** Polls in time for a row that this process has just written, or notifies the other workers. `isOneOfMany` does both. */
+  noteDue(run: Run, isOneOfMany = false): void {
     const { owner, dueMs, record } = run
-    if (parentToWake(record) || pendingChildren(record)) this.#pollWithin(0)
+    const { notifier } = this.#options
+    const relative = parentToWake(record) ?? pendingChildren(record)
+    if (relative) {
+      this.#pollWithin(0)
+      notifier?.workflowDue(relative.name)
+    }
     const untilDeadlineMs = (pendingDeadlineOf(record) ?? Number.POSITIVE_INFINITY) - this.#world.nowMs()
     if (untilDeadlineMs < this.#options.pollMs) this.#pollWithin(Math.max(0, untilDeadlineMs))
+    if (record.endedMs !== undefined) return
 
     const share = this.#shares.get(shareKeyOf(run))
-    if (owner !== undefined || record.endedMs !== undefined || !share || roomOf(share) === 0) return
+    if (owner !== undefined) return this.#ahead.replace(run)
 
     const delayMs = dueMs - this.#world.nowMs()
-    if (delayMs <= 0 && this.#freeSlots === 0) this.#backlog.add(share)
+    if (delayMs <= 0 && (isOneOfMany || !this.#canBegin(share))) notifier?.runDue(run)
+    if (!share || roomOf(share) === 0) return
+    if (delayMs <= 0 && this.#freeSlots === 0) this.#joinBacklog(share)
     else if (delayMs < this.#options.pollMs) this.#pollWithin(delayMs)
   }
 
   /** Polls more often for a while, because most ORMs do not report the commit of a transaction that has started a run. */
-  expectCommit(): void {
+  expectCommit(run: Run, isOneOfMany = false): void {
     if (this.#delay.stored()) this.#pollWithin(this.#delay.ms)
+    if (isOneOfMany || !this.#canBegin(this.#shares.get(shareKeyOf(run))))
+      this.#options.notifier?.expectCommit(run)
   }
 
   /** Claims due runs for the free slots. Resolves with the delay before the next poll. */
@@ -238,7 +287,7 @@ export class Worker {
     const dueQueues = new Set(found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
 
     // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
-    if (await this.#claimShares([...dueQueues], signal)) return 0
+    if ((await this.#claimShares([...dueQueues], signal)) && this.#backlog.size === 0) return 0
 
     const times = [pollAtMs, work.deadlineMs, ...found.map(({ dueMs }) => dueMs)]
     const nextMs = Math.min(...times.filter((timeMs) => timeMs > nowMs || timeMs === pollAtMs))
@@ -267,9 +316,11 @@ export class Worker {
 
   async close(drainTimeoutMs: number): Promise<void> {
     this.#world.isStopping = true
+    this.#ahead.giveBackAll()
     for (const driver of this.#drivers) driver.requestStop()
     await Promise.all([
       closeTask(nodeTimers, this.#poll),
+      this.#wakeUps.stop(),
       this.#preparation.stop(),
       withTimeout(nodeTimers, drainTimeoutMs, this.idle(), () => {}),
     ])
@@ -290,11 +341,12 @@ export class Worker {
 
     this.#isClosed = true
     for (const driver of this.#drivers) driver.abandon()
+    this.#tools.writer.close()
     this.#tools.transactions.close()
   }
 
   get #freeSlots(): number {
-    return Math.max(0, this.#options.concurrency - this.#drivers.size - this.#reserved)
+    return Math.max(0, this.#options.concurrency - this.#running.size - this.#reserved)
   }
 
   get #canClaim(): boolean {
@@ -303,7 +355,63 @@ export class Worker {
   }
 
   #pollWithin(delayMs: number): void {
-    if (this.#canClaim) this.#poll.schedule(delayMs)
+    if (!this.#canClaim) return
+    this.#nextPollMs = Math.min(this.#nextPollMs, nodeClock.monotonicMs() + delayMs)
+    this.#poll.schedule(delayMs)
+  }
+
+  /** Claims from `#dueQueues` once the executions that end together have freed their slots, and before their writes are sent. */
+  #requestClaim(): void {
+    if (this.#isClaimRequested || !this.#canClaim) return
+    this.#isClaimRequested = true
+    nextTick(() => this.#poll.problem === undefined && this.#poll.wake())
+  }
+
+  async #claimOrPoll(signal: AbortSignal): Promise<number> {
+    const nowMs = nodeClock.monotonicMs()
+    const hasBacklog = this.#backlog.size > 0
+    const needsPoll =
+      !this.#isClaimRequested ||
+      nowMs >= this.#nextPollMs ||
+      (hasBacklog && nowMs - this.#polledMs >= BACKLOG_POLL_MS)
+    this.#isClaimRequested = false
+
+    let delayMs = Number.POSITIVE_INFINITY
+    if (needsPoll) {
+      this.#polledMs = nowMs
+      this.#nextPollMs = delayMs
+      delayMs = await this.poll(signal)
+    } else {
+      await this.#claimShares([...this.#dueQueues], signal)
+
+      // The runs of a backlog have hidden the times of later ones from the last poll.
+      if (hasBacklog && this.#backlog.size === 0) delayMs = 0
+    }
+    this.#nextPollMs = Math.min(this.#nextPollMs, nodeClock.monotonicMs() + delayMs)
+    return Math.max(0, this.#nextPollMs - nodeClock.monotonicMs())
+  }
+
+  /** Another process has made runs of a definition due. */
+  #onDue(share: Share, queue: string | undefined): void {
+    if (roomOf(share) === 0) return
+    if (this.#freeSlots === 0) this.#joinBacklog(share)
+    else if (queue === undefined || !this.#worksAhead(share)) this.#pollWithin(0)
+    else {
+      this.#dueQueues.add(queue)
+      this.#requestClaim()
+    }
+  }
+
+  /** The next free slot causes a poll, which finds the queue. */
+  #joinBacklog(share: Share): void {
+    if (!this.#backlog.has(share)) this.#polledMs = Number.NEGATIVE_INFINITY
+    this.#backlog.add(share)
+  }
+
+  /** The quick poll. With a backlog, each free slot causes a claim anyway. */
+  async #findDue(queues: readonly string[], signal: AbortSignal): Promise<readonly Due[]> {
+    if (!this.#canClaim || this.#backlog.size > 0) return []
+    return (await this.#store.findWork(queues, this.#claimable(this.#world.nowMs()), signal)).due
   }
 
   async #findWork(dueByMs: number, signal: AbortSignal): Promise<Work | undefined> {
@@ -358,15 +466,19 @@ export class Worker {
       .filter((share) => roomOf(share) > 0 && dueQueues.some((queue) => share.sources.has(queue)))
       .sort((a, b) => a.executing - b.executing)
 
+    for (const queue of dueQueues) this.#dueQueues.delete(queue)
     let hasClaimed = false
     const backlog = new Set<Share>()
     for (const [index, share] of ordered.entries()) {
       const slots = Math.min(Math.ceil(this.#freeSlots / (ordered.length - index)), CLAIMED_MAX)
       let claimed = 0
-      for (const source of sourcesOf(share, dueQueues))
-        claimed += await this.#claim(share, source, slots - claimed, signal)
+      const sources = sourcesOf(share, dueQueues)
+      for (const source of sources) claimed += await this.#claim(share, source, slots - claimed, signal)
       hasClaimed ||= claimed > 0
-      if (claimed === slots && roomOf(share) > 0) backlog.add(share)
+      if (claimed < slots || roomOf(share) === 0) continue
+
+      backlog.add(share)
+      if (this.#worksAhead(share)) for (const { queue } of sources) this.#dueQueues.add(queue)
     }
 
     // An execution that has ended meanwhile has not seen the backlog.
@@ -378,7 +490,7 @@ export class Worker {
   /** Resolves with the number of runs that it has claimed. */
   async #claim(share: Share, source: ClaimSource, slots: number, signal: AbortSignal): Promise<number> {
     const limit = Math.min(slots, this.#freeSlots, roomOf(share))
-    if (limit === 0 || !this.#canClaim || this.#writable.problem) return 0
+    if (limit <= 0 || !this.#canClaim || this.#writable.problem) return 0
 
     const isWaiting = source.takes === 'waiting'
     if (isWaiting && !this.#preparation.mayClaimWaiting(source)) return 0
@@ -388,9 +500,21 @@ export class Worker {
       if (permitted === 0) return 0
 
       const claimable = this.#claimable(this.#world.nowMs())
-      const rows = await this.#store.claim(source, claimable, permitted, this.#options.leaseMs, signal)
+      const ahead = source.takes === 'due' && this.#worksAhead(share) ? this.#ahead.allowanceOf(share) : 0
+      const claim = { source, claimable, limit: permitted, ahead, leaseMs: this.#options.leaseMs }
+      const rows =
+        (await abortable(this.#tools.writer.claim(claim), signal)) ?? (await this.#store.claim(claim, signal))
+
+      const runs = inOrderOfStart(rows)
+      if (runs.length > limit) {
+        // A run that was taken over must not wait.
+        runs.sort((a, b) => Number(b.takeovers > 0) - Number(a.takeovers > 0))
+        this.#ahead.add(share, runs.splice(limit), Math.min(share.firstDueMs ?? 0, claimable.dueByMs))
+        if (this.#world.isStopping) this.#ahead.giveBackAll()
+      }
+
       const unadmitted: Run[] = []
-      for (const run of inOrderOfStart(rows)) {
+      for (const run of runs) {
         const isMisplaced = isWaiting && this.#preparation.noteMisplaced(run)
         const admission = isMisplaced ? 'needed' : admissionOf(run, share.definition, isWaiting)
         if (admission === 'needed') unadmitted.push(run)
@@ -443,6 +567,15 @@ export class Worker {
     }
   }
 
+  #canBegin(share: Share | undefined): boolean {
+    return share !== undefined && this.#canClaim && this.#freeSlots > 0 && roomOf(share) > 0
+  }
+
+  /** A limit counts a run from its claim to its last commit, and SQLite has no round trips to save. */
+  #worksAhead(share: Share): boolean {
+    return !isLimited(share) && this.#store.database.dialect !== 'sqlite'
+  }
+
   #execute(share: Share, found: Run, defect?: Defect): void {
     if (this.#isClosed) return
     const claimed = withOnAbort(found, share.definition.onAbort !== undefined)
@@ -451,17 +584,51 @@ export class Worker {
     this.#shares.set(key, share)
 
     const driver = new Driver(claimed, share.definition, this.#world, this.#tools, defect)
-    this.#drivers.add(driver)
+    const startedMs = nodeClock.monotonicMs()
+    this.#running.add(driver)
     share.executing++
     this.executions++
+    this.#wakeUps.active(share, startedMs)
+
+    const isShort = (): boolean => nodeClock.monotonicMs() - startedMs < SHORT_MS
+    const leaveSlot = (): void => {
+      if (!this.#running.delete(driver)) return
+      share.executing--
+      if (isShort()) this.#ahead.countShort(share)
+    }
+    const onEnding = (): void => {
+      if (!this.#worksAhead(share) || !isShort() || this.#drivers.size - this.#running.size >= ENDING_MAX)
+        return
+      leaveSlot()
+      this.#onSlotFreed()
+    }
+
+    const run = (): Promise<Run | undefined> => driver.run(onEnding)
+    this.#drive(
+      driver,
+      () => this.#options.spans?.execution(claimed, run) ?? run(),
+      (released) => {
+        leaveSlot()
+        if (!released?.record.place) this.#preparation.freed(claimed)
+        if (isLimited(share) || claimed.record.place) this.#pollWithin(0)
+      },
+    )
+  }
+
+  #giveBack(share: Share, run: Run, dueMs: number): void {
+    if (this.#isClosed) return
+    const driver = new Driver(run, share.definition, this.#world, this.#tools)
+    this.#drive(driver, () => driver.giveBack(dueMs))
+  }
+
+  #drive(driver: Driver, work: () => Promise<Run | undefined>, onEnd?: (released?: Run) => void): void {
+    const { claimed } = driver
+    this.#drivers.add(driver)
     runDetached(async () => {
-      const running = this.#options.spans?.execution(claimed, () => driver.run()) ?? driver.run()
-      const released = await running.catch((error: unknown) => warnOfFailure(claimed, error))
+      const released = await work().catch((error: unknown) => warnOfFailure(claimed, error))
 
       this.#drivers.delete(driver)
-      share.executing--
-      if (!released?.record.place) this.#preparation.freed(claimed)
-      if (isLimited(share) || claimed.record.place) this.#pollWithin(0)
+      onEnd?.(released)
       this.#onSlotFreed()
       if (released === undefined) return
       this.noteDue(released)
@@ -470,7 +637,12 @@ export class Worker {
   }
 
   #onSlotFreed(): void {
-    if (this.#backlog.size > 0 && this.#freeSlots > 0) this.#pollWithin(0)
+    while (this.#freeSlots > 0 && this.#ahead.size > 0) this.#execute(...this.#ahead.take())
+
+    if (this.#backlog.size > 0 && this.#freeSlots > 0) {
+      if ([...this.#backlog].every((share) => this.#worksAhead(share))) this.#requestClaim()
+      else this.#pollWithin(0)
+    }
     if (this.isIdle) for (const listener of this.#idleListeners.splice(0)) listener()
   }
 }
@@ -495,7 +667,7 @@ function admissionOf(run: Run, definition: Definition, hasPermit: boolean): 'nee
 }
 
 /** A claim returns its rows in any order. */
-function inOrderOfStart(rows: readonly RunRow[]): readonly Run[] {
+function inOrderOfStart(rows: readonly RunRow[]): Run[] {
   const runs: Run[] = []
   for (const row of rows) {
     try {

@@ -25,16 +25,16 @@ export function watchWrites(
   onPoint: (hit: Hit) => void,
   leaseClient?: object,
 ): void {
-  const writeOf = writeRecognizer()
+  const writesOf = writeRecognizer()
   const lockingConnections = new Set()
   const guardedConnections = new Set()
 
   /** Returns a function to call before each statement of one connection. That returns one to call after its success. */
   function watchConnection(destroy: () => void) {
-    let transaction: { write?: object } | undefined
-    const reach = (phase, write) => {
+    let transaction: { writes: object[] } | undefined
+    const reach = (phase, writes = []) => {
       try {
-        if (write)
+        for (const write of writes)
           onPoint({
             ...write,
             phase,
@@ -53,24 +53,26 @@ export function watchWrites(
       const commits = text.startsWith('commit') || text.endsWith('; commit')
       const isCommit = commits && !begins
       if (isCommit || text.startsWith('rollback')) {
-        const write = isCommit ? transaction?.write : undefined
-        reach('during', write)
+        const writes = isCommit ? transaction?.writes : undefined
+        reach('during', writes)
         transaction = undefined
         lockingConnections.delete(destroy)
         guardedConnections.delete(destroy)
-        return () => reach('after', write)
+        return () => reach('after', writes)
       }
 
-      const write = transaction?.write ? undefined : writeOf(text, values)
-      reach('before', write)
-      if (write?.write.startsWith('guarded')) guardedConnections.add(destroy)
+      // Only a claim is a write of its own after the first of a transaction.
+      const isLater = transaction?.writes.length > 0
+      const writes = isLater && !text.includes('takeovers = takeovers +') ? [] : writesOf(text, values)
+      reach('before', writes)
+      if (writes[0]?.write.startsWith('guarded')) guardedConnections.add(destroy)
       if (transaction && text.includes('fenbu_workflow') && /\b(?:update|insert)\b/.test(text))
         lockingConnections.add(destroy)
       return () => {
-        if (begins && !commits) transaction = {}
+        if (begins && !commits) transaction = { writes: [] }
         if (transaction && dialect === 'sqlite') lockingConnections.add(destroy)
-        if (transaction) transaction.write ??= write
-        else reach('after', write)
+        if (transaction) transaction.writes.push(...writes)
+        else reach('after', writes)
       }
     }
   }
@@ -133,13 +135,17 @@ function writeRecognizer() {
 
   return (text: string, values: readonly unknown[]) => {
     if (/insert .*fenbu_barrier/s.test(text))
-      return { write: runningStep().operation === 'action' ? 'guarded action' : 'guarded compensation' }
-    if (text.includes('takeovers = takeovers +')) return { write: 'claim' }
+      return [{ write: runningStep().operation === 'action' ? 'guarded action' : 'guarded compensation' }]
 
-    const json = [...values, ...literalsOf(text)].find((value) => String(value).includes('"journal":'))
-    if (json === undefined) return undefined
-    const record = JSON.parse(json)
+    // A batch has several records, which on PostgreSQL are the lines of one text.
+    const writes = [...values, ...literalsOf(text)]
+      .flatMap((value) => String(value).split('\n'))
+      .filter((value) => value.includes('"journal":'))
+      .flatMap((json) => writeOf(JSON.parse(json), text) ?? [])
+    return text.includes('takeovers = takeovers +') ? [...writes, { write: 'claim' }] : writes
+  }
 
+  function writeOf(record, text: string) {
     // Only the owner's writes raise the revision.
     const same = records.get(`${record.uid} ${record.revision}`)
     if (
@@ -152,7 +158,7 @@ function writeRecognizer() {
     if (same && record.outcome && !same.outcome) return { write: 'cancel', record }
 
     records.set(`${record.uid} ${record.revision}`, record)
-    if (text.includes('insert into')) return { write: 'insert', record }
+    if (text.includes('insert into') && record.revision === 0) return { write: 'insert', record }
     if (record.continued && record.journal.length === 0) return { write: 'continuation', record }
     const previous = records.get(`${record.uid} ${record.revision - 1}`)
     return previous && { write: ownerWriteOf(previous, record), record }

@@ -24,7 +24,8 @@ export class AttemptTimer {
   /** Undefined once the attempt has ended in time, because its signal then never times out. */
   timeoutMs: number | undefined
   readonly #world: World
-  readonly #onTimeout: (poolAdvice: string) => void
+  /** Removed at the end. Through `bySignal`, it would keep all that its closure holds until a full garbage collection. */
+  #onTimeout: ((poolAdvice: string) => void) | undefined
   readonly #mayPause: boolean
   readonly #open = new Set<TimedWork>()
   readonly #waiting = new Set<TimedWork>()
@@ -75,6 +76,7 @@ export class AttemptTimer {
   cancel(): void {
     if (!this.#hasEnded) this.timeoutMs = undefined
     this.#hasEnded = true
+    this.#onTimeout = undefined
     this.#timer?.cancel()
   }
 
@@ -97,6 +99,6 @@ export class AttemptTimer {
   #expire(): void {
     this.#hasEnded = true
     const poolWait = [...this.#open].map((work) => work.poolWait()).find((text) => text !== undefined)
-    this.#onTimeout(poolWait === undefined ? '' : `; ${poolWait}`)
+    this.#onTimeout?.(poolWait === undefined ? '' : `; ${poolWait}`)
   }
 }

@@ -1,0 +1,72 @@
+import type { BackgroundTask } from '../../platform/base/index.ts'
+import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
+import { closeTask } from '../../platform/sql/internal.ts'
+import { topicOf, topicsOf } from '../store/notifications.ts'
+import type { Due } from '../store/run-store.ts'
+import { QUICK_POLL_MS, RECENT_MS, workflowTask } from '../tasks.ts'
+import { roomOf, type Share } from './share.ts'
+
+export interface WakeUpsHost {
+  /** Reads which of these queues have due runs. */
+  findDue(queues: readonly string[], signal: AbortSignal): Promise<readonly Due[]>
+  /** `queue` is undefined if only the workflow is known. */
+  onDue(share: Share, queue: string | undefined): void
+}
+
+/**
+ * Finds the runs that other processes have made due, before the worker's next poll would. It receives their notifications, and has
+ * a quick poll for the definitions with recent work. That poll leaves out the others, of which a process may have hundreds.
+ */
+export class WakeUps {
+  readonly #host: WakeUpsHost
+  /** By topic. */
+  readonly #listeners = new Map<string, (() => void)[]>()
+  /** The definitions with recent work, each with the monotonic time at which its last execution has begun. */
+  readonly #active = new Map<Share, number>()
+  readonly #poll: BackgroundTask
+
+  constructor(host: WakeUpsHost) {
+    this.#host = host
+    this.#poll = workflowTask('quick workflow poll', { run: (signal) => this.#check(signal) })
+  }
+
+  define(share: Share): void {
+    for (const queue of [undefined, ...share.sources.keys()]) {
+      const topic = topicOf(queue ?? share.definition.name)
+      const earlier = this.#listeners.get(topic) ?? []
+      this.#listeners.set(topic, [...earlier, () => this.#host.onDue(share, queue)])
+    }
+  }
+
+  notified(payload: string): void {
+    for (const topic of topicsOf(payload)) for (const listener of this.#listeners.get(topic) ?? []) listener()
+  }
+
+  /** Notes that an execution has begun. */
+  active(share: Share, nowMs: number): void {
+    if (this.#active.size === 0) this.#poll.schedule(QUICK_POLL_MS)
+    this.#active.set(share, nowMs)
+  }
+
+  stop(): Promise<void> {
+    return closeTask(nodeTimers, this.#poll)
+  }
+
+  async #check(signal: AbortSignal): Promise<number> {
+    // The runs that wait for a limit are always due, and do not arrive from a starter.
+    const shares = new Map<string, Share>()
+    for (const [share, activeMs] of this.#active) {
+      if (nodeClock.monotonicMs() - activeMs >= RECENT_MS) this.#active.delete(share)
+      else if (roomOf(share) > 0)
+        for (const { queue, takes } of share.sources.values())
+          if (takes !== 'waiting') shares.set(queue, share)
+    }
+
+    const due = shares.size > 0 ? await this.#host.findDue([...shares.keys()], signal) : []
+    for (const { queue } of due) {
+      const share = shares.get(queue)
+      if (share) this.#host.onDue(share, queue)
+    }
+    return this.#active.size > 0 ? QUICK_POLL_MS : Number.POSITIVE_INFINITY
+  }
+}
