@@ -27,7 +27,7 @@ export interface WorkflowsOptions {
   readonly sessionSettings?: boolean
   /** Most runs that this process executes at once. Waiting runs do not count. Default 16. With 0 it executes none. */
   readonly concurrency?: number
-  /** Poll interval for the starts, signals and results of other processes, up to 60,000. Default 1,000. */
+  /** Poll interval of an idle process for the starts, signals and results of others, up to 60,000. Default 1,000. */
   readonly pollMs?: number
   /**
    * Time after which another process takes over the runs of a dead one, from 100. Default 30,000. Too small: a blocked event loop

@@ -12,9 +12,46 @@ const STANDBY = {
   title: 'a failover to a synchronous standby',
 }
 
+const BATCHING = ['test/workflow/batching.interop.test.ts']
 const PER_KEY = ['test/workflow/per-key.test.ts']
 
 export const WORKFLOW_MUTANTS: readonly Mutant[] = [
+  {
+    id: 'workflow batch on PostgreSQL checks no stamp',
+    file: `${STORE}/batches.ts`,
+    find: ` and stamp = \${expected}`,
+    replace: '',
+    why: 'A batch would overwrite signals, cancellations and the work of a successor.',
+    tests: BATCHING,
+    title: 'a batch leaves out a run',
+  },
+  {
+    id: 'workflow batch on MySQL checks no stamp',
+    file: `${STORE}/batches.ts`,
+    find: 'stamps.get(keyOf(key)) === expected',
+    replace: 'stamps.has(keyOf(key))',
+    why: 'A batch would overwrite signals, cancellations and the work of a successor.',
+    tests: BATCHING,
+    title: 'a batch leaves out a run',
+  },
+  {
+    id: 'workflow claims a run ahead that has lost its worker',
+    file: `${STORE}/dialects.ts`,
+    find: 'owner is null and takeovers = 0 and ',
+    replace: '',
+    why: 'A job that ends its process would make the runs behind it stuck.',
+    tests: BATCHING,
+    title: 'no run is claimed ahead that has lost its worker',
+  },
+  {
+    id: 'workflow claims ahead for a definition with a limit',
+    file: `${WORKER}/worker.ts`,
+    find: 'return !isLimited(share) && ',
+    replace: 'return ',
+    why: 'More runs than its concurrency would execute.',
+    tests: BATCHING,
+    title: 'no run is claimed ahead that has a limit on its concurrency',
+  },
   {
     id: 'workflow does not pass a freed place on',
     file: `${WORKER}/worker.ts`,

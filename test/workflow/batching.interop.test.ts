@@ -40,7 +40,7 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
   }
 
   /** Two slots and a backlog, of which the worker claims 20 ahead. No job ends before `ended`. */
-  async function openAhead({ input, options, before } = {}) {
+  async function openAhead({ input, options, before, next } = {}) {
     const opened = await open({ concurrency: 2 })
     await opened.other.handle('job').startAll(pairs(30, input))
     await before?.(opened)
@@ -48,9 +48,9 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
     const [full, ended] = [latch(), latch()]
     onTestFinished(() => ended.resolve())
     const begun = []
-    const work = ({ id }) => {
-      if (begun.push(id) === 2) full.resolve()
-      return ended
+    const work = (flow) => {
+      if (begun.push(flow.id) === 2) full.resolve()
+      return ended.then(() => next?.(flow))
     }
     const claims = spyOn(RunStore.prototype, 'claim')
     const job = opened.workflows.define('job', work, options)
@@ -183,6 +183,16 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
     ended.resolve()
     expect(await codeOf(job.result('0005'))).toBe('WORKFLOW_CANCELLED')
     expect(begun).not.toContain('0005')
+  })
+
+  it('a run that another process has cancelled while it was claimed ahead begins no step', async () => {
+    const steps = []
+    const { job, other, ended } = await openAhead({ next: (flow) => flow.step('only', () => steps.push(flow.id)) })
+    await other.handle('job').cancel('0005')
+    ended.resolve()
+    expect(await codeOf(job.result('0005'))).toBe('WORKFLOW_CANCELLED')
+    await job.result('0006')
+    expect(steps).not.toContain('0005')
   })
 
   it.each([

@@ -1,6 +1,7 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { openInbox } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
+import { RunStore } from '../../src/workflow/store/run-store.ts'
 import { closing, leaseOptions, openShop } from '../platform/orm/databases.ts'
 import { codeOf, DAY_MS, Declined, HOUR_MS, latch, MINUTE_MS, open, recordWarnings } from './setup.ts'
 
@@ -50,6 +51,22 @@ export function itRunsWorkflows(name: string, dialect: string): void {
       [-3, -2, 1, 2, 3],
       [],
     ])
+  })
+
+  it('commits the starts, writes and claims of many runs together', async () => {
+    const { workflows } = await openWithShop()
+    const commit = vi.spyOn(RunStore.prototype, 'commit')
+    onTestFinished(() => commit.mockRestore())
+    const echo = workflows.define('echo', (flow, text) => flow.step('echo', () => text))
+    const ids = [...TEXTS, 'a\nb'].flatMap((text) => [1, 2, 3, 4].map((copy) => `${copy}${text}`))
+
+    await Promise.all(ids.slice(0, 8).map((id) => echo.start(id, id)))
+    await echo.startAll(ids.map((id) => [id, id]))
+    expect(await Promise.all(ids.map((id) => echo.result(id)))).toEqual(ids)
+
+    // A batch that fails is repeated run by run, so only its own result shows that it works.
+    const results = await Promise.all(commit.mock.results.map(({ value }) => value))
+    expect(results.some(({ stamps }) => stamps.size > 1)).toBe(true)
   })
 
   it('keeps children until their parent has the outcomes, cancels them, and continues a run', async () => {

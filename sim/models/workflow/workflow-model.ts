@@ -41,7 +41,7 @@ const SHARES = {
   'restart refused': 0.8,
   'event returned': 0.5,
   'event unchanged': 0.5,
-  'event kept by a continuation': 0.1,
+  'event kept by a continuation': 0.07,
   'child awaited': 0.3,
   'child cancelled': 0.2,
   'owned parent woken': 0.1,

@@ -3,7 +3,6 @@ import { assert } from '../../platform/base/index.ts'
 import type { Attempt, Call, EffectOperation, Procedure, Settlement, Write } from './commands.ts'
 import { labelOf, newEntry, reasonOf } from './entries.ts'
 import { errorRoomAfter, fitted } from './error-limit.ts'
-import { SHORT_MS } from './leases.ts'
 import { excessOf } from './limits.ts'
 import { BACKOFF_MS_MAX, type OwnedRun } from './owned-run.ts'
 import {
@@ -11,7 +10,6 @@ import {
   type Encoded,
   type Entry,
   hasWorkToUndo,
-  NEVER_MS,
   needsCompensation,
   type Run,
   withEntry,
@@ -39,8 +37,6 @@ export class Effect {
   /** True if the last attempt has no stored result, because its worker has lost the run. */
   #isInterrupted: boolean
   #mustRunTwice: boolean
-  /** True while the first attempt runs with an entry that is only in memory. */
-  #isUnannounced = false
   #conflicts = 0
 
   constructor(run: OwnedRun, index: number, operation: EffectOperation) {
@@ -115,13 +111,6 @@ export class Effect {
     return this.#operation.kind === 'transaction' ? this.#operation.timeoutMs : 0
   }
 
-  /** Such a step follows no result, and leaves nothing to undo. Like a plain job, it can begin without a write. */
-  get #isPlainFirstStep(): boolean {
-    const { kind, hasCompensation } = this.#operation
-    const { record, world } = this.#run
-    return this.#index === 0 && kind === 'step' && !hasCompensation && !record.continued && !world.isTesting
-  }
-
   *#attempt(previous: Entry | undefined): Procedure<void> {
     const run = this.#run
 
@@ -130,10 +119,8 @@ export class Effect {
     if (run.record.outcome) return
 
     const announced = yield* this.#announcementAfter(previous)
-    this.#isUnannounced = previous === undefined && this.#isPlainFirstStep && run.isJustClaimed
-    if (this.#isUnannounced) run.amend(this.#index, announced)
-    else if (!(yield* run.tryAnnounce(withEntry(run.record, this.#index, announced), this.#busyMs))) return
-    if (run.record.outcome) return
+    const mayBegin = yield* run.tryAnnounce(withEntry(run.record, this.#index, announced), this.#busyMs)
+    if (!mayBegin || run.record.outcome) return
 
     const attempt = yield* this.#execute('action', (value) => this.#completed(value))
     if (attempt === undefined) return
@@ -157,12 +144,7 @@ export class Effect {
     if (previous === undefined || previous.state === 'result-lost') {
       const entry = yield* newEntry(run, this.#index, this.#operation, 'running')
       const compensation = this.#operation.hasCompensation ? 'declared' : undefined
-      if (previous || !this.#isPlainFirstStep || run.takeovers === 0)
-        return { ...entry, compensation, failures: previous?.failures }
-
-      // The lost worker may have begun the step at any time since the start of the run.
-      run.amend(this.#index, { ...entry, startedMs: run.record.startedMs })
-      return yield* this.#announcementAfter(this.#entry)
+      return { ...entry, compensation, failures: previous?.failures }
     }
 
     const { problem } = run.record
@@ -246,7 +228,7 @@ export class Effect {
     yield { type: 'call', ...call, progress: { last: progress, report } }
 
     // The delay is counted down, because the database's clock may step back or, in a test, stand still.
-    for (let delayMs = Math.min(run.renewalDelayMs, this.#isUnannounced ? SHORT_MS : NEVER_MS); ; ) {
+    for (let delayMs = run.renewalDelayMs; ; ) {
       const timeoutMs = Math.min(HEARTBEAT_MS, delayMs)
       const attempt = (yield { type: 'await', timeoutMs }) as Attempt | undefined
       const hasReported = progress !== this.#entry.progress

@@ -1,6 +1,4 @@
 export const RENEWALS_PER_LEASE = 3
-/** Longest time from a claim in which work counts as short, in ms. */
-export const SHORT_MS = 50
 const RETRIES_PER_GRACE = 4
 const RETRY_DELAY_MS_MAX = 2_000
 /** The gap that a new worker assumes, in ms. Without a bound, short-lived processes would never take a run over. */

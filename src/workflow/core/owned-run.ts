@@ -1,6 +1,6 @@
 import { AssertionError, backoffMs } from '../../platform/base/index.ts'
 import type { ChildrenWrite, Procedure, WorkerWorld, Write } from './commands.ts'
-import { RENEWALS_PER_LEASE, retryDelayMsMax, SHORT_MS } from './leases.ts'
+import { RENEWALS_PER_LEASE, retryDelayMsMax } from './leases.ts'
 import {
   ancestorsOf,
   type Defect,
@@ -80,13 +80,6 @@ export class OwnedRun {
   /** True if an attempt or a wait has ended during this execution. */
   get hasProgressed(): boolean {
     return this.#operations > 0
-  }
-
-  /** True if the claim is so recent that it stands for the write before an effect. */
-  get isJustClaimed(): boolean {
-    const nowMs = this.world.nowMs()
-    const isRecent = nowMs - this.#claimedMs < SHORT_MS && nowMs < this.#renewalMs
-    return isRecent && this.takeovers === 0 && !this.#dueOutcome && !this.world.isStopping
   }
 
   /** Makes the run fail at its next write, as a cancellation would end it. The driver may call this at any time. */

@@ -1,11 +1,13 @@
 import { runDetached } from '../../platform/async-context/index.ts'
 import { assert, type Timer } from '../../platform/base/index.ts'
 import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
-import { type Run, SHORT_MS } from '../core/index.ts'
+import type { Run } from '../core/index.ts'
 import type { Share } from './share.ts'
 
+/** An execution is short if it leaves its slot within this time, in ms. */
+export const SHORT_MS = 50
 /** Most runs that a claim takes ahead. */
-export const AHEAD_MAX = 256
+const AHEAD_MAX = 256
 /** Time after which the runs that still have no slot are returned, in ms. */
 const WAIT_MS_MAX = 200
 

@@ -23,7 +23,6 @@ import {
   type RunRecord,
   readmitted,
   runLabel,
-  SHORT_MS,
   TakeoverGrace,
   type WorkerWorld,
   withOnAbort,
@@ -40,7 +39,7 @@ import { type RunRow, runOf } from '../store/table.ts'
 import type { WorkerConnection } from '../store/worker-connection.ts'
 import { workflowTask } from '../tasks.ts'
 import type { AttemptTools } from './attempts.ts'
-import { ClaimsAhead } from './claims-ahead.ts'
+import { ClaimsAhead, SHORT_MS } from './claims-ahead.ts'
 import { Driver } from './driver.ts'
 import { keyOfRun } from './keys.ts'
 import { ON_ABORT } from './operations.ts'
@@ -75,7 +74,7 @@ const SLICE_OPERATIONS = 10
 /** Most runs that one statement claims for free slots. */
 const CLAIMED_MAX = 100
 /** Most executions that wait for their last write without a slot. */
-const ENDING_MAX = 1_024
+const ENDING_MAX = 512
 /** Time after a poll in which the worker claims from a backlog without looking at the other queues, in ms. */
 const BACKLOG_POLL_MS = 100
 
@@ -245,11 +244,10 @@ export class Worker {
     }
     const untilDeadlineMs = (pendingDeadlineOf(record) ?? Number.POSITIVE_INFINITY) - this.#world.nowMs()
     if (untilDeadlineMs < this.#options.pollMs) this.#pollWithin(Math.max(0, untilDeadlineMs))
-    if (record.endedMs !== undefined) return
+    if (owner !== undefined) this.#ahead.replace(run)
+    if (owner !== undefined || record.endedMs !== undefined) return
 
     const share = this.#shares.get(shareKeyOf(run))
-    if (owner !== undefined) return this.#ahead.replace(run)
-
     const delayMs = dueMs - this.#world.nowMs()
     if (delayMs <= 0 && (isOneOfMany || !this.#canBegin(share))) notifier?.runDue(run)
     if (!share || roomOf(share) === 0) return

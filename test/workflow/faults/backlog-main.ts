@@ -1,0 +1,25 @@
+// A worker process that drains a backlog of short runs, and kills itself in the middle of its batches.
+import { openWorkflows } from '../../../src/workflow/index.ts'
+import { openDatabase } from './databases.ts'
+
+const [url, poolSize] = process.argv.slice(2)
+process.on('disconnect', () => process.exit(1))
+process.once('message', async ({ jobsBeforeKill }) => {
+  const { client, query } = await openDatabase(url, Number(poolSize))
+  const workflows = await openWorkflows(client, { leaseMs: 1_500, pollMs: 50, concurrency: 16 })
+  const retry = { attempts: 1 }
+  let jobs = 0
+
+  function work(id: string): string {
+    if (++jobs === jobsBeforeKill) process.kill(process.pid, 'SIGKILL')
+    return id
+  }
+  async function job(flow, kind) {
+    if (kind === 'plain') return work(flow.id)
+    const id = await flow.step('first', () => work(flow.id), { retry })
+    if (kind === 'steps') return flow.step('second', () => id, { retry })
+    await flow.transaction('record', (tx) => query(`insert into recorded values (${id})`, tx))
+    return id
+  }
+  workflows.define('job', job)
+})
