@@ -21,6 +21,10 @@ import { describeUnstorable } from './unstorable.ts'
 const ERROR_END_LENGTH = 400
 const ERROR_DATA_BYTES_MAX = 16 * 1024
 
+const SPARE_BYTES_MAX = 4 * 1024
+
+/** A new writer costs more than encoding a small value. */
+let spareWriter: ByteWriter | undefined
 /** Most jobs and steps return nothing. */
 let encodedUndefined: Encoded | undefined
 
@@ -46,10 +50,14 @@ export function encodeResult(what: string, result: unknown): Encoded | Defect {
 }
 
 function encodeChecked(value: unknown): Encoded {
-  const writer = new ByteWriter()
-  codecNamed('messagepack').encode(writer, storableOf(value))
+  const storable = storableOf(value)
+  const writer = spareWriter ?? new ByteWriter()
+  spareWriter = undefined
+  codecNamed('messagepack').encode(writer, storable)
   const bytes = writer.view()
   const encoded = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
+  writer.truncate(0)
+  if (bytes.length <= SPARE_BYTES_MAX) spareWriter = writer
 
   // The decoder refuses some values that the encoder accepts. A run that holds one could never continue.
   decode(encoded)

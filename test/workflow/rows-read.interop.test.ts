@@ -152,7 +152,7 @@ it.each([
 
     const updates = rows.map(runOf).map((run) => ({
       key: run,
-      columns: changingColumnsOf({ ...run, stamp: `after ${run.id}` }),
+      columns: changingColumnsOf({ ...run, stamp: `after-${run.id}` }),
       expected: run.stamp,
     }))
     const { stamps, claimed } = await within(1_000, () =>

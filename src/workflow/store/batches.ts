@@ -66,13 +66,8 @@ async function inOneStatement(
 }
 
 function postgresUpdateOf(table: string, parameters: Parameters, updates: readonly RowUpdate[]): string {
-  const rows = updates.map(({ key, columns, expected }) => ({
-    name: key.name,
-    id: key.id,
-    expected,
-    ...columns,
-  }))
-  const { source, columns } = postgresRowsOf(parameters, rows)
+  const keys = updates.map(({ key, expected }) => ({ name: key.name, id: key.id, expected }))
+  const { source, columns } = postgresRowsOf(parameters, keys, updates.map((update) => update.columns))
   const { name, id, expected, ...changing } = columns
   const assignments = Object.entries(changing).map(([column, value]) => `${column} = ${value}`)
   return `update ${table} as run set ${assignments} from ${source},

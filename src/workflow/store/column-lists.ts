@@ -3,15 +3,19 @@ import type { ColumnValues, Parameters } from './table.ts'
 
 /**
  * Passes at least one row to PostgreSQL as one text for each column that varies, which it reads several times faster than a list of
- * `values`. Returns the item for `from`, and the expression for each column. No value may be an empty text.
+ * `values`. Returns the item for `from`, and the expression for each column. Each of `parts` has some columns of all rows. No value
+ * may be an empty text.
  */
 export function postgresRowsOf(
   parameters: Parameters,
-  rows: readonly ColumnValues[],
+  ...parts: readonly (readonly ColumnValues[])[]
 ): { readonly source: string; readonly columns: Readonly<Record<string, string>> } {
   const columns: Record<string, string> = {}
   const lists = new Map<string, string>()
-  for (const [column, first] of Object.entries(rows[0] ?? {})) {
+  const given = parts.flatMap((rows) => Object.keys(rows[0] ?? {}).map((column) => [column, rows] as const))
+  for (const [column, rows] of given) {
+    const first = rows[0]?.[column]
+
     // The ids always get a list, which gives the source its number of rows.
     if (column !== 'id' && rows.every((row) => row[column] === first)) {
       columns[column] = parameters.of(first)

@@ -159,6 +159,7 @@ export interface RowUpdate {
 export function changingColumnsOf(run: Run): RowUpdate['columns'] {
   const format = formatOf(run.record)
   const { place } = run.record
+  const { run_key, key_hash } = keyColumnsOf(run.name, run.key)
   return {
     version: run.version,
     format,
@@ -171,7 +172,8 @@ export function changingColumnsOf(run: Run): RowUpdate['columns'] {
     takeovers: run.takeovers,
     mutex: place ? placeMutexOf(keyHashOf(run.name, place.key), place.index) : mutexOf(run),
     seq: run.seq,
-    ...keyColumnsOf(run.name, run.key),
+    run_key,
+    key_hash,
     deadline_ms: pendingDeadlineOf(run.record),
     record: asciiJsonOf(run.record),
   }
@@ -184,7 +186,7 @@ export function keyColumnsOf(name: string, key: string | undefined): ColumnValue
 
 /** All columns of a new run. */
 export function columnsOf(run: Run): ColumnValues & RowUpdate['columns'] {
-  return { name: run.name, id: run.id, ...changingColumnsOf(run) }
+  return Object.assign(changingColumnsOf(run), { name: run.name, id: run.id })
 }
 
 /** The statement that inserts at least one run, with its parameters. Those without a `seq` yet get one in their order. */

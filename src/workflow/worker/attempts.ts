@@ -22,6 +22,7 @@ import type { RunStore } from '../store/run-store.ts'
 import { decode, encodeResult, storedErrorOf } from '../values.ts'
 import { CurrentAttempt } from './current-attempt.ts'
 import { isAnswer, readableErrorOf } from './failures.ts'
+import { withObservedSignal } from './observed-signal.ts'
 import type { RunWriter } from './run-writer.ts'
 import type { RunningFunction } from './running-function.ts'
 import type { Steps } from './steps.ts'
@@ -77,14 +78,14 @@ export class Attempts {
 
     return this.#attempt(call, async (signal) => {
       let hasReadSignal = false
-      const invoke = (given: FlowCall): Promise<unknown> => {
-        const argument = isAction ? this.#actionCall(call, given) : given
-        return this.#invokeStep(
-          call,
-          notingSignal(argument, () => {
-            hasReadSignal = true
-          }),
-        )
+      const invoke = ({ metadata }: FlowCall): Promise<unknown> => {
+        const given = isAction && operation.isInterruptible ? this.#interruptible(signal) : signal
+        const read = (): AbortSignal => {
+          hasReadSignal = true
+          return given
+        }
+        const argument = isAction ? this.#actionCall(call, metadata) : { metadata }
+        return this.#invokeStep(call, withObservedSignal(argument, read))
       }
       const result = await steps.run(call.step, invoke, { signal, timeoutMs }, graceMs)
 
@@ -179,8 +180,12 @@ export class Attempts {
     }
   }
 
+  #interruptible(signal: AbortSignal): AbortSignal {
+    return guardListeners(new LinkedSignal([signal, this.#function.readSignal()]).signal)
+  }
+
   /** Completes the `ActionCall`. The options of an RPC call accept all its members. */
-  #actionCall({ index, progress }: StepCommand, { metadata, signal }: FlowCall): ActionCall {
+  #actionCall({ index, progress }: StepCommand, metadata: FlowCall['metadata']): Omit<ActionCall, 'signal'> {
     const { operation } = this.#function.effectAt(index)
     const attempt = this.#current
 
@@ -190,14 +195,7 @@ export class Attempts {
       const defect = typeof encoded === 'string' ? progress.report(encoded) : encoded
       if (defect) attempt?.abort(new DefectError(defect))
     }
-    const call = {
-      metadata,
-      signal: operation.isInterruptible
-        ? guardListeners(new LinkedSignal([signal, this.#function.readSignal()]).signal)
-        : signal,
-      progress: report,
-      lastProgress: decode(progress.last),
-    }
+    const call = { metadata, progress: report, lastProgress: decode(progress.last) }
     return loggable(call, call.lastProgress)
   }
 
@@ -248,14 +246,4 @@ export class Attempts {
       ? 'conflict'
       : 'transient'
   }
-}
-
-/** Calls `onRead` whenever the application reads the signal of a call, also by a spread. */
-function notingSignal(call: FlowCall, onRead: () => void): FlowCall {
-  const { signal } = call
-  const get = (): AbortSignal => {
-    onRead()
-    return signal
-  }
-  return Object.defineProperty(call, 'signal', { get, enumerable: true })
 }

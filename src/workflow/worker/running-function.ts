@@ -21,6 +21,7 @@ import { type ChildOutcome, childOutcomeOf } from '../status.ts'
 import { decode, encodeResult, errorOf, loggedErrorOf, storedErrorOf } from '../values.ts'
 import { warnOfUnusedRetry } from '../warnings.ts'
 import { isAnswer, readableErrorOf } from './failures.ts'
+import { withObservedSignal } from './observed-signal.ts'
 import {
   childrenOf,
   clearingOf,
@@ -233,11 +234,8 @@ export class RunningFunction {
       this.#hasReadFlowSignal = true
       return this.readSignal()
     }
-    return {
+    const flow: Omit<Flow, 'signal'> = {
       id: this.#run.id,
-      get signal() {
-        return readSignal()
-      },
       step: effect('step'),
       transaction: effect('transaction'),
       call: (name, workflow, input) => this.#request(() => childrenOf('call', name, workflow, [input])),
@@ -248,6 +246,7 @@ export class RunningFunction {
       waitFor: <Value>(name: string, options: WaitOptions = {}) =>
         this.#request<Value>(() => waitOf(name, options)),
     }
+    return withObservedSignal(flow, readSignal)
   }
 
   /** A refused operation never settles. If it threw, the function could take the mistake for a failure of its work. */

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { nextTick } from 'node:process'
+import { setImmediate } from 'node:timers/promises'
 import { runDetached } from '../../platform/async-context/index.ts'
 import {
   abortable,
@@ -76,7 +77,7 @@ const CLAIMED_MAX = 100
 /** Most executions that wait for their last write without a slot. */
 const ENDING_MAX = 512
 /** Time after a poll in which the worker claims from a backlog without looking at the other queues, in ms. */
-const BACKLOG_POLL_MS = 100
+const BACKLOG_POLL_MS = 250
 
 /** Finds and claims the due runs of this process's definitions, and executes up to `concurrency` of them at once. */
 export class Worker {
@@ -106,6 +107,7 @@ export class Worker {
   readonly #dueQueues = new Set<string>()
   /** True if the next run of the task is to claim from those queues. */
   #isClaimRequested = false
+  #isClaimingAhead = false
   /** The monotonic times of the last poll and of the next one. */
   #polledMs = Number.NEGATIVE_INFINITY
   #nextPollMs = Number.NEGATIVE_INFINITY
@@ -168,7 +170,7 @@ export class Worker {
   }
 
   get isIdle(): boolean {
-    return this.#drivers.size + this.#reserved + this.#ahead.size === 0
+    return this.#drivers.size + this.#reserved + this.#ahead.size === 0 && !this.#isClaimingAhead
   }
 
   define(where: string, definition: Definition): void {
@@ -386,7 +388,38 @@ export class Worker {
       if (hasBacklog && this.#backlog.size === 0) delayMs = 0
     }
     this.#nextPollMs = Math.min(this.#nextPollMs, nodeClock.monotonicMs() + delayMs)
+
+    await this.#claimAheadOfBacklog(signal)
     return Math.max(0, this.#nextPollMs - nodeClock.monotonicMs())
+  }
+
+  /** While one queue has a backlog of short runs, the database claims the next ones during the execution of the last. */
+  async #claimAheadOfBacklog(signal: AbortSignal): Promise<void> {
+    const [share] = this.#backlog
+    const [queue = ''] = this.#dueQueues
+    const source = share?.sources.get(queue)
+    if (share === undefined || source === undefined || this.#ahead.size === 0) return
+
+    this.#isClaimingAhead = true
+    try {
+      for (;;) {
+        const ahead = this.#ahead.allowanceOf(share)
+        const isAlone = this.#backlog.size === 1 && this.#dueQueues.size === 1
+        const isPollDue = nodeClock.monotonicMs() >= Math.min(this.#nextPollMs, this.#polledMs + BACKLOG_POLL_MS)
+        if (!this.#canClaim || !isAlone || isPollDue || ahead === 0 || this.#ahead.size > ahead) return
+
+        // The runs of the last claim begin once the statement has left, which they would otherwise delay.
+        const [runs] = await Promise.all([
+          this.#sendClaim(source, 0, ahead, signal),
+          setImmediate().then(() => this.#onSlotFreed()),
+        ])
+        this.#keepWaiting(share, runs)
+        if (runs.length < ahead) return
+      }
+    } finally {
+      this.#isClaimingAhead = false
+      this.#onSlotFreed()
+    }
   }
 
   /** Another process has made runs of a definition due. */
@@ -497,19 +530,13 @@ export class Worker {
       const permitted = isWaiting ? await this.#takePermits(share, limit, signal) : limit
       if (permitted === 0) return 0
 
-      const claimable = this.#claimable(this.#world.nowMs())
       const ahead = source.takes === 'due' && this.#worksAhead(share) ? this.#ahead.allowanceOf(share) : 0
-      const claim = { source, claimable, limit: permitted, ahead, leaseMs: this.#options.leaseMs }
-      const rows =
-        (await abortable(this.#tools.writer.claim(claim), signal)) ?? (await this.#store.claim(claim, signal))
+      const runs = await this.#sendClaim(source, permitted, ahead, signal)
+      const count = runs.length
 
-      const runs = inOrderOfStart(rows)
-      if (runs.length > limit) {
-        // A run that was taken over must not wait.
-        runs.sort((a, b) => Number(b.takeovers > 0) - Number(a.takeovers > 0))
-        this.#ahead.add(share, runs.splice(limit), Math.min(share.firstDueMs ?? 0, claimable.dueByMs))
-        if (this.#world.isStopping) this.#ahead.giveBackAll()
-      }
+      // A run that was taken over must not wait.
+      if (count > limit) runs.sort((a, b) => Number(b.takeovers > 0) - Number(a.takeovers > 0))
+      this.#keepWaiting(share, runs.splice(limit))
 
       const unadmitted: Run[] = []
       for (const run of runs) {
@@ -519,8 +546,20 @@ export class Worker {
         else this.#execute(share, run, admission)
       }
       await this.#readmit(unadmitted, share.definition, signal)
-      return rows.length
+      return count
     })
+  }
+
+  async #sendClaim(source: ClaimSource, limit: number, ahead: number, signal: AbortSignal): Promise<Run[]> {
+    const { leaseMs } = this.#options
+    const claim = { source, claimable: this.#claimable(this.#world.nowMs()), limit, ahead, leaseMs }
+    const batched = await abortable(this.#tools.writer.claim(claim), signal)
+    return inOrderOfStart(batched ?? (await this.#store.claim(claim, signal)))
+  }
+
+  #keepWaiting(share: Share, runs: readonly Run[]): void {
+    if (runs.length > 0) this.#ahead.add(share, runs, Math.min(share.firstDueMs ?? 0, this.#world.nowMs()))
+    if (this.#world.isStopping) this.#ahead.giveBackAll()
   }
 
   /** Returns claimed runs that must pass a limit first: restarted ones, those of a crashed plain job, or any after a deploy. */
