@@ -8,12 +8,18 @@ import type { Runtime } from './runtime.ts'
 import { type Query, request } from './store/database.ts'
 import { RUN_SQL } from './store/dialects.ts'
 import { insertBatch, insertWithin, reserveSeqs } from './store/starts.ts'
-import { batchesOf } from './store/table.ts'
+import { batchesOf, insertOf } from './store/table.ts'
 import { encode, isEqual } from './values.ts'
 import { checkNotInTransaction } from './worker/transactions.ts'
 import type { StartOptions, Workflow } from './workflows.ts'
 
 const PAIRS = 'an array or another iterable of pairs [id, input]'
+
+/** A batch of new runs with its insert. */
+interface Prepared {
+  readonly batch: readonly Run[]
+  readonly statement: ReturnType<typeof insertOf>
+}
 
 export function startsOf<Input, Client>(
   { store, worker, settings, spans }: Runtime,
@@ -62,7 +68,7 @@ export function startsOf<Input, Client>(
     check: (stored: readonly Run[]) => void,
   ): Promise<void> {
     const numbered = (first: number): readonly Run[] =>
-      runs.map((run, index) => ({ ...run, seq: first + index }))
+      runs.map((run, index) => Object.assign(run, { seq: first + index }))
 
     if (tx !== undefined) {
       const { query } = await database.local.within(where, tx)
@@ -84,16 +90,26 @@ export function startsOf<Input, Client>(
     const first = await request(where, (signal) => reserveSeqs(database, queryUntil(signal), runs.length))
 
     // Each batch commits by itself and has its own time limit. Workers may begin it at once, so the batches keep the given order.
-    for (const batch of batchesOf(numbered(first), startedMax)) {
-      check(
-        await request(where, (signal) =>
-          insertBatch(database, queryUntil(signal), byId(batch), (run) => insertAlone(run, signal)),
-        ),
-      )
-      if (batch[0]) worker.noteDue(batch[0], runs.length > 1)
+    const batches = batchesOf(numbered(first), startedMax)
+    const prepare = (): Prepared | undefined => {
+      const { value, done } = batches.next()
+      const batch = done ? undefined : byId(value)
+      return batch && { batch, statement: insertOf(database, batch) }
+    }
 
-      // A synchronous driver would otherwise block the event loop, and with it all runs, until the last batch.
-      if (database.dialect === 'sqlite' && batch.at(-1)?.id !== runs.at(-1)?.id) await setImmediate()
+    for (let next = prepare(), left = runs.length; next; ) {
+      const { batch, statement } = next
+      const storing = request(where, (signal) =>
+        insertBatch(database, queryUntil(signal), batch, (run) => insertAlone(run, signal), statement),
+      ).then((stored) => {
+        check(stored)
+        if (batch[0]) worker.noteDue(batch[0], runs.length > 1)
+      })
+
+      // The next statement is written while the server stores this one. With a synchronous driver, other work gets its turn instead.
+      left -= batch.length
+      const [, prepared] = await Promise.all([storing, left > 0 ? setImmediate().then(prepare) : undefined])
+      next = prepared
     }
   }
 

@@ -187,7 +187,9 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
 
   it('a run that another process has cancelled while it was claimed ahead begins no step', async () => {
     const steps = []
-    const { job, other, ended } = await openAhead({ next: (flow) => flow.step('only', () => steps.push(flow.id)) })
+    const { job, other, ended } = await openAhead({
+      next: (flow) => flow.step('only', () => steps.push(flow.id)),
+    })
     await other.handle('job').cancel('0005')
     ended.resolve()
     expect(await codeOf(job.result('0005'))).toBe('WORKFLOW_CANCELLED')

@@ -3,7 +3,7 @@ import { POSTGRES_ON_DISK, type SqlDialect } from '../../platform/engines/index.
 import { updateLocked } from './bulk-changes.ts'
 import { postgresRowsOf } from './column-lists.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
-import { type ClaimSql, postgresClaimOf, postgresLookUp, RUN_SQL } from './dialects.ts'
+import { type ClaimSql, postgresClaimOf, RUN_SQL } from './dialects.ts'
 import { type ColumnValues, keyOf, Parameters, type RowUpdate, RUN_COLUMNS, type RunRow } from './table.ts'
 
 export interface Batch {
@@ -65,13 +65,18 @@ async function inOneStatement(
   }
 }
 
+/** Only the primary key can serve the lookup, because every other index with `id` is partial. */
 function postgresUpdateOf(table: string, parameters: Parameters, updates: readonly RowUpdate[]): string {
   const keys = updates.map(({ key, expected }) => ({ name: key.name, id: key.id, expected }))
-  const { source, columns } = postgresRowsOf(parameters, keys, updates.map((update) => update.columns))
+  const { source, columns } = postgresRowsOf(
+    parameters,
+    keys,
+    updates.map((update) => update.columns),
+  )
   const { name, id, expected, ...changing } = columns
   const assignments = Object.entries(changing).map(([column, value]) => `${column} = ${value}`)
   return `update ${table} as run set ${assignments} from ${source},
-  lateral (select ctid from ${table} where ctid = ${postgresLookUp(table, `(${name}::text, ${id}::text)`)} and stamp = ${expected} for update skip locked) as locked
+  lateral (select ctid from ${table} where name = ${name} and id = ${id} and stamp = ${expected} for update skip locked) as locked
   where run.ctid = locked.ctid returning run.stamp`
 }
 

@@ -259,13 +259,11 @@ function candidatesOf({ limit, ahead }: ClaimSql): number {
   return limit + SPARE_CANDIDATES + 3 * ahead
 }
 
-/** The `ctid` of the row with a key. It reads the first row at or after the key, and then compares the two. */
-export function postgresLookUp(table: string, key: string): string {
-  return `(select case when (name, id) = ${key} then ctid end from ${table} where (name, id) >= ${key} order by name, id limit 1)`
-}
-
+/** Reads the first row at or after each key, and then compares it with the key. */
 function hasPostgresKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string {
-  const lookUp = (key: string): string => postgresLookUp(table, key)
+  const lookUp = (key: string): string =>
+    `(select case when (name, id) = ${key} then ctid end from ${table} where (name, id) >= ${key} order by name, id limit 1)`
+
   const wanted = keys.map(({ name, id }) => `(${parameters.of(name)}::text, ${parameters.of(id)}::text)`)
   if (wanted.length === 1) return `ctid = ${lookUp(wanted.join())}`
   return `ctid = any (array(select ${lookUp('(wanted.name, wanted.id)')} from (values ${wanted}) as wanted (name, id)))`

@@ -40,10 +40,10 @@ export async function insertBatch(
   query: Query,
   runs: readonly Run[],
   insertOne: (run: Run) => Promise<Run | undefined>,
+  statement: ReturnType<typeof insertOf> = insertOf(database, runs),
 ): Promise<readonly Run[]> {
-  const insert = (some: readonly Run[]): Promise<boolean> =>
-    RUN_SQL[database.dialect].insert(query, ...insertOf(database, some), some.length)
-  if (await insert(runs)) return []
+  const sql = RUN_SQL[database.dialect]
+  if (await sql.insert(query, ...statement, runs.length)) return []
 
   // A locking read would also lock the gaps of the absent ids in InnoDB. `insert ignore` would hide other errors.
   const { source, values } = byKey(database, runs)
@@ -51,7 +51,8 @@ export async function insertBatch(
   const stored = (await query<RunRow>(text, values)).map(runOf)
   const storedIds = new Set(stored.map(({ id }) => id))
   const absent = runs.filter(({ id }) => !storedIds.has(id))
-  if (absent.length === 0 || (await insert(absent))) return stored
+  if (absent.length === 0 || (await sql.insert(query, ...insertOf(database, absent), absent.length)))
+    return stored
 
   // Another transaction is starting some of them too, or has done so after the snapshot of this one.
   for (const run of absent) {

@@ -30,8 +30,8 @@ interface Pace {
 /**
  * The runs that a worker has claimed beyond its free slots, so that short ones do not wait for a round trip.
  *
- * A claim takes as many as the definition has just ended within `SHORT_MS`, which is about that much work. The worker claims again
- * only when they have all begun, so no other run can be overtaken by more than one claim.
+ * A claim takes as many as the definition has just ended within `SHORT_MS`, which is about that much work. The worker holds the runs
+ * of at most two claims, so a more urgent run waits for no more than those.
  */
 export class ClaimsAhead {
   size = 0
@@ -41,6 +41,11 @@ export class ClaimsAhead {
 
   constructor(giveBack: (share: Share, run: Run, dueMs: number) => void) {
     this.#giveBack = giveBack
+  }
+
+  /** Number of claims that have waiting runs. */
+  get claims(): number {
+    return this.#waiting.size
   }
 
   /** Counts an execution that has left its slot within `SHORT_MS`. */

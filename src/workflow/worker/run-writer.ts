@@ -14,7 +14,7 @@ import { changingColumnsOf, columnsOf, LENGTH_MAX, type RowUpdate, type RunRow }
 /** Most rows of a batch. `LENGTH_MAX` also limits their records. */
 const ROWS_MAX = 512
 /** Batches in flight, behind which further writes gather. */
-const IN_FLIGHT_MAX = Number(process.env['LANES'] ?? 2)
+const IN_FLIGHT_MAX = 2
 /** Time after which a batch no longer counts as in flight, in ms, because its connection may be silent. */
 const TURN_MS = 100
 

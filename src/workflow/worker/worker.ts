@@ -405,8 +405,17 @@ export class Worker {
       for (;;) {
         const ahead = this.#ahead.allowanceOf(share)
         const isAlone = this.#backlog.size === 1 && this.#dueQueues.size === 1
-        const isPollDue = nodeClock.monotonicMs() >= Math.min(this.#nextPollMs, this.#polledMs + BACKLOG_POLL_MS)
-        if (!this.#canClaim || !isAlone || isPollDue || ahead === 0 || this.#ahead.size > ahead) return
+        const isPollDue =
+          nodeClock.monotonicMs() >= Math.min(this.#nextPollMs, this.#polledMs + BACKLOG_POLL_MS)
+        if (
+          !this.#canClaim ||
+          !isAlone ||
+          isPollDue ||
+          ahead === 0 ||
+          this.#ahead.size > ahead ||
+          this.#ahead.claims > 1
+        )
+          return
 
         // The runs of the last claim begin once the statement has left, which they would otherwise delay.
         const [runs] = await Promise.all([

@@ -18,7 +18,9 @@ process.once('message', async ({ jobsBeforeKill }) => {
     if (kind === 'plain') return work(flow.id)
     const id = await flow.step('first', () => work(flow.id), { retry })
     if (kind === 'steps') return flow.step('second', () => id, { retry })
-    await flow.transaction('record', (tx) => query(`insert into recorded values (${id})`, tx), { timeoutMs: 3_000 })
+    await flow.transaction('record', (tx) => query(`insert into recorded values (${id})`, tx), {
+      timeoutMs: 3_000,
+    })
     return id
   }
   workflows.define('job', job)
