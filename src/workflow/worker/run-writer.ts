@@ -17,6 +17,8 @@ const ROWS_MAX = 512
 const IN_FLIGHT_MAX = 2
 /** Time after which a batch no longer counts as in flight, in ms, because its connection may be silent. */
 const TURN_MS = 100
+/** A batch must end before the start or the poll that waits for it, whose own limit is 30 s. */
+const TIMEOUT_MS_MAX = 20_000
 
 interface QueuedWrite extends RowUpdate {
   readonly write: Write
@@ -58,7 +60,7 @@ export class RunWriter {
   /** `timeoutMs` is the time limit of a batch from its first row. */
   constructor(store: RunStore, timeoutMs: number) {
     this.#store = store
-    this.#timeoutMs = timeoutMs
+    this.#timeoutMs = Math.min(timeoutMs, TIMEOUT_MS_MAX)
     setMaxListeners(0, this.#closed.signal)
   }
 

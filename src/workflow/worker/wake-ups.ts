@@ -21,7 +21,7 @@ export class WakeUps {
   readonly #host: WakeUpsHost
   /** By topic. */
   readonly #listeners = new Map<string, (() => void)[]>()
-  /** The definitions with recent work, each with the monotonic time at which its last execution has begun. */
+  /** The definitions with recent work, each with the monotonic time until which the quick poll reads it. */
   readonly #active = new Map<Share, number>()
   readonly #poll: BackgroundTask
 
@@ -34,7 +34,7 @@ export class WakeUps {
     for (const queue of [undefined, ...share.sources.keys()]) {
       const topic = topicOf(queue ?? share.definition.name)
       const earlier = this.#listeners.get(topic) ?? []
-      this.#listeners.set(topic, [...earlier, () => this.#host.onDue(share, queue)])
+      this.#listeners.set(topic, [...earlier, () => this.#onNotified(share, queue)])
     }
   }
 
@@ -43,20 +43,30 @@ export class WakeUps {
   }
 
   /** Notes that an execution has begun. */
-  active(share: Share, nowMs: number): void {
-    if (this.#active.size === 0) this.#poll.schedule(QUICK_POLL_MS)
-    this.#active.set(share, nowMs)
+  active(share: Share): void {
+    this.#pollFor(share, RECENT_MS)
   }
 
   stop(): Promise<void> {
     return closeTask(nodeTimers, this.#poll)
   }
 
+  /** By this process's estimate of the time, a new run may not be due yet. A quick poll finds it then. */
+  #onNotified(share: Share, queue: string | undefined): void {
+    this.#pollFor(share, 3 * QUICK_POLL_MS)
+    this.#host.onDue(share, queue)
+  }
+
+  #pollFor(share: Share, durationMs: number): void {
+    if (this.#active.size === 0) this.#poll.schedule(QUICK_POLL_MS)
+    this.#active.set(share, Math.max(this.#active.get(share) ?? 0, nodeClock.monotonicMs() + durationMs))
+  }
+
   async #check(signal: AbortSignal): Promise<number> {
     // The runs that wait for a limit are always due, and do not arrive from a starter.
     const shares = new Map<string, Share>()
-    for (const [share, activeMs] of this.#active) {
-      if (nodeClock.monotonicMs() - activeMs >= RECENT_MS) this.#active.delete(share)
+    for (const [share, untilMs] of this.#active) {
+      if (nodeClock.monotonicMs() >= untilMs) this.#active.delete(share)
       else if (roomOf(share) > 0)
         for (const { queue, takes } of share.sources.values())
           if (takes !== 'waiting') shares.set(queue, share)

@@ -367,26 +367,26 @@ export class Worker {
     nextTick(() => this.#poll.problem === undefined && this.#poll.wake())
   }
 
+  get #isPollDue(): boolean {
+    const backlogMs = this.#backlog.size > 0 ? this.#polledMs + BACKLOG_POLL_MS : Number.POSITIVE_INFINITY
+    return nodeClock.monotonicMs() >= Math.min(this.#nextPollMs, backlogMs)
+  }
+
   async #claimOrPoll(signal: AbortSignal): Promise<number> {
-    const nowMs = nodeClock.monotonicMs()
     const hasBacklog = this.#backlog.size > 0
-    const needsPoll =
-      !this.#isClaimRequested ||
-      nowMs >= this.#nextPollMs ||
-      (hasBacklog && nowMs - this.#polledMs >= BACKLOG_POLL_MS)
+    const needsPoll = !this.#isClaimRequested || this.#poll.problem !== undefined || this.#isPollDue
     this.#isClaimRequested = false
 
     let delayMs = Number.POSITIVE_INFINITY
     if (needsPoll) {
-      this.#polledMs = nowMs
+      this.#polledMs = nodeClock.monotonicMs()
       this.#nextPollMs = delayMs
       delayMs = await this.poll(signal)
-    } else {
-      await this.#claimShares([...this.#dueQueues], signal)
+    } else await this.#claimShares([...this.#dueQueues], signal)
 
-      // The runs of a backlog have hidden the times of later ones from the last poll.
-      if (hasBacklog && this.#backlog.size === 0) delayMs = 0
-    }
+    // A backlog has hidden the times of later runs from the last poll, and a run that arrives during a claim finds no free slot.
+    const mayHaveMissed = (hasBacklog && !needsPoll) || this.#polledMs === Number.NEGATIVE_INFINITY
+    if (mayHaveMissed && this.#backlog.size === 0) delayMs = 0
     this.#nextPollMs = Math.min(this.#nextPollMs, nodeClock.monotonicMs() + delayMs)
 
     await this.#claimAheadOfBacklog(signal)
@@ -405,17 +405,8 @@ export class Worker {
       for (;;) {
         const ahead = this.#ahead.allowanceOf(share)
         const isAlone = this.#backlog.size === 1 && this.#dueQueues.size === 1
-        const isPollDue =
-          nodeClock.monotonicMs() >= Math.min(this.#nextPollMs, this.#polledMs + BACKLOG_POLL_MS)
-        if (
-          !this.#canClaim ||
-          !isAlone ||
-          isPollDue ||
-          ahead === 0 ||
-          this.#ahead.size > ahead ||
-          this.#ahead.claims > 1
-        )
-          return
+        const hasRoom = ahead > 0 && this.#ahead.size <= ahead && this.#ahead.claims <= 1
+        if (!this.#canClaim || !isAlone || !hasRoom || this.#isPollDue) return
 
         // The runs of the last claim begin once the statement has left, which they would otherwise delay.
         const [runs] = await Promise.all([
@@ -634,7 +625,7 @@ export class Worker {
     this.#running.add(driver)
     share.executing++
     this.executions++
-    this.#wakeUps.active(share, startedMs)
+    this.#wakeUps.active(share)
 
     const isShort = (): boolean => nodeClock.monotonicMs() - startedMs < SHORT_MS
     const leaveSlot = (): void => {
