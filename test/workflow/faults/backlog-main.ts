@@ -2,9 +2,14 @@
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { openDatabase } from './databases.ts'
 
+export interface Task {
+  /** With 0, the process keeps running. */
+  readonly jobsBeforeKill: number
+}
+
 const [url, poolSize] = process.argv.slice(2)
 process.on('disconnect', () => process.exit(1))
-process.once('message', async ({ jobsBeforeKill }) => {
+process.once('message', async ({ jobsBeforeKill }: Task) => {
   const { client, query } = await openDatabase(url, Number(poolSize))
   const workflows = await openWorkflows(client, { leaseMs: 1_500, pollMs: 50, concurrency: 16 })
   const retry = { attempts: 1 }

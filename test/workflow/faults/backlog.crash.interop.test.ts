@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
 import { closing } from '../../platform/orm/databases.ts'
+import type { Task } from './backlog-main.ts'
 import { openDatabase } from './databases.ts'
 import { workerProcesses } from './worker-process.ts'
 
@@ -20,7 +21,7 @@ it.each(['postgres', 'mysql'])(
     await job.startAll(ids.map((id) => [id, kindOf(id)]))
 
     const newWorker = await workerProcesses(url, 4, 'backlog-main.ts')
-    const startWorker = (jobsBeforeKill) => {
+    const startWorker = (jobsBeforeKill: Task['jobsBeforeKill']) => {
       const worker = newWorker()
       worker.begin({ jobsBeforeKill })
       return worker
