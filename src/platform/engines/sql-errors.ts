@@ -14,6 +14,8 @@ export type SqlErrorKind =
   | 'foreign-key'
   | 'missing-table'
   | 'missing-privilege'
+  /** PostgreSQL: the server or a proxy does not have the feature. */
+  | 'not-supported'
   /** The server or the transaction is read-only, as on a standby or a demoted primary. */
   | 'read-only'
   /** The connection is unusable. `isSqlRefusal` decides whether the statement may have run. */
@@ -234,6 +236,7 @@ const POSTGRES = kindsOf([
   ['40001', 'serialization'],
   ['40P01', 'deadlock'],
   ['42501', 'missing-privilege'], // insufficient_privilege
+  ['0A000', 'not-supported'], // feature_not_supported
   ['42704', 'undefined-object'],
   ['42P01', 'missing-table'],
   ['42P05', 'statement-name'], // duplicate_prepared_statement

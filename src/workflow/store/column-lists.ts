@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import type { ColumnValues, Parameters } from './table.ts'
+
+type Value = string | number | undefined
 
 /**
  * Passes at least one row to PostgreSQL as one text for each column that varies, which it reads several times faster than a list of
@@ -7,8 +8,8 @@ import type { ColumnValues, Parameters } from './table.ts'
  * may be an empty text.
  */
 export function postgresRowsOf(
-  parameters: Parameters,
-  ...parts: readonly (readonly ColumnValues[])[]
+  parameters: { of(value: Value): string },
+  ...parts: readonly (readonly Readonly<Record<string, Value>>[])[]
 ): { readonly source: string; readonly columns: Readonly<Record<string, string>> } {
   const columns: Record<string, string> = {}
   const lists = new Map<string, string>()

@@ -7,6 +7,7 @@ import {
   shown,
   shownError,
 } from '../../platform/base/index.ts'
+import { classifySqlError } from '../../platform/engines/index.ts'
 import { connectorOf, DedicatedConnection, isReadOnlyError } from '../../platform/orm/internal.ts'
 import { reaching, sharesPool } from '../../platform/sql/internal.ts'
 import type { Settings, WorkflowsOptions } from '../options.ts'
@@ -37,8 +38,6 @@ const CONNECT_SHARE = 1 / 6
 const CONNECT_MS_MIN = 2_000
 /** Least time between two reconnects that no statement waits for, in ms. */
 const RECONNECT_GAP_MS = 1_000
-
-const FEATURE_NOT_SUPPORTED = '0A000'
 
 /** The expressions for the name of the current database. */
 const DATABASE_NAME = { postgres: 'current_database()::text', mysql: 'database()' }
@@ -78,7 +77,7 @@ export async function deriveConnection(
 
       // A failure closes the connection, which a server or a proxy without LISTEN would cause again and again.
       await database.query(`listen ${CHANNEL}`, [], signal).catch((error: unknown) => {
-        if (Object(error).code !== FEATURE_NOT_SUPPORTED) throw error
+        if (classifySqlError('postgres', error) !== 'not-supported') throw error
         mayListen = false
       })
     },

@@ -1,9 +1,10 @@
 // These tests use sharedMariaDb, so the deep run repeats this file on MySQL.
 import { Kysely, MysqlDialect } from 'kysely'
 import mysql from 'mysql2/promise'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { openWorkflows } from '../../../src/workflow/index.ts'
+import { WakeUps } from '../../../src/workflow/worker/wake-ups.ts'
 import { repeatsInDeepRun } from '../../effort.ts'
 import { openClient } from '../orm/clients.mjs'
 import { closing, leaseOptions, openDatabase, openShop, recordingTopic } from '../orm/databases.ts'
@@ -24,6 +25,10 @@ it.each([
   const proxy = await startFaultyProxy(url, query)
   const { client, insert, close } = await openClient(name, proxy.url)
   onTestFinished(close)
+
+  // On a slow machine, a quick poll would fall into every round.
+  const active = vi.spyOn(WakeUps.prototype, 'active').mockImplementation(() => {})
+  onTestFinished(() => active.mockRestore())
 
   const inbox = await openInbox(client)
   await inbox.close()
