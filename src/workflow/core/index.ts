@@ -30,7 +30,7 @@ export type {
   WorkerWorld,
   Write,
 } from './commands.ts'
-export { ON_ABORT_INDEX } from './commands.ts'
+export { hasRelatives, ON_ABORT_INDEX } from './commands.ts'
 export { labelOf, reasonOf } from './entries.ts'
 export { WORKFLOW_ERRORS, type WorkflowErrorCode, workflowError } from './errors.ts'
 export { execute } from './execution.ts'
@@ -45,6 +45,7 @@ export {
   type Defect,
   type Encoded,
   type Entry,
+  endsWithoutCode,
   FAILURE_REPORT_MS,
   formatOf,
   hasExpired,
