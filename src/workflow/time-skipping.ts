@@ -18,7 +18,7 @@ export async function openSkippingTime<Client extends object>(
 
   // A test that skips a month still wants to look at its runs.
   const runtime = await Runtime.open(where, client, { retentionMs: DURATION_MS_MAX, ...options }, isTesting)
-  runtime.worker.takeOverWithoutGrace()
+  runtime.worker.poller.takeOverWithoutGrace()
   if (isTesting) await skipStoredTicks(runtime)
   return Object.assign(workflowsOf<Client>(runtime), {
     advance: async (ms: number) =>
@@ -65,7 +65,7 @@ async function runWhatIsDue({ store, worker, scheduler }: Runtime, endMs: number
   for (;;) {
     await worker.idle()
     const { executions } = worker
-    const workMs = await request('advance', (signal) => worker.nextWorkMs(endMs, signal))
+    const workMs = await request('advance', (signal) => worker.poller.nextWorkMs(endMs, signal))
 
     // The worker's own poll may have claimed a run meanwhile.
     if (!worker.isIdle || worker.executions !== executions) continue
@@ -74,8 +74,8 @@ async function runWhatIsDue({ store, worker, scheduler }: Runtime, endMs: number
 
     await request('advance', async (signal) => {
       await scheduler.startDue(signal)
-      await worker.prepare(signal)
-      await worker.poll(signal)
+      await worker.poller.prepare(signal)
+      await worker.poller.poll(signal)
     })
     if (worker.executions === executions) await sleep(nodeTimers, 1)
   }

@@ -1,6 +1,6 @@
 // Warnings about single runs. An outage affects thousands at once, so each has a rate limit for each workflow.
-import { propertyOf, shown, withoutQuotedValues } from '../platform/base/index.ts'
-import { warnOfHook } from '../platform/telemetry/index.ts'
+import { describeError, propertyOf, shown, withoutQuotedValues } from '../platform/base/index.ts'
+import { warn, warnOfHook } from '../platform/telemetry/index.ts'
 import { labelOf, type Run, type RunKey, runLabel, type StoredError } from './core/index.ts'
 import { loggedErrorOf } from './values.ts'
 
@@ -45,4 +45,10 @@ function warnOfRun(run: RunKey, topic: string, predicate: string, error?: unknow
     problem: `${runLabel(run)} ${predicate}`,
     error,
   }))
+}
+
+/** One damaged row must not affect other runs. It is claimed and reported again whenever its lease expires. */
+export function warnOfFailure(key: RunKey, error: unknown): undefined {
+  warn(`${runLabel(key)} cannot be executed: ${describeError(error)}`, { type: 'FenbuWorkflow' })
+  return undefined
 }

@@ -45,7 +45,7 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'workflow claims ahead for a definition with a limit',
-    file: `${WORKER}/worker.ts`,
+    file: `${WORKER}/slots.ts`,
     find: 'return !isLimited(share) && ',
     replace: 'return ',
     why: 'More runs than its concurrency would execute.',
