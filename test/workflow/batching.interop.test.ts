@@ -1,5 +1,7 @@
 // Group commit and claims ahead. The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { nodeClock } from '../../src/platform/engines/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
 import { LENGTH_MAX } from '../../src/workflow/store/table.ts'
@@ -167,6 +169,18 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
     ended.resolve()
     await expect.poll(() => idsWhere(`state <> 'done'`)).toEqual([])
     expect(begun).toHaveLength(30)
+  })
+
+  it('jobs that were claimed ahead and only compute let the event loop continue', async () => {
+    let nowMs = nodeClock.monotonicMs()
+    const monotonicMs = spyOn(nodeClock, 'monotonicMs').mockImplementation(() => nowMs)
+    const { begun, ended } = await openAhead({ next: () => (nowMs += 5) })
+    ended.resolve()
+    await setImmediate()
+    monotonicMs.mockRestore()
+
+    expect(begun.length).toBeGreaterThan(2)
+    expect(begun.length).toBeLessThan(12)
   })
 
   it('close returns the runs that were claimed ahead, with their signals', async () => {

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers'
 import { runDetached } from '../../platform/async-context/index.ts'
 import { nodeClock } from '../../platform/engines/index.ts'
 import { type Defect, type Run, type WorkerWorld, withOnAbort } from '../core/index.ts'
@@ -9,6 +10,8 @@ import { isLimited, type Share } from './share.ts'
 
 /** Most executions that wait for their last write without a slot. */
 const ENDING_MAX = 512
+/** Time for which slots pass from run to run within one iteration of the event loop, in ms. */
+const ITERATION_MS_MAX = 25
 
 export interface SlotEvents {
   onBegun(share: Share): void
@@ -37,6 +40,8 @@ export class Slots {
   readonly #idleListeners: (() => void)[] = []
   /** Slots of the claims and inserts in flight. */
   #reserved = 0
+  /** The monotonic time at which the first run has left its slot early in this iteration of the event loop. */
+  #iterationStartMs: number | undefined
   #isClosed = false
 
   constructor(concurrency: number, world: WorkerWorld, tools: AttemptTools, events: SlotEvents) {
@@ -103,8 +108,7 @@ export class Slots {
       if (isShort()) this.ahead.countShort(share)
     }
     const onEnding = (): void => {
-      if (!this.worksAhead(share) || !isShort() || this.#drivers.size - this.#running.size >= ENDING_MAX)
-        return
+      if (!this.worksAhead(share) || !isShort() || !this.#mayLeaveEarly()) return
       leaveSlot()
       this.fill()
     }
@@ -137,6 +141,20 @@ export class Slots {
   close(): void {
     this.#isClosed = true
     for (const driver of this.#drivers) driver.abandon()
+  }
+
+  /** Jobs without I/O follow each other in microtasks. Once they keep their slots until their commits, timers and sockets get a turn. */
+  #mayLeaveEarly(): boolean {
+    if (this.#drivers.size - this.#running.size >= ENDING_MAX) return false
+
+    const nowMs = nodeClock.monotonicMs()
+    if (this.#iterationStartMs === undefined) {
+      this.#iterationStartMs = nowMs
+      setImmediate(() => {
+        this.#iterationStartMs = undefined
+      })
+    }
+    return nowMs - this.#iterationStartMs < ITERATION_MS_MAX
   }
 
   #giveBack(share: Share, run: Run, dueMs: number): void {
