@@ -152,6 +152,10 @@ export function extension(engine) {
       })
 
       await expect(add(db, 4).execute()).rejects.toThrow('fenbu dal extend is still adding')
+      const warnings = []
+      await verify(until(3), undefined, undefined, (each) => warnings.push(each))
+      expect(warnings).toContainEqual(expect.stringContaining('fenbu dal extend has not finished'))
+
       expect(await extend(until(5))).toMatchObject({ hasChanged: true })
       await add(db, 4).execute()
       expect(await monthsIn(made.sharded(until(5)))).toEqual([1, 4])

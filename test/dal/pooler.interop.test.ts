@@ -8,6 +8,7 @@ import { nodeTimers } from '../../src/platform/engines/index.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { databases, failure } from './databases.ts'
 import { contentsOf, twoFullSources } from './rebalance.ts'
+import { expectParsedStyles } from './sessions.ts'
 import { fillEvents, groupedBy } from './source-settings.ts'
 
 describe('behind PgBouncer', () => {
@@ -60,6 +61,37 @@ describe('behind PgBouncer', () => {
     const plain = made.plain(first.url, { lockTimeoutMs: 50 })
     await sql`begin; commit`.execute(plain)
     expect(await failure(() => sql`begin`.execute(plain))).toMatchObject({ code: 'DAL_UNCOMMITTED' })
+  })
+
+  it('reads values alike under any output style', async () => {
+    const { url, admin } = await database()
+    const name = sql.id(new URL(url).pathname.slice(1))
+    for (const style of ["datestyle = 'SQL, DMY'", 'intervalstyle = iso_8601', 'extra_float_digits = 0'])
+      await sql`alter database ${name} set ${sql.raw(style)}`.execute(admin)
+
+    const db = made.plain(url)
+    await expectParsedStyles(db)
+    await db.transaction().execute(expectParsedStyles)
+  })
+
+  it.each([
+    ['/* app */ begin', '/* app */ rollback'],
+    ['-- a; b\nbegin -- c', 'rollback -- to the start'],
+    ['select 1; start /* app */ transaction', 'select 1; rollback; -- done'],
+  ])('follows a raw transaction from %j to %j', async (begin, rollback) => {
+    const { url, admin } = await database()
+    await createOrders(admin)
+    await made
+      .plain(url, { lockTimeoutMs: 50 })
+      .connection()
+      .execute(async (own) => {
+        for (const text of [begin, 'insert into orders values (1)', rollback]) {
+          await sql.raw(text).execute(own)
+          const { rows } = await sql`select current_setting('lock_timeout') as value`.execute(own)
+          expect(rows).toEqual([{ value: '50ms' }])
+        }
+      })
+    expect(await admin.selectFrom('orders').selectAll().execute()).toEqual([])
   })
 
   for (const [name, open] of Object.entries(OPENERS)) {

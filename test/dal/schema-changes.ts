@@ -1,4 +1,5 @@
 // Schema changes of shards while other processes run, which further Kysely instances simulate.
+import { EventEmitter, once } from 'node:events'
 import { Migrator, sql } from 'kysely'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { route } from '../../src/dal/index.ts'
@@ -126,6 +127,46 @@ export function schemaChanges(engine) {
 
         await confirm(db)
         expect(await migrate(db, [addColumn])).toBeUndefined()
+      })
+
+      it("is not repeated if it uses the application's instance instead of its argument", async () => {
+        const db = await priced((await fresh()).db)
+        const change = step(() =>
+          Promise.all(KEYS.map((key) => scale(db).where('user_id', '=', key).execute())),
+        )
+        expect(await migrate(db, [change], true)).toMatchObject({ message: 'the last step' })
+        expect(await migrate(db, [change])).toMatchObject({ code: 'DAL_MIGRATION_INTERRUPTED' })
+        expect(await pricesIn(db)).toEqual([{ price: 500 }])
+
+        await confirm(db)
+        expect(await migrate(db, [change])).toBeUndefined()
+        expect(
+          await db.selectFrom('fenbu_step').selectAll().where('step', '=', 'migration/data').execute(),
+        ).toEqual([])
+      })
+
+      it('does not count the writes of a request that runs beside it', async () => {
+        const db = await priced((await fresh()).db)
+        const events = new EventEmitter()
+        const request = once(events, 'started').then(() => scale(db).execute())
+        const wait = step(() => {
+          events.emit('started')
+          return request
+        })
+        expect(await migrate(db, [wait], true)).toMatchObject({ message: 'the last step' })
+        expect(await migrate(db, [])).toBeUndefined()
+      })
+
+      it.each([
+        ['raw SQL', step((on) => sql`create table scaled as select 5 * 100 as price`.execute(on))],
+        [
+          'the builder',
+          (on) => on.schema.createTable('scaled').as(on.selectNoFrom(sql.lit(500).as('price'))),
+        ],
+      ])('is not repeated if it has filled a new table with %s', async (_, fill) => {
+        const { db } = await fresh()
+        expect(await migrate(db, [fill], true)).toMatchObject({ message: 'the last step' })
+        expect(await migrate(db, [fill])).toMatchObject({ code: 'DAL_MIGRATION_INTERRUPTED' })
       })
 
       it('needs no confirmation for reads, for a write that failed, or for an earlier migration that succeeded', async () => {

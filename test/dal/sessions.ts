@@ -82,12 +82,48 @@ export function sessionRefusals(engine) {
       ])
     })
 
-    if (engine === 'postgres')
-      it('takes an empty array as an array, and never as a JSON object', async () => {
-        const cast = (type) => sql`select cast(${[]} as ${sql.raw(type)}) as x`.execute(shared.db)
-        expect((await cast('integer[]')).rows).toEqual([{ x: [] }])
-        expect((await cast('text[]')).rows).toEqual([{ x: [] }])
-        expect(await failure(() => cast('jsonb'))).toMatchObject({ code: '22P02' })
+    it('tells how to pass the time of a date library', async () => {
+      const time = { toJSON: () => '2030-01-01T12:00:00.123Z' }
+      expect((await failure(() => add(shared.db, 10, time))).message).toMatch(/toDate\(\).*toJSDate\(\)/)
+    })
+
+    const openWith = async (parameters, options = {}) => {
+      const url = `${await made.url()}?${parameters}`
+      if (kind !== 'shards') return made.plain(url)
+      return made.sharded({ sources: { ds0: url }, tables: { notes: { key: 'owner' } }, ...options })
+    }
+
+    if (engine === 'mysql' || engine === 'mariadb')
+      it('keeps an emoji with charset=utf8 in the URL', async () => {
+        const db = await openWith('charset=utf8')
+        await sql`create table faces (face text) character set utf8mb4`.execute(db)
+        await db.insertInto('faces').values({ face: '😀' }).execute()
+        const read = db.selectFrom('faces').select(['face', sql`hex(face)`.as('bytes')])
+        expect(await read.execute()).toEqual([{ face: '😀', bytes: 'F09F9880' }])
       })
+
+    if (engine !== 'postgres') return
+
+    it('sends an empty array as PostgreSQL writes it', async () => {
+      const cast = (type) => sql`select cast(${[]} as ${sql.raw(type)}) as x`.execute(shared.db)
+      expect((await cast('integer[]')).rows).toEqual([{ x: [] }])
+      expect((await cast('text')).rows).toEqual([{ x: '{}' }])
+    })
+
+    it('reads values alike under any output style, and keeps the order of day and month', async () => {
+      const styles = '-c datestyle=SQL,DMY -c intervalstyle=iso_8601 -c extra_float_digits=0'
+      for (const options of [{}, { transactions: { log: made.file() } }]) {
+        const db = await openWith(`options=${encodeURIComponent(styles)}`, options)
+        await db.transaction().execute(expectParsedStyles)
+        await expectParsedStyles(db)
+      }
+    })
   })
+}
+
+/** For a database whose `DateStyle` has the day first. */
+export async function expectParsedStyles(db) {
+  const { rows } = await sql`select date '03/02/2030' as day, interval '3 days' as span,
+    cast(0.1 as float8) + cast(0.2 as float8) as total`.execute(db)
+  expect(rows).toEqual([{ day: new Date('2030-02-03'), span: { days: 3 }, total: 0.1 + 0.2 }])
 }

@@ -3,9 +3,10 @@ import { inspect } from 'node:util'
 import { sql } from 'kysely'
 import { createPool } from 'mysql2/promise'
 import pg from 'pg'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { route } from '../../src/dal/index.ts'
-import { rebalance } from '../../src/dal/internal.ts'
+import { rebalance, verify } from '../../src/dal/internal.ts'
+import { FirstSourceSettings } from '../../src/dal/sharding/first-source-settings.ts'
 import { connect } from '../../src/transaction/index.ts'
 import { firstSeed } from '../effort.ts'
 import { databases, failure, streamed } from './databases.ts'
@@ -164,6 +165,46 @@ export function sourceSettings(engine) {
         })
         await sql`create table notes (word text) collate utf8mb4_bin`.execute(everyShard)
       })
+
+      it('refuses a foreign key to a column whose shards differ in collation, before any shard changes', async () => {
+        const sources = await made.sources()
+        await runIn(sources.ds1, `alter database ${nameOf(sources.ds1)} collate utf8mb4_bin`)
+        const db = made.sharded({ sources, tables: { ...tables, codes: 'broadcast' } })
+        await db.schema
+          .createTable('codes')
+          .addColumn('code', 'varchar(3)', (column) => column.primaryKey())
+          .execute()
+        await runIn(sources.ds1, 'alter table codes convert to character set utf8mb4 collate utf8mb4_bin')
+        const create = db.schema
+          .createTable('events')
+          .addColumn('id', 'integer')
+          .addColumn('code', 'varchar(3)')
+          .addForeignKeyConstraint('events_code', ['code'], 'codes', ['code'])
+        expect(await failure(create)).toMatchObject({ code: 'DAL_COLLATION' })
+        expect((await runIn(sources.ds0, "show tables like 'events%'")).rows).toEqual([])
+
+        const { rows } = await runIn(sources.ds0, 'select @@collation_database as name')
+        await runIn(sources.ds1, `alter table codes convert to character set utf8mb4 collate ${rows[0].name}`)
+        await create.execute()
+      })
+
+      it('refuses a collation that a source does not know, before any shard changes', async () => {
+        const sources = await made.sources()
+        await runIn(sources.ds1, `alter database ${nameOf(sources.ds1)} collate utf8mb4_bin`)
+        const db = made.sharded({ sources, tables })
+        const create = db.schema.createTable('events').addColumn('id', 'integer')
+
+        // Both sources are on one server, which knows every collation of its databases.
+        const collation = vi
+          .spyOn(FirstSourceSettings.prototype, 'collation', 'get')
+          .mockReturnValue('utf8mb4_other_ci')
+        const error = await failure(create).finally(() => collation.mockRestore())
+        expect(error).toMatchObject({
+          code: 'DAL_COLLATION',
+          message: expect.stringContaining('does not know'),
+        })
+        await create.execute()
+      })
       return
     }
 
@@ -206,6 +247,10 @@ export function sourceSettings(engine) {
         (query) => query.where('word', '<', 'c'),
         (query) => query.where(sql`word > 'c'`),
         (query) => query.where((eb) => eb.between('word', 'a', 'c')),
+        (query) => query.where(sql`word <> 'z' and word > 'c'`),
+        (query) =>
+          query.orderBy(sql`case when word = 'z' then 'B' else 'a' end`).limit(1).clearSelect().select('id'),
+        (query) => query.where(sql`(word > 'c')::int`, '=', 1),
         (query) => query.where('word', 'ilike', 'Ä'),
         (query) => query.where('word', '=', sql`lower(${'Ä'})`),
         (query) => query.select((eb) => eb.fn('upper', ['word']).as('x')),
@@ -222,10 +267,36 @@ export function sourceSettings(engine) {
       for (const change of [
         (query) => query.where('word', '=', 'ä').where('word', '<>', 'b'),
         (query) => query.where('word', 'like', 'B%').where('at', '<', new Date('2030-01-01')).orderBy('at'),
+        (query) => query.where(sql`('{"qty": 4}'::jsonb->>'qty')::int`, '>', 3),
+        (query) => query.where(sql`word = 'z' and id > 0`),
+        (query) => query.where(sql`word = ${'z'} and id > ${0}`),
+        (query) => query.orderBy(sql`case when word = 'z' then 0 else 1 end`).limit(1),
+        (query) => query.select('id').where('word', '=', 'z').orderBy(sql`2`),
         (query) => query.orderBy('word', (order) => order.collate('C')),
         (query) => query.where(sql`word collate "C" > 'c'`).orderBy(sql`word collate "C"`),
       ])
-        expect(await change(words(shards, 7)).execute()).toEqual(await change(words(one, 7)).execute())
+        expect(
+          await change(words(shards, 7))
+            .execute()
+            .catch(({ code }) => code),
+          change(words(one, 7)).compile().sql,
+        ).toEqual(await change(words(one, 7)).execute())
+    })
+
+    it('reports another locale as a difference in verify, and a setting that sessions align as a warning', async () => {
+      const options = { sources: { ds0: await inSwedish.url(), ds1: await other.url() }, tables }
+      await fillEvents(inSwedish.sharded(options))
+      const found = { differences: [], warnings: [] }
+      await verify(
+        options,
+        undefined,
+        (each) => found.differences.push(each),
+        (each) => found.warnings.push(each),
+      )
+      expect(found).toEqual({
+        differences: [expect.stringContaining('the setting locale')],
+        warnings: [expect.stringContaining('the setting TimeZone')],
+      })
     })
 
     it('sorts a broadcast table in the first source, also in a transaction on a source with another locale', async () => {

@@ -1,3 +1,4 @@
+import { splitStatements } from '../../platform/base/index.ts'
 import {
   needsPgAutocommit,
   OWN_IDLE_MS,
@@ -5,11 +6,11 @@ import {
   showAndSetIdleLimit,
 } from '../../platform/engines/index.ts'
 
-const BEGINS = /^\s*(?:begin|start\s+transaction)\b/i
-const ENDS =
-  /(?:^|;)\s*(?:commit|end|abort|rollback|prepare\s+transaction)\b(?![^;]*\b(?:to|and\s+chain)\b)[^;]*;?\s*$/i
+// These match the keywords of one statement, which have no comments.
+const BEGINS = /^(?:begin|start transaction)\b/
+const ENDS = /^(?:commit|end|abort|rollback|prepare transaction)\b(?!.*\b(?:to|and chain)\b)/
 /** Statements that need no setting, or whose meaning a transaction would change. */
-const RUNS_ALONE = /^\s*(?:set|reset|show|savepoint|release|commit|end|abort|rollback|lock|declare)\b/i
+const RUNS_ALONE = /^(?:set|reset|show|savepoint|release|commit|end|abort|rollback|lock|declare)\b/
 
 type Send<Result> = (sql: string, values: readonly unknown[]) => Promise<Result>
 
@@ -38,17 +39,24 @@ export class LocalSettings {
   }
 
   async #run<Result>(sql: string, values: readonly unknown[], send: Send<Result>): Promise<Result> {
-    if (BEGINS.test(sql)) {
-      this.#isInTransaction = !ENDS.test(sql)
-      return send(
-        sql.replace(/;|$/, () => `${this.#sql};`),
-        values,
-      )
+    const statements = splitStatements(sql, 'postgres')
+    const begins = statements.filter(({ keywords }) => BEGINS.test(keywords))
+    const wasInTransaction = this.#isInTransaction
+    const last = statements.findLast(({ keywords }) => BEGINS.test(keywords) || ENDS.test(keywords))
+    if (last) this.#isInTransaction = BEGINS.test(last.keywords)
+
+    if (begins.length > 0) {
+      // The line break ends a comment.
+      let text = sql
+      for (const { end } of begins.toReversed())
+        text = `${text.slice(0, end)}\n${this.#sql}${text.slice(end)}`
+      // The statements before the first `begin` run in the implicit transaction of their text.
+      const isLate = !wasInTransaction && begins[0] !== statements[0]
+      return send(isLate ? `${this.#sql}; ${text}` : text, values)
     }
-    if (this.#isInTransaction || RUNS_ALONE.test(sql)) {
-      if (RUNS_ALONE.test(sql) && ENDS.test(sql)) this.#isInTransaction = false
+    if (wasInTransaction || statements.every(({ keywords }) => RUNS_ALONE.test(keywords)))
       return send(sql, values)
-    }
+
     await this.#begin(send)
     let result: Result
     try {

@@ -17,7 +17,7 @@ import { AdvisoryLocks, kyselyLockOf, type LockConnection } from './postgres-loc
 import { postgresReplication } from './postgres-replication.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
-import { quoted, type SchemaLock, Session } from './session.ts'
+import { type Assignment, quoted, type SchemaLock, Session } from './session.ts'
 import {
   decodeBoolean,
   decodeJson,
@@ -103,12 +103,21 @@ const AFTER_TYPE =
 const RAW_TYPES = { getTypeParser: () => keep }
 const keep = (text: string): string => text
 
+/** The settings that shape the text of a value: the values that the decoders parse, and the one that replaces any other. */
+const OUTPUT_STYLES = [
+  // `ISO` alone keeps the order of day and month for input.
+  { name: 'DateStyle', parsed: /^ISO/, literal: "'ISO'" },
+  { name: 'IntervalStyle', parsed: /^postgres$/, literal: "'postgres'" },
+  { name: 'extra_float_digits', parsed: /^[1-3]$/, literal: '3' },
+]
+
 /** The state of a connection of this module's own pools. */
 interface ClientState {
   readonly url: string
   readonly options: PoolOptions
   readonly isBehindPooler: boolean
   readonly maySetConfig: boolean
+  readonly outputStyles: readonly Assignment[]
   readonly prepared: PreparedStatements | undefined
   /** Only behind a pooler. */
   readonly localSettings: LocalSettings | undefined
@@ -135,7 +144,7 @@ class PostgresSession extends Session {
     // Within a transaction, a failed statement could not be repeated.
     const prepared = schemaVersion !== undefined && !this.isInTransaction ? this.#state?.prepared : undefined
     const config = prepared?.configOf(sql, schemaVersion!)
-    const values = parameters.map((each) => (isEmptyArray(each) ? EMPTY_ARRAY : parameterOf(each)))
+    const values = parameters.map(parameterOf)
     let results: Result | Result[]
     try {
       results = await (config
@@ -168,6 +177,10 @@ class PostgresSession extends Session {
 
   override get identity(): object {
     return this.#client
+  }
+
+  override get outputStyles(): readonly Assignment[] {
+    return this.#state?.outputStyles ?? []
   }
 
   override get hasLocalSettings(): boolean {
@@ -256,23 +269,30 @@ async function startSession(client: Client, url: string, options: PoolOptions): 
   const { label, lockTimeoutMs } = options
   const session = new PostgresSession(client, label)
   try {
+    const current = OUTPUT_STYLES.map(({ name }) => `current_setting('${name}')`)
     const { rows } = await session.query(
-      statementOf(`select pg_backend_pid(), ${POSTGRES_MAY_SET_CONFIG}::text`),
+      statementOf(`select pg_backend_pid(), ${POSTGRES_MAY_SET_CONFIG}::text, ${current}`),
     )
-    const [processId, privilege] = rows[0] ?? []
+    const [processId, privilege, ...styles] = rows[0] ?? []
     const maySetConfig = privilege === 'true'
     // A pooler makes up the process id.
     const isBehindPooler = Number(processId) !== client.processID
     const localSettings = isBehindPooler ? new LocalSettings(maySetConfig) : undefined
-    if (lockTimeoutMs !== undefined) {
-      if (localSettings) localSettings.add('lock_timeout', String(lockTimeoutMs))
-      else await session.query(statementOf(`set lock_timeout = ${lockTimeoutMs}`))
+
+    const outputStyles = OUTPUT_STYLES.filter(({ parsed }, at) => !parsed.test(String(styles[at])))
+    const settings: Assignment[] = [...outputStyles]
+    if (lockTimeoutMs !== undefined) settings.push({ name: 'lock_timeout', literal: String(lockTimeoutMs) })
+    for (const { name, literal } of settings) {
+      if (localSettings) localSettings.add(name, literal)
+      else await session.query(statementOf(`set ${name} = ${literal}`))
     }
+
     states.set(client, {
       url,
       options,
       isBehindPooler,
       maySetConfig,
+      outputStyles,
       prepared: isBehindPooler ? undefined : new PreparedStatements({ rowMode: 'array', types: RAW_TYPES }),
       localSettings,
     })
@@ -316,13 +336,6 @@ function withUtcDates(parse: Decode): Decode {
     }
     return corrected(parse(raw))
   }
-}
-
-/** `pg` would send `{}`, which a JSON column takes as an object. A form feed is blank in an array, and an error in JSON. */
-const EMPTY_ARRAY = '{\f}'
-
-function isEmptyArray(value: unknown): boolean {
-  return Array.isArray(value) && value.length === 0
 }
 
 /** `pg` would send a `Date` in local time, whose offset a column without time zone ignores. */

@@ -34,6 +34,12 @@ const CODES: Readonly<Partial<Record<SqlErrorKind, DalErrorCode>>> = {
   'connection-lost': 'DAL_CONNECTION_LOST',
 }
 
+/** A setting, and its value as SQL. */
+export interface Assignment {
+  readonly name: string
+  readonly literal: string
+}
+
 /**
  * `migration` lets one process at a time migrate or rebalance, and `change` lets one apply a schema change to the shards.
  * `kysely` is the lock that Kysely's own dialect for PostgreSQL takes for a migration.
@@ -96,6 +102,11 @@ export abstract class Session {
   /** The same object for all sessions on one connection of a pool. */
   get identity(): object {
     return this
+  }
+
+  /** The settings that this connection has needed, so that the server prints values as the decoders parse them. */
+  get outputStyles(): readonly Assignment[] {
+    return []
   }
 
   /** True if `set` can confine a setting to the open transaction. */

@@ -106,7 +106,7 @@ export function jsonParameter(value: object): string {
 
   // A text column would store the quotes of a URL or a decimal, and a number column could store 0.
   throw refused(
-    `an instance of ${value.constructor?.name ?? 'Object'}, which JSON writes as a single value; pass String(value) or a Date, or JSON.stringify(value) for a JSON column`,
+    `an instance of ${value.constructor?.name ?? 'Object'}, which JSON writes as a single value; for a time pass a Date, such as value.toDate() of Day.js and Moment or value.toJSDate() of Luxon; otherwise pass String(value), or JSON.stringify(value) for a JSON column`,
   )
 }
 

@@ -81,6 +81,11 @@ export class FirstSourceSettings implements SessionSetup {
     return { ...plan, isPortable: !this.#sources.some(({ unmet }) => [...unmet].some(depends)) }
   }
 
+  /** The default collation of the first source on MySQL, once that has answered. */
+  get collation(): string {
+    return this.#wanted!['collation_database']!
+  }
+
   /** On MySQL, gives a new table the collation that it would inherit in the first source. Raw SQL must name one itself. */
   withCollation(node: Node, sql: string): Node {
     const source = this.#sources.findIndex(({ unmet }) => unmet.has('collation_database'))
@@ -93,7 +98,7 @@ export class FirstSourceSettings implements SessionSetup {
     const { endModifiers = [] } = node
     const texts = endModifiers.flatMap((each) => (ast.is(each, 'RawNode') ? each.sqlFragments : []))
     if (NAMES_COLLATION.test(texts.join(' '))) return node
-    const collate = ast.raw([`collate ${this.#wanted!['collation_database']}`])
+    const collate = ast.raw([`collate ${this.collation}`])
     return { ...node, endModifiers: [collate, ...endModifiers] } as CreateTableNode
   }
 

@@ -14,20 +14,34 @@ const STEP = 'migration/data'
 /** Raw statements that change no rows. `alter … using` computes new values, and a `select` may call any function. */
 const HARMLESS =
   /^\s*(?:$|(?:show|set|reset|create|drop|comment|grant|revoke|reindex|analyze|vacuum)\b|alter\b(?!.*\busing\b))/is
+/** A new table with the rows of a query, which may then replace the table that it has read. */
+const FILLS_TABLE = /\bcreate\s+(?:\w+\s+){0,3}table\b[^;]*\b(?:select|as[\s(]+(?:table|values|execute))\b/i
 /** The schemas and tables that Kysely's introspectors read, with functions that fenbu does not know. */
 const CATALOG = /^(?:pg_catalog|information_schema|sqlite_master|sqlite_schema|pragma_\w+)$/
 
 /** Records that the running migration has changed data, and refuses any migration while an earlier one has left that record. */
 export class MigrationWrites {
-  #isChecked = false
-  /** True while the record is committed. */
-  #isRecorded = false
+  /** True if the check has failed. */
+  isRefused = false
+  /** Concurrent statements share one check, which would otherwise find the record of another of them. */
+  #checked: Promise<void> | undefined
+  /** Resolves when the record is committed. */
+  #recorded: Promise<void> | undefined
+  /** The last removal of a needless record. A statement on another connection writes the next one after it. */
+  #deleted: Promise<void> = Promise.resolve()
   /** The statements of this migration that may have changed data. */
   #count = 0
 
   /** Fails if a migration has changed data and was never recorded. The migration lock excludes one that is still running. */
-  async check(cluster: Cluster): Promise<void> {
-    if (this.#isChecked) return
+  check(cluster: Cluster): Promise<void> {
+    this.#checked ??= this.#check(cluster).catch((error) => {
+      this.isRefused = true
+      throw error
+    })
+    return this.#checked
+  }
+
+  async #check(cluster: Cluster): Promise<void> {
     const { control, name } = cluster.sources[0]!
     const since = await control.use(readRecord)
     if (since !== undefined)
@@ -35,40 +49,44 @@ export class MigrationWrites {
         'DAL_MIGRATION_INTERRUPTED',
         `a migration that did not finish may have changed data since ${since}, and running it again would repeat those changes; undo them, or make the migration safe to repeat, and confirm that in ${name} with: delete from fenbu_step where step = '${STEP}'`,
       )
-    this.#isChecked = true
   }
 
-  /** Runs a statement of the migration, after the record if it may change data. Kysely sends them one at a time. */
+  /** Runs a statement of the migration, after the record if it may change data. */
   async run<Result>(
     cluster: Cluster,
     connection: Connection,
-    analysis: Analysis,
+    root: Node,
+    changesData: boolean,
     send: () => Promise<Result>,
   ): Promise<Result> {
     // Any statement of a transaction locks its file, so the record must come before it. A single file is locked from the start.
     const locksFile = connection.transaction !== undefined && rulesOf(cluster.engine.name).isFile
     const isLocked = locksFile && cluster.sources.length === 1
-    if (!mayChangeData(analysis, cluster) && (!locksFile || isLocked)) return send()
+    if (!changesData && (!locksFile || isLocked)) return send()
     await this.check(cluster)
 
     const { control } = cluster.sources[0]!
+    this.#count++
     if (isLocked) await connection.use(0, {}, writeRecord)
-    else if (!this.#isRecorded) {
-      await control.use(writeRecord)
-      this.#isRecorded = true
+    else {
+      this.#recorded ??= this.#deleted.then(() => control.use(writeRecord))
+      await this.#recorded.catch((error) => {
+        this.#recorded = undefined
+        throw error
+      })
     }
 
-    this.#count++
     try {
       return await send()
     } catch (error) {
       // Raw SQL may consist of several statements.
       const hasNoEffect =
-        !ast.is(analysis.root, 'RawNode') && (!isFenbuError(error) || error.outcome === 'not-executed')
+        !ast.is(root, 'RawNode') && (!isFenbuError(error) || error.outcome === 'not-executed')
       if (hasNoEffect && !locksFile && --this.#count === 0) {
-        this.#isRecorded = false
+        this.#recorded = undefined
         // A record that stays only asks the operator for a confirmation.
-        await control.use(deleteRecord).catch(() => {})
+        this.#deleted = control.use(deleteRecord).catch(() => {})
+        await this.#deleted
       }
       throw error
     }
@@ -78,21 +96,39 @@ export class MigrationWrites {
   async forget(session: Session): Promise<void> {
     if (this.#count > 0) await deleteRecord(session)
     this.#count = 0
-    this.#isRecorded = false
+    this.#recorded = undefined
   }
 }
 
-function mayChangeData({ root, scopes }: Analysis, { engine }: Cluster): boolean {
+/** True for `create table … as select`. */
+export function fillsTable(root: Node): boolean {
+  if (ast.is(root, 'RawNode')) return FILLS_TABLE.test(ast.nodesOf(root).map(wordsOf).join(' '))
+  return ast.is(root, 'CreateTableNode') && root.selectQuery !== undefined
+}
+
+function wordsOf(node: Node): string {
+  if (ast.is(node, 'RawNode')) return withoutBodies(codeOf(node))
+  return node.kind === 'SelectQueryNode' ? 'select' : ''
+}
+
+/** The body of a function does not run when it is created. */
+function withoutBodies(code: string): string {
+  return code.replace(/(\$\w*\$).*?\1/gs, ' ')
+}
+
+export function mayChangeData({ root, scopes }: Analysis, { engine }: Cluster): boolean {
   const rules = rulesOf(engine.name)
   if (!ast.is(root, 'RawNode')) {
     if (ast.isWrite(root) || scopes.some(({ node }) => ast.isWrite(node))) return true
     return !isPlainRead(root, rules) && !ast.nodesOf(root).some(namesCatalog)
   }
 
-  // The body of a function does not run when it is created.
-  const code = codeOf(root).replace(/(\$\w*\$).*?\1/gs, ' ')
+  if (fillsTable(root)) return true
+  const code = withoutBodies(codeOf(root))
   if (/^\s*select\b/i.test(code) && !/;\s*\S/.test(code))
-    return !isPlainRead({ kind: 'SelectQueryNode', selections: [root] } as Node, rules)
+    return (
+      /\binto\b/i.test(code) || !isPlainRead({ kind: 'SelectQueryNode', selections: [root] } as Node, rules)
+    )
   return !code.split(';').every((statement) => HARMLESS.test(statement))
 }
 

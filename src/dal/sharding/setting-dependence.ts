@@ -9,6 +9,11 @@ const USES_LOCALE =
 const MAKES_TEXT = /->>|#>>|(?:::|\bas\s)\s*(?:text|varchar|char)|\b(?:to_char|concat|concat_ws|format)\b/i
 /** Functions of text whose result is no text. */
 const MEASURES = /^(?:count|length|char_length)$/i
+/** A cast to a number of a column, or of parentheses without others in them. */
+const NUMBER_CAST =
+  /(?:\((?:[^()'?]|'[^'()]*')*\)|\b\w+)\s*::\s*(?:int[248]?|integer|smallint|bigint|numeric|decimal|real|float[48]?)\b/gi
+/** A test of a column for equality with a literal or a parameter. A default collation is deterministic, so it compares bytes. */
+const EQUALITY = /(?:\b\w+|"\w+")\s*(?:=|<>|!=)\s*(?:'[^']*'|\?)/g
 
 export function dependsOnSetting(name: string, analysis: Analysis, catalog: Catalog): boolean {
   // A column keeps the collation with which it was created.
@@ -38,7 +43,12 @@ function dependsOnLocale({ root, tables }: Analysis, catalog: Catalog): boolean 
     if (ast.is(node, 'AliasNode') && ast.aliasOf(node) && hasText(node.node)) texts.add(ast.aliasOf(node)!)
 
   return nodes.some((node) => {
-    if (node.kind === 'OrderByItemNode') return hasText(node) || isPosition(node)
+    if (node.kind === 'OrderByItemNode') {
+      const position = positionOf(node)
+      if (position === undefined) return hasText(node)
+      const selection = selectionAt(root, node, position)
+      return selection === undefined || hasText(selection)
+    }
     if (!USES_LOCALE.test(ownTextOf(node))) return false
 
     // The letters of a parameter follow the locale too, as in `lower($1)`.
@@ -47,14 +57,38 @@ function dependsOnLocale({ root, tables }: Analysis, catalog: Catalog): boolean 
   })
 }
 
-/** As in `order by 2`, which may name any column. */
-function isPosition(item: Node): boolean {
-  return ast.nodesOf(item).length <= 4 && /^\s*\d+\s*(?:asc|desc)?\s*$/i.test(textOf(item))
+/** As in `order by 2`. */
+function positionOf(item: Node): number | undefined {
+  const match = ast.nodesOf(item).length <= 4 && /^[\s?]*(\d+)[\s?]*(?:asc|desc)?\s*$/i.exec(textOf(item))
+  return match ? Number(match[1]) : undefined
+}
+
+/** Undefined unless the item sorts the outer query, and each of its selections is one column. */
+function selectionAt(root: Node, item: Node, position: number): Node | undefined {
+  if (!ast.is(root, 'SelectQueryNode') || root.setOperations) return undefined
+  if (!root.orderBy?.items.some((each) => each === item)) return undefined
+
+  const selections = root.selections?.map(({ selection }) => selection) ?? []
+  const areSingle = selections.every(
+    (each) => ast.columnOf(each) || (ast.is(each, 'AliasNode') && !/[,*]/.test(ownTextOf(each.node))),
+  )
+  return areSingle ? selections[position - 1] : undefined
+}
+
+/** Removes the casts to numbers and the tests for equality from raw SQL, if the rest can only compare numbers or columns. */
+function withoutSettledParts(sql: string): string {
+  if (USES_LOCALE.test(sql.replace(/[<>]|\bbetween\b/gi, ' '))) return sql
+  const rest = sql
+    .replace(NUMBER_CAST, (cast) => (USES_LOCALE.test(cast) ? cast : ' null '))
+    .replace(EQUALITY, ' null ')
+
+  // Any other literal or parameter may be text, as in `case when s = 'a' then 'B' end`.
+  return /'|\$|(?<![<>]=?\s*)\?/.test(rest) ? sql : rest
 }
 
 /** The SQL of the node itself, as far as it has an operator, a function, a type or raw text. */
 function ownTextOf(node: Node): string {
-  if (ast.is(node, 'RawNode')) return node.sqlFragments.join(' ')
+  if (ast.is(node, 'RawNode')) return withoutSettledParts(node.sqlFragments.join(' ? '))
   if (ast.is(node, 'FunctionNode') || ast.is(node, 'AggregateFunctionNode')) return node.func
   if (ast.is(node, 'BinaryOperationNode')) return ast.operatorOf(node) ?? textOf(node.operator)
   if (ast.is(node, 'DataTypeNode')) return `as ${node.dataType}`

@@ -6,6 +6,7 @@ import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import { Cluster } from '../runtime/cluster.ts'
 import type { Connection, Router } from '../runtime/connection.ts'
+import { LentStyles } from '../runtime/lent-styles.ts'
 import { COMPILED, isSchemaChange, type Query } from '../runtime/query.ts'
 import { isOutage } from '../runtime/server-health.ts'
 import { UtcCheck } from '../runtime/utc-check.ts'
@@ -19,6 +20,7 @@ import { lastPeriodWarnings } from './last-period.ts'
 import { LayoutGuard } from './layout-guard.ts'
 import { LookupCache } from './lookup-cache.ts'
 import { type MergePlanned, MergeRunner } from './merge-runner.ts'
+import { fillsTable, mayChangeData } from './migration-writes.ts'
 import { retiredPeriodError } from './missing-tables.ts'
 import { NewPeriods } from './new-periods.ts'
 import type { ResolvedShardedOptions } from './options.ts'
@@ -27,6 +29,7 @@ import { type Planned, QueryPlanner, withTables } from './query-planner.ts'
 import { unionError } from './result-columns.ts'
 import { type RoutedStatement, SessionValues } from './session-values.ts'
 import { hasSettings } from './source-settings.ts'
+import { checkCollation } from './table-collation.ts'
 import { sourceOfSingle, UnitRunner } from './unit-runner.ts'
 
 /** Refusals that outdated columns can cause. Nothing of the statement has taken effect. */
@@ -73,7 +76,11 @@ export class ShardRouter implements Router {
     const flavor = options.engine.name as Flavor
     this.#utc = options.assumesUtc ? new UtcCheck('sharded') : undefined
     this.#settings = new FirstSourceSettings(flavor, layout.sources)
-    const setups = [this.#utc, layout.sources.length > 1 && hasSettings(flavor) ? this.#settings : undefined]
+    const setups = [
+      this.#utc,
+      options.transactions ? new LentStyles() : undefined,
+      layout.sources.length > 1 && hasSettings(flavor) ? this.#settings : undefined,
+    ]
 
     this.cluster = new Cluster(
       options,
@@ -253,13 +260,20 @@ export class ShardRouter implements Router {
 
   /** The statements on the migrator's own table are no data changes of a migration. */
   #executeInMigration(connection: Connection, planned: Planned): Promise<RawResult> {
-    const migration = this.journal.migrations.get(connection)
+    const migration = this.journal.migrationOf(connection)
     const send = (): Promise<RawResult> => this.#executePlan(connection, planned)
     if (!migration) return send()
 
     const { root, tables } = planned.analysis
     const isOwn = migration.table === undefined || tables[0]?.name === migration.table
-    if (!isOwn) return migration.writes.run(this.cluster, connection, planned.analysis, send)
+    if (!isOwn)
+      return migration.writes.run(
+        this.cluster,
+        connection,
+        root,
+        mayChangeData(planned.analysis, this.cluster),
+        send,
+      )
     return ast.isWrite(root) ? migration.writes.check(this.cluster).then(send) : send()
   }
 
@@ -330,8 +344,15 @@ export class ShardRouter implements Router {
     for (const node of ast.nodesOf(query.query))
       if (ast.is(node, 'TableNode')) this.planner.checkConfigured(ast.tableName(node))
 
-    await this.journal.migrations.get(connection)?.writes.check(this.cluster)
+    const writes = this.journal.migrationOf(connection)?.writes
+    await writes?.check(this.cluster)
+    const send = (): Promise<RawResult> => this.#changeSchema(connection, query)
+    return writes && fillsTable(query.query)
+      ? writes.run(this.cluster, connection, query.query, true, send)
+      : send()
+  }
 
+  async #changeSchema(connection: Connection, query: Query): Promise<RawResult> {
     const source = this.planner.sourceOf(query[COMPILED]?.hint)
     try {
       if (source !== undefined)
@@ -339,6 +360,8 @@ export class ShardRouter implements Router {
           session.query(query),
         )
       const node = this.#settings.withCollation(query.query, query.sql)
+      if (node !== query.query)
+        await checkCollation(this.cluster, this.layout, node, this.#settings.collation)
       await checkKeyDefinition(this.cluster, this.layout, node)
       await this.journal.execute(connection, node, query.untyped ?? query.query)
       return { columns: [], rows: [] }

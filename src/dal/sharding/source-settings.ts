@@ -3,7 +3,7 @@ import { isSqlRefusal } from '../../platform/engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import type { Flavor, Layout } from '../core/index.ts'
 import { quoted, type Session } from '../engines/session.ts'
-import type { Findings } from './findings.ts'
+import { type Findings, withSql } from './findings.ts'
 import type { MoveSources } from './move/sources.ts'
 
 /** The values of a source by the name of the setting, and under `database` the name of its database. */
@@ -127,14 +127,10 @@ export async function checkNewSources(
 ): Promise<void> {
   const { flavor, names } = sources
   if (!hasSettings(flavor) || names.length <= oldCount) return
-  const read = async (source: number): Promise<SourceSettings> => ({
-    source: names[source]!,
-    values: await sources.use(source, (session) => readSettings(session, isPlain ? 'orm' : 'server')),
-  })
 
-  const first = await read(0)
+  const first = await settingsIn(sources, 0, isPlain)
   for (let source = oldCount; source < names.length; source++) {
-    const own = await read(source)
+    const own = await settingsIn(sources, source, isPlain)
     for (const name of differingSettings(own.values, first.values)) {
       const canSet = !isPlain && isSessionSetting(name)
       if (canSet && (await accepts(sources, source, name, first.values))) continue
@@ -143,6 +139,33 @@ export async function checkNewSources(
       problems.add(`${difference}, so a result would depend on the source of a row; ${advice}`, sql)
     }
   }
+}
+
+/** Describes each setting in which a source differs from the first. `isAligned` is true if the sessions of `sharded()` set it. */
+export async function settingDifferences(
+  sources: MoveSources,
+  { isPlain }: Layout,
+): Promise<{ readonly message: string; readonly isAligned: boolean }[]> {
+  const { flavor, names } = sources
+  if (!hasSettings(flavor)) return []
+
+  const first = await settingsIn(sources, 0, isPlain)
+  const differences = []
+  for (let source = 1; source < names.length; source++) {
+    const own = await settingsIn(sources, source, isPlain)
+    for (const name of differingSettings(own.values, first.values)) {
+      const isAligned =
+        !isPlain && isSessionSetting(name) && (await accepts(sources, source, name, first.values))
+      const { difference, advice, sql } = differenceIn(flavor, name, first, own)
+      differences.push({ message: withSql(`${difference}; ${advice}`, sql), isAligned })
+    }
+  }
+  return differences
+}
+
+async function settingsIn(sources: MoveSources, source: number, isPlain: boolean): Promise<SourceSettings> {
+  const values = await sources.use(source, (session) => readSettings(session, isPlain ? 'orm' : 'server'))
+  return { source: sources.names[source]!, values }
 }
 
 /** Tries a value. The next use of the connection gets the settings of the command again. */

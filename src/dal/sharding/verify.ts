@@ -17,6 +17,7 @@ import { LayoutGuard } from './layout-guard.ts'
 import { mismatch, readRecord } from './layout-record.ts'
 import { MoveSources } from './move/sources.ts'
 import { isSameShard } from './move/steps.ts'
+import { settingDifferences } from './source-settings.ts'
 
 /** Keys that are held in memory at a time. */
 const BATCH_ROWS = 2_000
@@ -47,8 +48,9 @@ interface Scan {
 /**
  * Reads the key of every row of the sharded tables, and reports the rows that are not in the shard of their key. It changes
  * nothing and takes no lock that a write needs. A table that exists in no source is left out. `onDifference` is called for
- * each difference between the schemas of actual tables, and between the copies of a broadcast table. `onWarning` is called
- * for each interval that ends soon, and for each source that still has insert guards.
+ * each difference between the schemas of actual tables, and between the copies of a broadcast table, and for each setting that
+ * sessions cannot align. `onWarning` is called for any other setting that differs, for each interval that ends soon or is still
+ * being extended, and for each source that still has insert guards.
  */
 export async function verify(
   options: CommandOptions,
@@ -72,6 +74,11 @@ export async function verify(
 
     for (const warning of lastPeriodWarnings(layout, sources.flavor, Date.now())) onWarning(warning)
     for (const note of await leftGuardNotes(sources)) onWarning(note)
+    for (const warning of await closedPeriodWarnings(sources)) onWarning(warning)
+    for (const { message, isAligned } of await settingDifferences(sources, layout)) {
+      if (isAligned) onWarning(message)
+      else onDifference(message)
+    }
     for (const difference of await differencesIn(sources, layout)) onDifference(difference)
 
     const planned = new Map<ShardedTable, Scan[]>()
@@ -103,6 +110,18 @@ export async function verify(
   } finally {
     await cluster.close()
   }
+}
+
+async function closedPeriodWarnings(sources: MoveSources): Promise<string[]> {
+  const closed = new Map<string, string>()
+  for (const source of sources.names.keys()) {
+    const record = await sources.use(source, readRecord)
+    for (const [table, from] of Object.entries(record?.closedFrom ?? {})) closed.set(table, from)
+  }
+  return [...closed].map(
+    ([table, from]) =>
+      `${table} refuses inserts from ${from} on, because fenbu dal extend has not finished; let that command finish, or run it again`,
+  )
 }
 
 async function scansOf(sources: MoveSources, table: ShardedTable): Promise<Scan[]> {

@@ -131,6 +131,17 @@ it.each([
   })
 })
 
+it.each([
+  ['utf8', 'utf8mb4'],
+  ['utf8mb3', 'utf8mb4'],
+  ['UTF8_UNICODE_CI', 'utf8mb4_UNICODE_CI'],
+  ['utf8mb3_bin', 'utf8mb4_bin'],
+  ['utf8_tolower_ci', 'utf8mb4'],
+  ['utf8mb4_bin', 'utf8mb4_bin'],
+])('gives a MySQL connection with charset=%s the character set %s', (given, used) => {
+  expect(parseMysqlUrl(`mysql://db/shop?charset=${given}`).uri).toBe(`mysql://db/shop?charset=${used}`)
+})
+
 it('refuses an unknown ssl-mode instead of connecting without TLS', () => {
   expect(() => parseMysqlUrl('mysql://db/shop?ssl-mode=REQURED')).toThrow('allowed: DISABLED')
 })

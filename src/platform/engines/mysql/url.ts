@@ -55,6 +55,8 @@ export function parseMysqlUrl(given: string): MysqlUrl {
     const value = take(url, name)
     if (value !== undefined && url[part] === '') url[part] = encodeURIComponent(value)
   }
+  const charset = url.searchParams.getAll('charset').at(-1)
+  if (charset !== undefined) url.searchParams.set('charset', withFourBytes(charset))
   const socket = take(url, 'socket')
   if (socket !== undefined) url.searchParams.set('socketPath', socket.replace(/^\((.*)\)$/, '$1'))
   const { files, names } = tlsFiles(url)
@@ -78,6 +80,11 @@ export function mysqlRequiresTls(url: string): boolean {
   if (ssl !== undefined) return !isTlsOptional
 
   return isOn(new URL(uri).searchParams.get('ssl') ?? '')
+}
+
+/** MySQL's `utf8` has three bytes, so a connection with it turns an emoji into `?`. Three of its collations have no counterpart. */
+function withFourBytes(charset: string): string {
+  return charset.replace(/^utf8(?:mb3)?(?:_(?:tolower|general50|general_mysql500)_ci$|(?=_|$))/i, 'utf8mb4')
 }
 
 /** mysql2 reads the value of its own parameters as JSON, or else as text. */
