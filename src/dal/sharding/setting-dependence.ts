@@ -1,4 +1,5 @@
 // Decides whether the answer of a statement can depend on a setting. In doubt, it does.
+import { mapSql } from '../../platform/base/index.ts'
 import { type Analysis, ast, type Catalog, type Node } from '../core/index.ts'
 
 const TEXT_SEARCH = /tsvector|tsquery|\bts_(?:headline|debug)\b|@@/i
@@ -11,9 +12,9 @@ const MAKES_TEXT = /->>|#>>|(?:::|\bas\s)\s*(?:text|varchar|char)|\b(?:to_char|c
 const MEASURES = /^(?:count|length|char_length)$/i
 /** A cast to a number of a column, or of parentheses without others in them. */
 const NUMBER_CAST =
-  /(?:\((?:[^()'?]|'[^'()]*')*\)|\b\w+)\s*::\s*(?:int[248]?|integer|smallint|bigint|numeric|decimal|real|float[48]?)\b/gi
-/** A test of a column for equality with a literal or a parameter. A default collation is deterministic, so it compares bytes. */
-const EQUALITY = /(?:\b\w+|"\w+")\s*(?:=|<>|!=)\s*(?:'[^']*'|\?)/g
+  /(?:\([^()?]*\)|\b\w+)\s*::\s*(?:int[248]?|integer|smallint|bigint|numeric|decimal|real|float[48]?)\b/gi
+/** A test of a column for equality with a literal (`$`) or a parameter (`?`). A default collation compares its bytes. */
+const EQUALITY = /\b\w+\s*(?:=|<>|!=)\s*[$?]/g
 
 export function dependsOnSetting(name: string, analysis: Analysis, catalog: Catalog): boolean {
   // A column keeps the collation with which it was created.
@@ -78,12 +79,16 @@ function selectionAt(root: Node, item: Node, position: number): Node | undefined
 /** Removes the casts to numbers and the tests for equality from raw SQL, if the rest can only compare numbers or columns. */
 function withoutSettledParts(sql: string): string {
   if (USES_LOCALE.test(sql.replace(/[<>]|\bbetween\b/gi, ' '))) return sql
-  const rest = sql
+  const code = mapSql(sql, 'postgres', (span, kind) => {
+    if (kind === 'identifier') return span.slice(1, -1)
+    return kind === 'code' ? span : '$'
+  })
+  const rest = code
     .replace(NUMBER_CAST, (cast) => (USES_LOCALE.test(cast) ? cast : ' null '))
     .replace(EQUALITY, ' null ')
 
   // Any other literal or parameter may be text, as in `case when s = 'a' then 'B' end`.
-  return /'|\$|(?<![<>]=?\s*)\?/.test(rest) ? sql : rest
+  return /\$|(?<![<>]=?\s*)\?/.test(rest) ? sql : rest
 }
 
 /** The SQL of the node itself, as far as it has an operator, a function, a type or raw text. */
