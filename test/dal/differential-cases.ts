@@ -1,5 +1,6 @@
 // The fixed cases of the differential test: what shards cannot answer, how to write it instead, and the queries of the manual.
 import { Migrator, sql } from 'kysely'
+import { jsonArrayFrom } from 'kysely/helpers/postgres'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { route } from '../../src/dal/index.ts'
 import { Connection } from '../../src/dal/runtime/connection.ts'
@@ -10,6 +11,7 @@ import { randomOf } from './random-statements.ts'
 const TABLES = {
   orders: { key: 'user_id', tablesPerSource: 2 },
   items: { key: 'user_id', boundTo: 'orders' },
+  visits: { key: 'user_id', tablesPerSource: 2 },
   rates: 'broadcast',
   tickets: { source: 'ds1' },
 }
@@ -194,6 +196,71 @@ export function differentialCases(engine, made) {
       )
     })
 
+    if (engine === 'postgres')
+      it("knows an aggregate of the builder by any name, and the alias of Kysely's JSON helper", async () => {
+        for (const db of [shared.one, shared.shards.withPlugin(route({ everyShard: true }))])
+          await sql`create aggregate top(int) (sfunc = int4larger, stype = int)`.execute(db)
+        const top = (column) => (db) =>
+          rowsOf(
+            db.selectFrom('orders').select((eb) =>
+              eb
+                .selectFrom('rates')
+                .select(eb.fn.agg('top', [column]).as('v'))
+                .as('v'),
+            ),
+          )
+        await expectRefused(top('orders.cents'), 'DAL_MERGE_UNSUPPORTED', 'qualify them')
+        await expectSame(top('n'))
+
+        await expectSame((db) =>
+          rowsOf(
+            db
+              .selectFrom('orders')
+              .innerJoin(sql`(values (1), (7))`.as(sql`v(id)`), 'v.id', 'orders.user_id')
+              .select((eb) => jsonArrayFrom(eb.selectFrom('rates').select('n')).as('all')),
+          ),
+        )
+      })
+
+    it('inserts a batch once if times, booleans or decimals tell its rows apart', async () => {
+      const at = (ms) => new Date(Date.UTC(2026, 0, 1) + ms)
+      const spy = vi.spyOn(Connection.prototype, 'writeAtomically')
+      onTestFinished(() => spy.mockRestore())
+
+      // The engine rounds some of these values.
+      for (const [type, values] of [
+        ['date', [at(0), at(86_400_000), at(2.5 * 86_400_000)]],
+        ['timestamp(0)', [at(0), at(5_700), at(9_000)]],
+        ['time', ['08:00:00', '08:30', '09:00:00']],
+        ['boolean', [false, true]],
+        ['decimal(8, 2)', ['1.01', 1.02, '1.126']],
+      ]) {
+        const work = async (db) => {
+          await db.schema
+            .createTable('visits')
+            .addColumn('user_id', 'integer')
+            .addColumn('v', type)
+            .addColumn('n', 'integer')
+            .addPrimaryKeyConstraint('visits_key', ['user_id', 'v'])
+            .execute()
+          const rows = values
+            .flatMap((v) => [IN_DS0, IN_DS1].map((user_id) => ({ user_id, v })))
+            .map((row, n) => ({ ...row, n }))
+          await db.insertInto('visits').values([rows[0], rows[3]]).execute()
+
+          spy.mockClear()
+          const insert = db.insertInto('visits').values(rows)
+          const returned = await rowsOf(
+            insert.onConflict((on) => on.columns(['user_id', 'v']).doNothing()).returning('n'),
+          )
+          if (db === shared.shards) expect(spy, type).toHaveBeenCalledTimes(1)
+          await db.schema.dropTable('visits').execute()
+          return returned
+        }
+        await expectSame(work)
+      }
+    })
+
     it('returns the rows of a batch in its order, whichever a conflict skips', async () => {
       const random = randomOf(firstSeed)
       const conflicts = [
@@ -317,7 +384,7 @@ export function differentialCases(engine, made) {
       })
 
     if (engine !== 'sqlite')
-      it('refuses a statement that a setting of its connection has not reached', async () => {
+      it('repeats a setting of a connection in each source, and refuses a statement that a computed one has missed', async () => {
         const [set, reset, value] = isMysql
           ? ['set @factor = 3', 'set @factor = null', '@factor']
           : [
@@ -333,12 +400,75 @@ export function differentialCases(engine, made) {
           }
         const onConnection = (work) => (db) => db.connection().execute(work)
 
-        await expectRefused(onConnection(work(IN_DS1)), 'DAL_UNSUPPORTED', 'make it within db.transaction()')
-        await expectSame(onConnection(work(IN_DS0)))
-        await expectSame(tentatively(work(IN_DS1)))
+        for (const within of [onConnection, tentatively])
+          for (const user of [IN_DS0, IN_DS1]) await expectSame(within(work(user)))
         await expectSame(
-          onConnection(work(IN_DS1, isMysql ? 'set lock_wait_timeout = 60' : 'set lock_timeout = 0')),
+          onConnection(async (db) => {
+            await work(IN_DS1)(db)
+            return (await read(db, value, IN_DS1)) === (await read(db, value, IN_DS0))
+          }),
         )
+
+        const computed = isMysql
+          ? 'set @factor = abs(3)'
+          : `select set_config('application_name', lower('A'), false)`
+        await expectRefused(onConnection(work(IN_DS1, computed)), 'DAL_UNSUPPORTED', 'with constant values')
+        await expectSame(onConnection(work(IN_DS0, computed)))
+      })
+
+    if (engine === 'postgres')
+      it('gives a setting of the builder, and a setting before a schema change, to each source', async () => {
+        const inBuilder = async (db) => {
+          await db.selectNoFrom(db.fn('set_config', ['app.n', '7', false].map(sql.val)).as('x')).execute()
+          return read(db, `current_setting('app.n', true)`, IN_DS1)
+        }
+        expect(await expectSame((db) => db.connection().execute(inBuilder))).toBe('7')
+
+        const addAfter = (setting) => (db) =>
+          db.connection().execute(async (db) => {
+            await sql.raw(setting).execute(db)
+            const items = db.schema.alterTable('items')
+            await items
+              .addColumn('at', 'timestamptz', (column) => column.defaultTo('2026-01-01 00:00'))
+              .execute()
+              .finally(() => sql`reset timezone`.execute(db))
+            const rows = await rowsOf(db.selectFrom('items').select('at'))
+            await items.dropColumn('at').execute()
+            return rows
+          })
+        await expectSame(addAfter(`set timezone = 'Asia/Shanghai'`))
+        await expectRefused(
+          addAfter(`set timezone = 'Asia/Shanghai'; select 1`),
+          'DAL_UNSUPPORTED',
+          'send it alone',
+        )
+      })
+
+    if (engine !== 'sqlite')
+      it('lets a migration continue after limits of time and memory, and after a reset', async () => {
+        const cases = isMysql
+          ? [
+              ['set @@session.lock_wait_timeout = 50, sort_buffer_size = pow(2, 18) div 1'],
+              ['set foreign_key_checks = 1'],
+            ]
+          : [
+              [`set local lock_timeout = '50s'`],
+              [`set lock_timeout = '50s'; set statement_timeout = 0; select 1`],
+              [`set maintenance_work_mem = '64MB'; select 1`],
+              ['set enable_seqscan = on; select 1', 'reset enable_seqscan'],
+            ]
+        const up = (settings) => async (db) => {
+          for (const setting of settings) await sql.raw(setting).execute(db)
+          await db.schema.createIndex('by_qty').on('items').column('qty').execute()
+          await db.updateTable('items').set({ qty: sql`qty` }).execute()
+          const drop = db.schema.dropIndex('by_qty')
+          await (isMysql ? drop.on('items') : drop).execute()
+        }
+        const migrations = Object.fromEntries(cases.map((settings, at) => [`m${at}`, { up: up(settings) }]))
+        const provider = { getMigrations: async () => migrations }
+        const migrator = new Migrator({ db: shared.shards, provider, migrationTableName: 'limits' })
+        const { error, results } = await migrator.migrateToLatest()
+        expect([error, results.length]).toEqual([undefined, cases.length])
       })
 
     if (engine !== 'sqlite')
@@ -360,6 +490,11 @@ export function differentialCases(engine, made) {
         })
       await expectRefused(readAfter('id', 'found_rows()'), 'DAL_UNSUPPORTED', 'count the rows')
       await expectRefused(readAfter('@last := user_id', '@LAST'), 'DAL_UNSUPPORTED', 'pass it as a parameter')
+      for (const [assigned, name] of [
+        ['@`last`', '@last'],
+        ['@last', "@'last'"],
+      ])
+        await expectRefused(readAfter(`${assigned} := user_id`, name), 'DAL_UNSUPPORTED', 'as a parameter')
       expect(await expectSame(readAfter('@last := user_id', '@last', IN_DS1))).toBe('7')
       expect(await expectSame(readAfter('id', 'found_rows()', IN_DS1))).toBe('2')
       await expectSame(readAfter('@last := user_id', `length('@last found_rows()')`))
@@ -376,6 +511,8 @@ export function differentialCases(engine, made) {
           .orderBy('id')
 
       for (const [query, advice] of [
+        [(db) => search(db), 'add orderBy'],
+        [(db) => search(db, 'in boolean mode').limit(1), 'add orderBy'],
         [(db) => search(db).limit(1), 'add orderBy'],
         [(db) => search(db).offset(1), 'add orderBy'],
         [(db) => search(db).distinct().limit(1), 'add orderBy'],
@@ -407,8 +544,16 @@ export function differentialCases(engine, made) {
         (db) => db.selectFrom('orders').select(sql`count(*)`.as('n')).where(match()).limit(1),
       ])
         expect(await expectSame((db) => rowsOf(query(db)))).not.toEqual([])
-      for (const query of [search(shared.shards), search(shared.shards, 'in boolean mode').limit(5)])
-        expect((await rowsOf(query)).map(({ id }) => id).sort()).toEqual([0, 3])
+
+      const tested = (db) =>
+        db
+          .selectFrom('items')
+          .select('user_id')
+          .where('user_id', 'in', db.selectFrom('orders').select('user_id').where(match()))
+      await expectSame(async (db) => (await rowsOf(tested(db))).map(({ user_id }) => user_id).sort())
+      await expectSame(
+        tentatively((tx) => tx.updateTable('orders').set({ cents: -1 }).where(match()).execute()),
+      )
     })
   })
 }

@@ -1,7 +1,7 @@
 // MySQL computes the relevance of a row from the other rows of its table, so the values of two actual tables cannot be compared.
 // Only whether a row matches is the same as in one database.
 import { withAggregateNodes } from './aggregates.ts'
-import { is } from './ast.ts'
+import { is, type Node } from './ast.ts'
 import { dalError } from './errors.ts'
 import { endOfParentheses, outlineOf } from './raw-sql.ts'
 import { type Analysis, namesOf, type Scope } from './scopes.ts'
@@ -28,11 +28,12 @@ export function checkFullText(analysis: Analysis): void {
       `${what} cannot be applied across the shards of ${namesOf(analysis)}, because each actual table ranks only its own rows; ${advice}, or filter by one shard key`,
     )
 
+  const { root, rootScope } = analysis
+  if (is(root, 'SelectQueryNode') && !root.orderBy && isRanked(rootScope))
+    throw refusal('a full-text search without an order', 'add orderBy with a column')
+
   for (const scope of analysis.scopes) {
-    const { code, searches } = searchesIn(scope)
-    const isRanked = searches.some((search) => !/\bboolean\s+mode\b/i.test(search))
-    if (isRanked && isPagedWithoutOrder(analysis))
-      throw refusal('a full-text search with a limit and no order', 'add orderBy with a column')
+    const { code, searches } = searchesIn(scope.node)
 
     // Each source has all rows of any other table.
     if (searches.length === 0 || !readsShards(scope)) continue
@@ -44,8 +45,8 @@ export function checkFullText(analysis: Analysis): void {
   }
 }
 
-/** The arguments of each AGAINST of a scope, and its code with a mark in place of each search. */
-function searchesIn({ node }: Scope): { code: string; searches: string[] } {
+/** The arguments of each AGAINST outside the subqueries of a node, and its code with a mark in place of each search. */
+function searchesIn(node: Node): { code: string; searches: string[] } {
   const outline = outlineOf(node, () => '?')
   const searches: string[] = []
   let code = ''
@@ -58,10 +59,14 @@ function searchesIn({ node }: Scope): { code: string; searches: string[] } {
   return { code: code + outline.slice(at), searches }
 }
 
-/** MySQL fills such a page with the most relevant rows. */
-function isPagedWithoutOrder({ root }: Analysis): boolean {
-  if (!is(root, 'SelectQueryNode') || root.orderBy || !(root.limit ?? root.offset)) return false
-  return !isAggregated(withAggregateNodes(root))
+/** True if a search chooses the rows of a select. InnoDB returns the most relevant first, also in boolean mode. */
+function isRanked({ node, relations }: Scope): boolean {
+  if (!is(node, 'SelectQueryNode') || isAggregated(withAggregateNodes(node))) return false
+  const conditions = [node.where, ...(node.joins ?? []).map(({ on }) => on)]
+  return (
+    conditions.some((each) => each && searchesIn(each).searches.length > 0) ||
+    [...relations.values()].some(({ derived }) => derived && isRanked(derived))
+  )
 }
 
 function readsShards({ occurrences, relations }: Scope): boolean {

@@ -85,7 +85,7 @@ export function comparedKey(value: unknown, column: ColumnInfo, rules: EngineRul
 }
 
 /** The canonical key of a value as a session returns it. */
-function storedKey(raw: unknown, column: ColumnInfo): string | undefined {
+export function storedKey(raw: unknown, column: ColumnInfo): string | undefined {
   if (column.kind !== 'time' && column.kind !== 'instant') return canonicalKey(raw, column)
   return timeKey(parseMs(String(raw), column.utcOffsetMs), column)
 }

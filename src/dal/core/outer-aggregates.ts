@@ -1,6 +1,7 @@
 // SQL assigns an aggregate in a subquery to the outer query if all its columns come from there. The outer query then has one
 // row, but every shard would return one. The tables of a raw subquery are not known, so only a qualified column is surely its own.
 import type * as K from 'kysely'
+import { isAggregate } from './aggregates.ts'
 import {
   aliasOf,
   type ColumnRef,
@@ -45,7 +46,12 @@ export function mayAggregateOuterRows(node: Node, outer: K.SelectQueryNode, cata
         name.table === undefined ? hasColumn(item, name.column, catalog) : isNamed(item, name.table),
       )
 
+    // As in the `json_agg(agg)` of Kysely's helpers. A known column of that name would take precedence.
+    const isOwnRow = (name: string): boolean =>
+      derivedTablesOf(subquery).includes(name) && !outerItems.some((item) => hasColumn(item, name, catalog))
+
     const isOuterCall = (argument: string): boolean => {
+      if (isOwnRow(argument.slice(0, -1))) return false
       const names = namesIn(raw([argument]))
       // Any other table belongs to a raw subquery, which may also be one within the argument.
       const hasRawTable = names.some((name) => name.table !== undefined && !mayBeOuter(name))
@@ -54,13 +60,23 @@ export function mayAggregateOuterRows(node: Node, outer: K.SelectQueryNode, cata
     }
 
     // Its own subqueries are searched with their tables, but their columns count for an aggregate around them.
-    const nested = nodesOf(subquery, (each) => each === subquery || !is(each, 'SelectQueryNode'))
-      .slice(1)
-      .filter((each) => is(each, 'SelectQueryNode'))
-    const code = outlineOf(subquery, (select) => `(select ${outlineOf(select).replace(AGGREGATE, '(')})`)
-    return argumentsOfAggregates(code).some(isOuterCall) || nested.some((each) => search(each, items))
+    const own = nodesOf(subquery, (each) => each === subquery || !is(each, 'SelectQueryNode')).slice(1)
+    const nested = own.filter((each) => is(each, 'SelectQueryNode'))
+    const codeIn = (part: Node): string =>
+      outlineOf(part, (select) => `(select ${outlineOf(select).replace(AGGREGATE, '(')})`)
+
+    // A call of the builder's `fn.agg` is an aggregate, whatever its name.
+    const declared = own.filter(isAggregate).map((call) => codeIn({ ...call, func: '' } as Node))
+    const calls = [...argumentsOfAggregates(codeIn(subquery)), ...declared]
+    return calls.some(isOuterCall) || nested.some((each) => search(each, items))
   }
   return search(node, [])
+}
+
+/** The aliases that a fragment gives to the expressions from which it selects. */
+function derivedTablesOf(node: Node): string[] {
+  if (!is(node, 'RawNode')) return []
+  return [...codeOf(node).matchAll(/\bfrom\s+\?\s+as\s+(\w+)/gi)].map(([, alias]) => alias!)
 }
 
 function argumentsOfAggregates(code: string): string[] {

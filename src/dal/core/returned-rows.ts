@@ -4,10 +4,10 @@ import type * as K from 'kysely'
 import { column, columnOf, constantOf, type Node, selection } from './ast.ts'
 import type { Catalog, ColumnInfo } from './catalog.ts'
 import { entriesOf, withRows } from './insert.ts'
-import { canonicalKey } from './keys.ts'
 import type { ShardedTable } from './layout.ts'
 import { hiddenName } from './merge/merge-plan.ts'
 import type { RawRow } from './merge/raw-values.ts'
+import { matcherOf } from './stored-values.ts'
 
 /** A statement for one shard. In a split insert, `positions` has the index of each row in the batch. */
 interface Part {
@@ -15,7 +15,7 @@ interface Part {
   readonly positions?: readonly number[]
 }
 
-/** The columns in which a returned row surely has the values that it was given. Empty unless the insert may skip a row. */
+/** The columns in which a returned row can be compared with the values that it was given. Empty unless the insert may skip a row. */
 export function identifyingColumnsOf(
   { returning, onConflict, orAction }: K.InsertQueryNode,
   table: ShardedTable,
@@ -26,9 +26,10 @@ export function identifyingColumnsOf(
   // A row that is updated instead agrees with the given one only in the conflict target.
   const assigned = onConflict?.updates?.map((update) => columnOf(update.column)?.column)
   const target = onConflict?.columns?.map((each) => each.column.name) ?? []
-  return [...(catalog.get(table.name)?.values() ?? [])].filter(({ name, kind, isInPrimaryKey }) => {
+  return [...(catalog.get(table.name)?.values() ?? [])].filter((each) => {
+    const { name, isInPrimaryKey } = each
     const isUnique = target.includes(name) || (isInPrimaryKey && !assigned)
-    const isComparable = kind === 'integer' || kind === 'text' || kind === 'uuid'
+    const isComparable = matcherOf(each) !== undefined
     return isComparable && (name === table.key || (isUnique && !assigned?.includes(name)))
   })
 }
@@ -54,14 +55,14 @@ export function positionsOfReturned(
   if (isOneRun || rows.length === 0 || rows.length === positions.length) return positions
 
   // The value of an expression or a default is not known, so it matches any.
-  const given = columns.map((each) =>
-    entriesOf(node as K.InsertQueryNode, each.name).map((entry) => canonicalKey(constantOf(entry), each)),
+  const given = columns.map(({ name }) =>
+    entriesOf(node as K.InsertQueryNode, name).map((entry) => constantOf(entry)),
   )
-  const returned = rows.map((row) =>
-    columns.map((each, at) => canonicalKey(row.at(at - columns.length), each)),
-  )
+  const matchers = columns.map((each) => matcherOf(each)!)
   const matches = (row: number, index: number): boolean =>
-    given.every((values, at) => values[index] === undefined || values[index] === returned[row]![at])
+    matchers.every((mayBeStoredAs, at) =>
+      mayBeStoredAs(given[at]![index], rows[row]!.at(at - columns.length)),
+    )
 
   // The answer is certain if the earliest match of each row is also the latest.
   const indexes = [...positions.keys()]

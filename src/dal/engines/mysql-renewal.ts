@@ -22,7 +22,8 @@ const ROLE = { sql: `select ${MYSQL_IS_READ_ONLY}`, rowsAsArray: true, typeCast:
 /**
  * Tells which connections of a pool lead to a former primary. Only a new connection can reach another server, so after each
  * one, every connection asks once whether its server is read-only. If so, it is replaced as soon as it or a newer one has been
- * writable. No read therefore misses a write of the same pool, and a pool for a read-only server keeps its connections.
+ * writable. A pool for a read-only server therefore keeps its connections. No read misses a write of the same pool, provided
+ * that the old primary is read-only before its address moves: a connection that has found it writable does not ask again.
  */
 export class MysqlRenewal {
   readonly #states = new WeakMap<object, State>()

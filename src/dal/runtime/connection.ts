@@ -1,7 +1,7 @@
 import { CompiledQuery, type DatabaseConnection, type QueryResult, type TransactionSettings } from 'kysely'
 import { invalidOption } from '../../platform/base/index.ts'
 import { ConnectionHolder } from '../../platform/base/internal.ts'
-import { statementOf } from '../compile/template.ts'
+import { type Statement, statementOf } from '../compile/template.ts'
 import { dalError, type Flavor, rulesOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
@@ -56,6 +56,11 @@ export class Connection implements DatabaseConnection, Lender {
   readonly #router: Router
   /** Sessions that stay with this connection until it is released, by source. */
   readonly #sticky: (Session | undefined)[] = []
+  /** The settings that it has made outside a transaction, oldest first. Each source that it uses repeats them. */
+  readonly #settings: Statement[] = []
+  /** By source: the number of those that its sticky session has run, and the repetition that is in progress. */
+  readonly #repeated: number[] = []
+  readonly #repeating: (Promise<void> | undefined)[] = []
   /** The sessions on which a statement is in flight, with their sources. */
   #active: (readonly [number, Session])[] = []
   /** Raw SQL has begun a transaction, which covers the first source only. */
@@ -79,6 +84,20 @@ export class Connection implements DatabaseConnection, Lender {
   /** True if the next statement may depend on a transaction, or on a setting that an earlier one has made in the first source. */
   get hasState(): boolean {
     return this.transaction !== undefined || this.#sticky[0] !== undefined
+  }
+
+  get isInRawTransaction(): boolean {
+    return this.#isInRawTransaction
+  }
+
+  /** Runs a repeatable setting outside a transaction, in each session that the connection keeps, and later in each that it takes. */
+  async set(statement: Statement): Promise<RawResult> {
+    const result = await this.use(0, { isSticky: true }, (session) => session.query(statement))
+    this.#repeated[0] = this.#settings.push(statement)
+
+    // A `reset` must reach them before they return to their pools.
+    for (const [source, session] of this.#sticky.entries()) if (session) await this.#repeatSettings(source)
+    return result
   }
 
   /** The session that the next statement in this source will get, if the connection has it already. */
@@ -238,7 +257,7 @@ export class Connection implements DatabaseConnection, Lender {
 
   /** The replicas that may answer a statement. */
   #replicasFor(source: number, { freshness }: Access): Replicas | undefined {
-    return freshness && !this.transaction && !this.#sticky[source]
+    return freshness && !this.transaction && !this.#sticky[source] && this.#settings.length === 0
       ? this.#cluster.replicas[source]
       : undefined
   }
@@ -332,7 +351,25 @@ export class Connection implements DatabaseConnection, Lender {
     this.transaction = undefined
   }
 
-  async borrow(source: number, isKept: boolean): Promise<Session> {
+  borrow(source: number, isKept: boolean): Promise<Session> {
+    if ((this.#repeated[source] ?? 0) === this.#settings.length) return this.#take(source, isKept)
+
+    // The parts of one statement may ask for the same source at once.
+    this.#repeating[source] ??= this.#repeatSettings(source).finally(() => {
+      this.#repeating[source] = undefined
+    })
+    return this.#repeating[source].then(() => this.#take(source, isKept))
+  }
+
+  async #repeatSettings(source: number): Promise<void> {
+    this.#sticky[source] ??= await this.#take(source, true)
+    for (const statement of this.#settings.slice(this.#repeated[source])) {
+      await this.#sticky[source].query(statement)
+      this.#repeated[source] = (this.#repeated[source] ?? 0) + 1
+    }
+  }
+
+  async #take(source: number, isKept: boolean): Promise<Session> {
     const { sources } = this.#cluster
     // A check that is due comes first, because it notices a silent source. From then on it fails sooner than an attempt to
     // connect, during which a transaction would hold its other sources.
@@ -365,6 +402,8 @@ export class Connection implements DatabaseConnection, Lender {
   async release(): Promise<void> {
     if (this.transaction) await this.end(false)
     const sessions = this.#sticky.splice(0)
+    this.#settings.length = 0
+    this.#repeated.length = 0
     try {
       if (this.#rawWatch) await this.#rawWatch.end(sessions)
     } finally {

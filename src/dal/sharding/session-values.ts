@@ -7,7 +7,6 @@ import type { Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import type { Connection } from '../runtime/connection.ts'
 import { COMPILED, type Query } from '../runtime/query.ts'
-import { settingOf } from '../runtime/settings.ts'
 
 /** A statement with the places in which it runs. */
 export interface RoutedStatement {
@@ -127,10 +126,6 @@ const VALUES: Readonly<Record<Flavor, readonly SessionValue[]>> = {
   ],
 }
 
-/** The key of the settings that were made outside a transaction. Any statement may depend on them. */
-const SETTINGS = 'settings'
-/** A setting that can end a statement, but not change its result. */
-const TIME_LIMIT = /^\s*(?:re)?set\s+(?:session\s+)?\w*(?:_timeout|max_\w+_time)\b[^,;]*;?\s*$/i
 /** A user variable of MySQL, with its `:=` if it is assigned. */
 const VARIABLE = /(?<![@\w?])(@[\w$.]+)(\s*:=)?/g
 
@@ -168,17 +163,14 @@ export class SessionValues {
     }
 
     const { query } = statement
-    const isSetting = isRaw(statement) && settingOf(query, this.#flavor) !== undefined
-    const isForAll = isSetting && !connection.transaction && !hasSourceHint(query)
-    if (isForAll && !hasFailed && !TIME_LIMIT.test(query.sql)) add(SETTINGS)
-
     for (const { name, isAssigned } of this.#variablesIn(query))
       if (isAssigned || /\b(?:into\s+@|call\b)/i.test(query.sql)) add(name)
   }
 
-  /** Called at the end of a migration. The next one cannot rely on its settings, because it may run in another process. */
-  forgetSettings(connection: Connection): void {
-    this.#histories.get(connection)?.delete(SETTINGS)
+  /** True if the statement names a user variable that a query has assigned, and that only some sessions therefore have. */
+  usesAssigned(connection: Connection, query: Query): boolean {
+    const history = this.#histories.get(connection)
+    return this.#variablesIn(query).some(({ name }) => history?.has(name))
   }
 
   /** False for nearly all statements. With the hint `source`, the application asks for the values of that session. */
@@ -186,9 +178,7 @@ export class SessionValues {
     const history = this.#histories.get(connection)
     if (!history || hasSourceHint(query)) return false
     const { sql } = query
-    return (
-      history.has(SETTINGS) || sql.includes('@') || VALUES[this.#flavor].some(({ read }) => read.test(sql))
-    )
+    return sql.includes('@') || VALUES[this.#flavor].some(({ read }) => read.test(sql))
   }
 
   /** Called before such a statement runs. */
@@ -197,14 +187,6 @@ export class SessionValues {
     const session = sessionOf(connection, statement)
     const foreignOf = (key: SessionValue | string, isReadable = true): Origin | undefined =>
       history.get(key)?.findLast((each) => !isReadable || !session || each.session !== session)
-
-    const setting = foreignOf(SETTINGS)
-    if (setting)
-      throw this.#refusal(
-        'a setting of this connection',
-        setting,
-        'make it within db.transaction(), where it reaches every source',
-      )
 
     for (const { name, isAssigned } of this.#variablesIn(statement.query)) {
       const origin = isAssigned ? undefined : foreignOf(name)
@@ -251,9 +233,16 @@ export class SessionValues {
   }
 
   #codeOf({ sql }: Query): string {
+    let isAfterAt = false
     return mapSql(sql, this.#flavor, (span, kind) => {
+      const isQuoted = kind === 'string' || kind === 'identifier'
+      // @`a`, @'a' and @"a" are the variable @a.
+      const isVariable = isQuoted && isAfterAt
+      isAfterAt = kind === 'code' && span.endsWith('@')
+
+      if (isVariable) return span.slice(1, -1).replace(/[^\w$.]/g, '_')
       if (kind === 'code') return span
-      return kind === 'string' || kind === 'identifier' ? '?' : ' '
+      return isQuoted ? '?' : ' '
     })
   }
 
@@ -267,7 +256,7 @@ export class SessionValues {
 }
 
 /** The one session in which a statement runs, if the connection keeps it. */
-function sessionOf(connection: Connection, { sources }: RoutedStatement): Session | undefined {
+export function sessionOf(connection: Connection, { sources }: RoutedStatement): Session | undefined {
   const [source] = sources
   return sources.every((each) => each === source) ? connection.keptSession(source!) : undefined
 }

@@ -10,6 +10,7 @@ import { COMPILED, isSchemaChange, type Query } from '../runtime/query.ts'
 import { isOutage } from '../runtime/server-health.ts'
 import { UtcCheck } from '../runtime/utc-check.ts'
 import { CatalogCache } from './catalog.ts'
+import { ConnectionSettings } from './connection-settings.ts'
 import { nameConstraintIn } from './constraint-names.ts'
 import { ShardCoordinator } from './coordinator.ts'
 import { DdlJournal } from './ddl-journal.ts'
@@ -58,6 +59,7 @@ export class ShardRouter implements Router {
   readonly #utc: UtcCheck | undefined
   readonly #settings: FirstSourceSettings
   readonly #sessionValues: SessionValues
+  readonly #connectionSettings: ConnectionSettings
   readonly #lookups = new LookupCache()
   /** Set between `open` and `close`, with the option `transactions`. */
   #coordinator: ShardCoordinator | undefined
@@ -94,6 +96,7 @@ export class ShardRouter implements Router {
     this.planner = new QueryPlanner(options, this, this.#catalog, this.#guard, this.#settings)
     this.merges = new MergeRunner(this.cluster, this.planner, this.#catalog, options, this.sharded)
     this.#sessionValues = new SessionValues(this.cluster)
+    this.#connectionSettings = new ConnectionSettings(this.cluster)
     this.#units = new UnitRunner(this.cluster, this.planner, this.#catalog, this.journal, this.#guard)
   }
 
@@ -116,6 +119,12 @@ export class ShardRouter implements Router {
   }
 
   execute(connection: Connection, query: Query): Promise<RawResult> {
+    if (
+      this.#connectionSettings.isRepeatable(connection, query) &&
+      !this.#sessionValues.usesAssigned(connection, query)
+    )
+      return this.#connectionSettings.repeat(connection, query)
+
     // A plan that was checked for one source may be refused in another, whose settings differ.
     const template =
       query.query.kind === 'SelectQueryNode' &&
@@ -124,7 +133,12 @@ export class ShardRouter implements Router {
       this.planner.templateOf(query)
     const known =
       template && this.#lookups.find(template, this.#catalog.catalog, this.cluster.engine.name as Flavor)
-    if (!known || this.#sessionValues.needsCheck(connection, query))
+    if (
+      !known ||
+      this.#connectionSettings.hasAny(connection) ||
+      query.sql.includes('set_config') ||
+      this.#sessionValues.needsCheck(connection, query)
+    )
       return this.#planAndExecute(connection, query)
 
     // A lookup by key that was planned before needs no new plan.
@@ -271,14 +285,16 @@ export class ShardRouter implements Router {
     const template = plan.type === 'single' && !hint && this.planner.templateOf(query)
     if (template) this.#lookups.add(template, analysis)
     const routed = routedOf(connection, planned)
+    this.#connectionSettings.check(connection, routed)
     if (this.#sessionValues.needsCheck(connection, query)) await this.#sessionValues.check(connection, routed)
 
     try {
       const result = await this.#run(connection, planned)
       this.#sessionValues.note(connection, routed)
+      this.#connectionSettings.note(connection, query, routed)
       const migration = this.journal.migrations.get(connection)
       if (migration?.table && migration.table === analysis.tables[0]?.name)
-        this.#sessionValues.forgetSettings(connection)
+        this.#connectionSettings.forget(connection)
       return analysis.target?.type === 'sharded' ? withInsertId(result, planned.lastId) : result
     } catch (error) {
       this.#sessionValues.note(connection, routed, true)
@@ -302,6 +318,7 @@ export class ShardRouter implements Router {
     // A stream does not follow its transaction to another source, and has statements of fenbu around it.
     const sources = plan.type === 'single' ? [plan.unit.source] : plan.shards.map(({ source }) => source)
     const routed = { query, analysis: planned.analysis, sources, isSingle: false }
+    this.#connectionSettings.check(connection, routed)
     if (this.#sessionValues.needsCheck(connection, query)) await this.#sessionValues.check(connection, routed)
 
     try {
@@ -327,12 +344,17 @@ export class ShardRouter implements Router {
   }
 
   async #executeDdl(connection: Connection, query: Query): Promise<RawResult> {
-    for (const node of ast.nodesOf(query.query))
-      if (ast.is(node, 'TableNode')) this.planner.checkConfigured(ast.tableName(node))
+    const tables = ast
+      .nodesOf(query.query)
+      .flatMap((node) => (ast.is(node, 'TableNode') ? ast.tableName(node) : []))
+    for (const table of tables) this.planner.checkConfigured(table)
 
     await this.journal.migrations.get(connection)?.writes.check(this.cluster)
 
     const source = this.planner.sourceOf(query[COMPILED]?.hint)
+    const isLocal = tables.length > 0 && !tables.some((table) => this.layout.tables.has(table))
+    if (source === undefined && !isLocal) this.#connectionSettings.checkSchemaChange(connection)
+
     try {
       if (source !== undefined)
         return await connection.use(source, { writes: 'the schema', isSticky: true }, (session) =>
