@@ -11,7 +11,12 @@ import { randomOf } from './random-statements.ts'
 const TABLES = {
   orders: { key: 'user_id', tablesPerSource: 2 },
   items: { key: 'user_id', boundTo: 'orders' },
-  visits: { key: 'user_id', tablesPerSource: 2 },
+  ...Object.fromEntries(
+    ['date', 'timestamp', 'time', 'boolean', 'decimal'].map((type) => [
+      `by_${type}`,
+      { key: 'user_id', tablesPerSource: 2 },
+    ]),
+  ),
   rates: 'broadcast',
   tickets: { source: 'ds1' },
 }
@@ -227,34 +232,35 @@ export function differentialCases(engine, made) {
       const spy = vi.spyOn(Connection.prototype, 'writeAtomically')
       onTestFinished(() => spy.mockRestore())
 
-      // The engine rounds some of these values.
+      // The engine rounds the last values. On MySQL, an insert cannot return a row whose key was rounded.
+      const rounded = (value) => (isMysql ? [] : [value])
       for (const [type, values] of [
-        ['date', [at(0), at(86_400_000), at(2.5 * 86_400_000)]],
-        ['timestamp(0)', [at(0), at(5_700), at(9_000)]],
+        ['date', [at(0), at(86_400_000), ...rounded(at(2.5 * 86_400_000))]],
+        ['timestamp(0)', [at(0), at(1_000), ...rounded(at(5_700))]],
         ['time', ['08:00:00', '08:30', '09:00:00']],
         ['boolean', [false, true]],
-        ['decimal(8, 2)', ['1.01', 1.02, '1.126']],
+        ['decimal(8, 2)', ['1.01', 1.02, ...rounded('1.126')]],
       ]) {
+        const table = `by_${type.split('(')[0]}`
         const work = async (db) => {
           await db.schema
-            .createTable('visits')
+            .createTable(table)
             .addColumn('user_id', 'integer')
             .addColumn('v', type)
             .addColumn('n', 'integer')
-            .addPrimaryKeyConstraint('visits_key', ['user_id', 'v'])
+            .addPrimaryKeyConstraint(`${table}_key`, ['user_id', 'v'])
             .execute()
           const rows = values
             .flatMap((v) => [IN_DS0, IN_DS1].map((user_id) => ({ user_id, v })))
             .map((row, n) => ({ ...row, n }))
-          await db.insertInto('visits').values([rows[0], rows[3]]).execute()
+          await db.insertInto(table).values([rows[0], rows[3]]).execute()
 
           spy.mockClear()
-          const insert = db.insertInto('visits').values(rows)
+          const insert = db.insertInto(table).values(rows)
           const returned = await rowsOf(
             insert.onConflict((on) => on.columns(['user_id', 'v']).doNothing()).returning('n'),
           )
           if (db === shared.shards) expect(spy, type).toHaveBeenCalledTimes(1)
-          await db.schema.dropTable('visits').execute()
           return returned
         }
         await expectSame(work)

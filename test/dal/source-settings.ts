@@ -105,6 +105,26 @@ export function sourceSettings(engine) {
       expect((await failure(tooLong(shards))).code).toBe((await failure(tooLong(one))).code)
     })
 
+    it("has the first source's value again after a reset, and refuses a distributed write until then", async () => {
+      const { one, options } = await open()
+      const [set, reset] = isPostgres
+        ? [`set timezone = 'UTC'`, 'reset timezone']
+        : ['set div_precision_increment = 1', 'set div_precision_increment = default']
+
+      await made
+        .sharded({ ...options, transactions: { log: made.file() } })
+        .connection()
+        .execute(async (db) => {
+          const write = db.updateTable('events').set({ word: sql`word` })
+          await sql.raw(set).execute(db)
+          expect(await failure(write)).toMatchObject({ code: 'DAL_UNSUPPORTED' })
+
+          await sql.raw(reset).execute(db)
+          await write.execute()
+          await expectSame(db, one)
+        })
+    })
+
     it("leaves the settings of the application's own pools as they are", async () => {
       const { one, options } = await open()
       const poolOf = (url) => {
@@ -252,6 +272,12 @@ export function sourceSettings(engine) {
           query.orderBy(sql`case when word = 'z' then 'B' else 'a' end`).limit(1).clearSelect().select('id'),
         (query) => query.where(sql`(word > 'c')::int`, '=', 1),
         (query) => query.where('word', 'ilike', 'Ä'),
+        (query) => query.clearSelect().select(sql`string_agg(distinct word, ',')`.as('x')),
+        (query) => query.clearSelect().select((eb) => eb.fn.agg('array_agg', ['word']).distinct().as('x')),
+        (query) => query.select(sql`substring(word from '\\w+')`.as('x')),
+        (query) => query.orderBy(sql`jsonb_build_object('t', 'a') -> 't'`),
+        (query) => query.select(sql`lower(word) collate "C"`.as('x')),
+        (query) => query.where(sql`word collate "C" > 'A' and word ilike 'ä'`),
         (query) => query.where('word', '=', sql`lower(${'Ä'})`),
         (query) => query.select((eb) => eb.fn('upper', ['word']).as('x')),
         (query) => query.clearSelect().select((eb) => eb.fn.max('word').as('x')),
@@ -273,6 +299,10 @@ export function sourceSettings(engine) {
         (query) => query.orderBy(sql`case when word = 'z' then 0 else 1 end`).limit(1),
         (query) => query.select('id').where('word', '=', 'z').orderBy(sql`2`),
         (query) => query.orderBy('word', (order) => order.collate('C')),
+        (query) => query.select(sql`substring(word from 1 for 2)`.as('x')),
+        (query) => query.clearSelect().select((eb) => eb.fn.count('word').distinct().as('x')),
+        (query) =>
+          query.where(sql`lower(word collate "C") > 'a' and coalesce(word, '') collate "C" < 'z' and id > 0`),
         (query) => query.where(sql`word collate "C" > 'c'`).orderBy(sql`word collate "C"`),
       ])
         expect(

@@ -28,10 +28,6 @@ export function checkFullText(analysis: Analysis): void {
       `${what} cannot be applied across the shards of ${namesOf(analysis)}, because each actual table ranks only its own rows; ${advice}, or filter by one shard key`,
     )
 
-  const { root, rootScope } = analysis
-  if (is(root, 'SelectQueryNode') && !root.orderBy && isRanked(rootScope))
-    throw refusal('a full-text search without an order', 'add orderBy with a column')
-
   for (const scope of analysis.scopes) {
     const { code, searches } = searchesIn(scope.node)
 
@@ -43,6 +39,10 @@ export function checkFullText(analysis: Analysis): void {
     if (AS_VALUE.some((pattern) => pattern.test(withoutTests)))
       throw refusal('the relevance of a full-text search', 'use the search only as a condition')
   }
+
+  const { root, rootScope } = analysis
+  if (is(root, 'SelectQueryNode') && !root.orderBy && isRanked(rootScope))
+    throw refusal('a full-text search without an order', 'add orderBy with a column')
 }
 
 /** The arguments of each AGAINST outside the subqueries of a node, and its code with a mark in place of each search. */

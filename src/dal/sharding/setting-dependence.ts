@@ -1,12 +1,17 @@
 // Decides whether the answer of a statement can depend on a setting. In doubt, it does.
-import { type Analysis, ast, type Catalog, type Node } from '../core/index.ts'
+import type { OrderByItemNode } from 'kysely'
+import { type Analysis, ast, type Catalog, type Node, outlineOf } from '../core/index.ts'
 
 const TEXT_SEARCH = /tsvector|tsquery|\bts_(?:headline|debug)\b|@@/i
 /** Clauses, operators and functions that compare text or know its letters. `->`, `<>`, `@>` and `<@` are no comparisons. */
 const USES_LOCALE =
-  /\b(?:order\s+by|between|min|max|least|greatest|upper|lower|initcap|ilike|similar\s+to|regexp_\w+|\w*to_ts\w+)\b|~|@@|(?<![-<>@#=])[<>](?![<>@])/i
-/** Expressions that make text of another type, which then has the database's collation. */
-const MAKES_TEXT = /->>|#>>|(?:::|\bas\s)\s*(?:text|varchar|char)|\b(?:to_char|concat|concat_ws|format)\b/i
+  /\b(?:order\s+by|between|min|max|least|greatest|upper|lower|initcap|ilike|similar\s+to|regexp_\w+|\w*to_ts\w+)\b|agg\s*\(\s*distinct\b|~|@@|(?<![-<>@#=])[<>](?![<>@])/i
+/** The parts of a regular expression that know the letters of a locale. */
+const LETTER_CLASS = /\\[wWdDsSmMyY]|\[:|\(\?\w*i/
+const CHANGES_CASE = /\b(?:upper|lower|initcap)\b/i
+const COLLATE = /\bcollate\b/i
+/** Expressions that make text of another type, which then has the database's collation. So have the strings in a `jsonb`. */
+const MAKES_TEXT = /->|#>|(?:::|\bas\s)\s*(?:text|varchar|char)|\b(?:to_char|concat|concat_ws|format)\b/i
 /** Functions of text whose result is no text. */
 const MEASURES = /^(?:count|length|char_length)$/i
 /** A cast to a number of a column, or of parentheses without others in them. */
@@ -31,9 +36,11 @@ function dependsOnLocale({ root, tables }: Analysis, catalog: Catalog): boolean 
   )
   const names = new Set(columns.map(({ name }) => name))
 
+  const documents = new Set(columns.flatMap(({ name, type }) => (type === 'jsonb' ? [name] : [])))
+
   const hasText = (node: Node): boolean => {
     const text = textOf(node)
-    if (/\bcollate\b/i.test(text)) return false
+    if (COLLATE.test(text)) return false
     return MAKES_TEXT.test(text) || wordsOf(node).some((word) => texts.has(word))
   }
   const nodes = ast.nodesOf(root)
@@ -45,16 +52,49 @@ function dependsOnLocale({ root, tables }: Analysis, catalog: Catalog): boolean 
   return nodes.some((node) => {
     if (node.kind === 'OrderByItemNode') {
       const position = positionOf(node)
+      const { orderBy } = node as OrderByItemNode
+      if (documents.has(ast.columnOf(orderBy)?.column ?? '')) return true
       if (position === undefined) return hasText(node)
       const selection = selectionAt(root, node, position)
       return selection === undefined || hasText(selection)
     }
-    if (!USES_LOCALE.test(ownTextOf(node))) return false
+    if (!USES_LOCALE.test(ownTextOf(node)) && !extractsLetters(node)) return false
+    if (ast.is(node, 'RawNode') && COLLATE.test(textOf(node)))
+      return hasUncollatedPart(outlineOf(node), texts)
 
     // The letters of a parameter follow the locale too, as in `lower($1)`.
-    const isOfValues = !wordsOf(node).some((word) => names.has(word)) && !/\bcollate\b/i.test(textOf(node))
-    return hasText(node) || (isOfValues && /\b(?:upper|lower|initcap)\b/i.test(ownTextOf(node)))
+    const isOfValues = !wordsOf(node).some((word) => names.has(word)) && !COLLATE.test(textOf(node))
+    return hasText(node) || (isOfValues && CHANGES_CASE.test(ownTextOf(node)))
   })
+}
+
+/** True for `substring` with a regular expression that depends on the locale. */
+function extractsLetters(node: Node): boolean {
+  if (!/\bsubstring\b/i.test(ownTextOf(node))) return false
+  return ast
+    .nodesOf(node)
+    .some((each) => LETTER_CLASS.test(ast.is(each, 'ValueNode') ? String(each.value) : ownTextOf(each)))
+}
+
+/** A collation covers the comparison that has it and the calls around it, but no call within its operand and no other condition. */
+function hasUncollatedPart(code: string, texts: ReadonlySet<string>): boolean {
+  const hasText = (part: string): boolean =>
+    MAKES_TEXT.test(part) ||
+    (part.match(/[\p{L}\d_$]+/gu) ?? []).some((word) => texts.has(word) || texts.has(word.toLowerCase()))
+  const depends = (part: string): boolean =>
+    !COLLATE.test(part) && (CHANGES_CASE.test(part) || (USES_LOCALE.test(part) && hasText(part)))
+  const anyDepends = (list: string): boolean => list.split(/,|\b(?:and|or|when|then|else)\b/i).some(depends)
+
+  const innermost = /(\w*)\(([^()]*)\)/.exec(code)
+  if (!innermost) return anyDepends(code)
+  const [call, name, inner] = innermost
+  if (depends(call) && (USES_LOCALE.test(`${name}(`) || /^\s*distinct\b/i.test(inner!))) return true
+  if (anyDepends(inner!)) return true
+
+  // The rest needs to know only whether the result is text, and whether it has a collation.
+  const plain = hasText(inner!) && !MEASURES.test(name!) ? ' ::text ' : ' '
+  const result = COLLATE.test(inner!) ? ' collate ' : plain
+  return hasUncollatedPart(code.replace(call, result), texts)
 }
 
 /** As in `order by 2`. */
@@ -89,6 +129,9 @@ function withoutSettledParts(sql: string): string {
 /** The SQL of the node itself, as far as it has an operator, a function, a type or raw text. */
 function ownTextOf(node: Node): string {
   if (ast.is(node, 'RawNode')) return withoutSettledParts(node.sqlFragments.join(' ? '))
+  // `distinct` sorts the values of an aggregate.
+  if (ast.is(node, 'AggregateFunctionNode') && node.distinct && !MEASURES.test(node.func))
+    return `${node.func} order by`
   if (ast.is(node, 'FunctionNode') || ast.is(node, 'AggregateFunctionNode')) return node.func
   if (ast.is(node, 'BinaryOperationNode')) return ast.operatorOf(node) ?? textOf(node.operator)
   if (ast.is(node, 'DataTypeNode')) return `as ${node.dataType}`

@@ -363,6 +363,10 @@ export class ShardRouter implements Router {
       .flatMap((node) => (ast.is(node, 'TableNode') ? ast.tableName(node) : []))
     for (const table of tables) this.planner.checkConfigured(table)
 
+    const isLocal = tables.length > 0 && !tables.some((table) => this.layout.tables.has(table))
+    if (!isLocal && query[COMPILED]?.hint?.source === undefined)
+      this.#connectionSettings.checkSchemaChange(connection)
+
     const writes = this.journal.migrationOf(connection)?.writes
     await writes?.check(this.cluster)
     const send = (): Promise<RawResult> => this.#changeSchema(connection, query)
@@ -373,8 +377,6 @@ export class ShardRouter implements Router {
 
   async #changeSchema(connection: Connection, query: Query): Promise<RawResult> {
     const source = this.planner.sourceOf(query[COMPILED]?.hint)
-    const isLocal = tables.length > 0 && !tables.some((table) => this.layout.tables.has(table))
-    if (source === undefined && !isLocal) this.#connectionSettings.checkSchemaChange(connection)
 
     try {
       if (source !== undefined)
