@@ -24,7 +24,7 @@ export function matcherOf(column: ColumnInfo): Matcher | undefined {
 
   if (TIME_OF_DAY_TYPE.test(type)) return byText(timeOfDay)
   if (kind === 'time' || kind === 'instant') return (given, stored) => matchesTime(given, stored, column)
-  return DECIMAL_TYPE.test(type) && !column.cutsToFit ? matchesDecimal : undefined
+  return DECIMAL_TYPE.test(type) ? matchesDecimal : undefined
 }
 
 function byText(textOf: (value: unknown) => string | undefined): Matcher {
@@ -56,7 +56,13 @@ function matchesDecimal(given: unknown, stored: unknown): boolean {
   const digits = DECIMAL.exec(String(stored))
   if (!digits || !DECIMAL.test(String(given))) return true
 
+  // Outside strict mode, MySQL stores the nearest limit of the type for a value beyond it.
+  const value = Number(given)
+  const result = Number(stored)
+  const isLimit = /^-?0?[9.]+$/.test(String(stored)) && Math.abs(value) > Math.abs(result)
+  if (isLimit || (result === 0 && value < 0)) return true
+
   // Half of the last digit, and a margin for the arithmetic of doubles.
-  const tolerance = 0.51 * 10 ** -(digits[1]?.length ?? 0) + 1e-14 * Math.abs(Number(stored))
-  return !(Math.abs(Number(given) - Number(stored)) > tolerance)
+  const tolerance = 0.51 * 10 ** -(digits[1]?.length ?? 0) + 1e-14 * Math.abs(result)
+  return !(Math.abs(value - result) > tolerance)
 }
