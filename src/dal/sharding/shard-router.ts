@@ -11,6 +11,7 @@ import { COMPILED, isSchemaChange, type Query } from '../runtime/query.ts'
 import { isOutage } from '../runtime/server-health.ts'
 import { UtcCheck } from '../runtime/utc-check.ts'
 import { CatalogCache } from './catalog.ts'
+import { ConnectionSettings } from './connection-settings.ts'
 import { nameConstraintIn } from './constraint-names.ts'
 import { ShardCoordinator } from './coordinator.ts'
 import { DdlJournal } from './ddl-journal.ts'
@@ -61,6 +62,7 @@ export class ShardRouter implements Router {
   readonly #utc: UtcCheck | undefined
   readonly #settings: FirstSourceSettings
   readonly #sessionValues: SessionValues
+  readonly #connectionSettings: ConnectionSettings
   readonly #lookups = new LookupCache()
   /** Set between `open` and `close`, with the option `transactions`. */
   #coordinator: ShardCoordinator | undefined
@@ -101,6 +103,7 @@ export class ShardRouter implements Router {
     this.planner = new QueryPlanner(options, this, this.#catalog, this.#guard, this.#settings)
     this.merges = new MergeRunner(this.cluster, this.planner, this.#catalog, options, this.sharded)
     this.#sessionValues = new SessionValues(this.cluster)
+    this.#connectionSettings = new ConnectionSettings(this.cluster)
     this.#units = new UnitRunner(this.cluster, this.planner, this.#catalog, this.journal, this.#guard)
   }
 
@@ -123,6 +126,12 @@ export class ShardRouter implements Router {
   }
 
   execute(connection: Connection, query: Query): Promise<RawResult> {
+    if (
+      this.#connectionSettings.isRepeatable(connection, query) &&
+      !this.#sessionValues.usesAssigned(connection, query)
+    )
+      return this.#connectionSettings.repeat(connection, query)
+
     // A plan that was checked for one source may be refused in another, whose settings differ.
     const template =
       query.query.kind === 'SelectQueryNode' &&
@@ -131,7 +140,12 @@ export class ShardRouter implements Router {
       this.planner.templateOf(query)
     const known =
       template && this.#lookups.find(template, this.#catalog.catalog, this.cluster.engine.name as Flavor)
-    if (!known || this.#sessionValues.needsCheck(connection, query))
+    if (
+      !known ||
+      this.#connectionSettings.hasAny(connection) ||
+      query.sql.includes('set_config') ||
+      this.#sessionValues.needsCheck(connection, query)
+    )
       return this.#planAndExecute(connection, query)
 
     // A lookup by key that was planned before needs no new plan.
@@ -285,14 +299,16 @@ export class ShardRouter implements Router {
     const template = plan.type === 'single' && !hint && this.planner.templateOf(query)
     if (template) this.#lookups.add(template, analysis)
     const routed = routedOf(connection, planned)
+    this.#connectionSettings.check(connection, routed)
     if (this.#sessionValues.needsCheck(connection, query)) await this.#sessionValues.check(connection, routed)
 
     try {
       const result = await this.#run(connection, planned)
       this.#sessionValues.note(connection, routed)
+      this.#connectionSettings.note(connection, query, routed)
       const migration = this.journal.migrations.get(connection)
       if (migration?.table && migration.table === analysis.tables[0]?.name)
-        this.#sessionValues.forgetSettings(connection)
+        this.#connectionSettings.forget(connection)
       return analysis.target?.type === 'sharded' ? withInsertId(result, planned.lastId) : result
     } catch (error) {
       this.#sessionValues.note(connection, routed, true)
@@ -316,6 +332,7 @@ export class ShardRouter implements Router {
     // A stream does not follow its transaction to another source, and has statements of fenbu around it.
     const sources = plan.type === 'single' ? [plan.unit.source] : plan.shards.map(({ source }) => source)
     const routed = { query, analysis: planned.analysis, sources, isSingle: false }
+    this.#connectionSettings.check(connection, routed)
     if (this.#sessionValues.needsCheck(connection, query)) await this.#sessionValues.check(connection, routed)
 
     try {
@@ -341,8 +358,14 @@ export class ShardRouter implements Router {
   }
 
   async #executeDdl(connection: Connection, query: Query): Promise<RawResult> {
-    for (const node of ast.nodesOf(query.query))
-      if (ast.is(node, 'TableNode')) this.planner.checkConfigured(ast.tableName(node))
+    const tables = ast
+      .nodesOf(query.query)
+      .flatMap((node) => (ast.is(node, 'TableNode') ? ast.tableName(node) : []))
+    for (const table of tables) this.planner.checkConfigured(table)
+
+    const isLocal = tables.length > 0 && !tables.some((table) => this.layout.tables.has(table))
+    if (!isLocal && query[COMPILED]?.hint?.source === undefined)
+      this.#connectionSettings.checkSchemaChange(connection)
 
     const writes = this.journal.migrationOf(connection)?.writes
     await writes?.check(this.cluster)
@@ -354,6 +377,7 @@ export class ShardRouter implements Router {
 
   async #changeSchema(connection: Connection, query: Query): Promise<RawResult> {
     const source = this.planner.sourceOf(query[COMPILED]?.hint)
+
     try {
       if (source !== undefined)
         return await connection.use(source, { writes: 'the schema', isSticky: true }, (session) =>
