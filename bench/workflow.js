@@ -106,9 +106,11 @@ function section({ comparisons, idle, perSecond, nodeUs, postgresUs, versions })
   return `${table(head, rows)}
 
 The order and its check are those of the [saga benchmark](#saga), on one PostgreSQL with fsync on. Each caller starts a run and waits for its
-result. fenbu and DBOS have their default options, and each variant has its own process.
+result. fenbu and DBOS have their default options, and each variant has its own process. Node and PostgreSQL share the two cores, so their CPU time limits the rate.
 
 ${table(['an idle worker', `round trips in ${idle.idleMs / 1_000} s`, 'heap after a garbage collection, MiB'], idleRows)}
+
+The last row includes the end of the quick poll, which follows that work.
 
 Versions: pg ${versions.pg}, @dbos-inc/dbos-sdk ${versions['@dbos-inc/dbos-sdk']}.`
 }

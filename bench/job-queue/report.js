@@ -62,12 +62,12 @@ The figures are medians of ${plan.rounds} alternating rounds.
 
 ${table(['', UNITS.executed, 'this ÷ plain jobs'], [row('executed', 'plain'), ...variantRows])}
 
-A job needs a step to be retried after an error. Each of the three workers is a process that executes ${CONCURRENCY} jobs at a time, on the same cores as the database.
+A job needs a step to be retried after an error, and the step costs a third write of its row. Each of the three workers is a process that executes ${CONCURRENCY} jobs at a time, on the same cores as the database.
 The option \`--million\` adds one drain of a million jobs, after the rounds.
 
 ${peerTable('stored', 'plain', 'distant')}
 
-One call stores the backlog: \`startAll\` in fenbu, \`addJobs\` in graphile-worker, and \`insert\` in pg-boss.
+One call stores the backlog: \`startAll\` in fenbu, \`addJobs\` in graphile-worker, and \`insert\` in pg-boss. fenbu waits for PostgreSQL during most of that time.
 
 ${peerTable('latencyMs', 'plain')}
 

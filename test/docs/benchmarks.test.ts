@@ -76,6 +76,7 @@ it.each([
     cellOf('rpc', 'Moleculer'),
     cellOf('message-queue', 'durable, confirmed, 1 KiB'),
     cellOf('workflows', 'DBOS'),
+    cellOf('job-queue', 'graphile-worker with batching'),
     cellOf('distant-engines', 'drain, 32'),
     cellOf('distant-engines', 'new messages, 32'),
     cellOf('distant-engines', 'one key, 32'),
