@@ -8,12 +8,9 @@ import { MigrationRun } from './sharding/migration-run.ts'
 /** Migrations run outside a transaction, under a lock in the first source. On shards, the journal makes them resumable. */
 export function withMigrationLock(adapter: DialectAdapter, journal: DdlJournal | undefined): DialectAdapter {
   const step = (which: 'acquire' | 'release') => async (db: Kysely<unknown>) => {
-    const migration = journal && which === 'acquire' ? new MigrationRun() : undefined
-    migration?.enter()
-
     const query = command(`-- ${which} the migration lock`, async (connection) => {
-      if (migration) journal?.beginMigration(connection, migration)
-      else journal?.endMigration(connection)
+      if (which === 'acquire') journal?.migrations.set(connection, new MigrationRun())
+      else journal?.migrations.delete(connection)
 
       await connection.use(0, { isSticky: true }, async (session) =>
         session.setMigrationLock?.(which === 'acquire'),

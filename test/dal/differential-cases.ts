@@ -423,6 +423,19 @@ export function differentialCases(engine, made) {
       })
 
     if (engine === 'postgres')
+      it.each(['reset all', 'discard all'])('leaves no setting in any source after %s', async (reset) => {
+        const tenant = `coalesce(current_setting('app.tenant', true), '')`
+        await expectSame(async (db) => {
+          await db.connection().execute(async (own) => {
+            await sql`select set_config('app.tenant', 'acme', false)`.execute(own)
+            await read(own, tenant, IN_DS1)
+            await sql.raw(reset).execute(own)
+          })
+          return [await read(db, tenant, IN_DS0), await read(db, tenant, IN_DS1)]
+        })
+      })
+
+    if (engine === 'postgres')
       it('gives a setting of the builder, and a setting before a schema change, to each source', async () => {
         const inBuilder = async (db) => {
           await db.selectNoFrom(db.fn('set_config', ['app.n', '7', false].map(sql.val)).as('x')).execute()

@@ -72,6 +72,8 @@ describe('behind PgBouncer', () => {
     const db = made.plain(url)
     await expectParsedStyles(db)
     await db.transaction().execute(expectParsedStyles)
+    await expect(sql`begin; selct 1`.execute(db)).rejects.toThrow('syntax error')
+    await expectParsedStyles(db)
   })
 
   it.each([

@@ -129,22 +129,6 @@ export function schemaChanges(engine) {
         expect(await migrate(db, [addColumn])).toBeUndefined()
       })
 
-      it("is not repeated if it uses the application's instance instead of its argument", async () => {
-        const db = await priced((await fresh()).db)
-        const change = step(() =>
-          Promise.all(KEYS.map((key) => scale(db).where('user_id', '=', key).execute())),
-        )
-        expect(await migrate(db, [change], true)).toMatchObject({ message: 'the last step' })
-        expect(await migrate(db, [change])).toMatchObject({ code: 'DAL_MIGRATION_INTERRUPTED' })
-        expect(await pricesIn(db)).toEqual([{ price: 500 }])
-
-        await confirm(db)
-        expect(await migrate(db, [change])).toBeUndefined()
-        expect(
-          await db.selectFrom('fenbu_step').selectAll().where('step', '=', 'migration/data').execute(),
-        ).toEqual([])
-      })
-
       it('does not count the writes of a request that runs beside it', async () => {
         const db = await priced((await fresh()).db)
         const events = new EventEmitter()

@@ -116,6 +116,10 @@ export function sessionRefusals(engine) {
         const db = await openWith(`options=${encodeURIComponent(styles)}`, options)
         await db.transaction().execute(expectParsedStyles)
         await expectParsedStyles(db)
+        for (const reset of ['reset all', 'discard all']) {
+          await sql.raw(reset).execute(db)
+          await expectParsedStyles(db)
+        }
       }
     })
   })

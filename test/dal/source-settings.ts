@@ -263,6 +263,12 @@ export function sourceSettings(engine) {
       const dependent = [
         (query) => query.orderBy('word'),
         (query) => query.orderBy(sql`1`),
+        (query) => query.orderBy(sql`1 desc nulls last`),
+        (query) => query.select('id').orderBy(sql`id, 1`),
+        (query) => query.orderBy(sql`left(word collate "C", 0), word`),
+        (query) => query.where(sql`(word collate "C", word) > ('a', 'a')`),
+        (query) => query.orderBy(sql`case when id = 1 then 'B' else 'a' end`),
+        (query) => query.orderBy((eb) => eb.case().when('id', '=', 1).then('B').else('a').end()),
         (query) => query.select('word as other').orderBy('other'),
         (query) => query.where('word', '<', 'c'),
         (query) => query.where(sql`word > 'c'`),
@@ -297,12 +303,13 @@ export function sourceSettings(engine) {
         (query) => query.where(sql`word = 'z' and id > 0`),
         (query) => query.where(sql`word = ${'z'} and id > ${0}`),
         (query) => query.orderBy(sql`case when word = 'z' then 0 else 1 end`).limit(1),
-        (query) => query.select('id').where('word', '=', 'z').orderBy(sql`2`),
+        (query) => query.where('word', '=', 'z').orderBy(sql`coalesce(id, 0)`),
+        (query) => query.orderBy(sql`(${sql.ref('word')} || 'a') collate "C"`),
         (query) => query.orderBy('word', (order) => order.collate('C')),
         (query) => query.select(sql`substring(word from 1 for 2)`.as('x')),
         (query) => query.clearSelect().select((eb) => eb.fn.count('word').distinct().as('x')),
         (query) =>
-          query.where(sql`lower(word collate "C") > 'a' and coalesce(word, '') collate "C" < 'z' and id > 0`),
+          query.where(sql`lower(word collate "C") > 'a' and coalesce(word collate "C", '') < 'z' and id > 0`),
         (query) => query.where(sql`word collate "C" > 'c'`).orderBy(sql`word collate "C"`),
       ])
         expect(

@@ -29,6 +29,11 @@ export class LocalSettings {
     this.#maySetConfig = maySetConfig
   }
 
+  /** True if the last statement that began a transaction has no end, also if it has failed. */
+  get isInTransaction(): boolean {
+    return this.#isInTransaction
+  }
+
   /** Call it outside a transaction. */
   add(name: string, literal: string): void {
     this.#sql += `; set local ${name} = ${literal}`

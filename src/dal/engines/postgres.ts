@@ -111,6 +111,8 @@ const OUTPUT_STYLES = [
   { name: 'extra_float_digits', parsed: /^[1-3]$/, literal: '3' },
 ]
 
+const RESETS_ALL = /\b(?:reset|discard)\s+all\b/i
+
 /** The state of a connection of this module's own pools. */
 interface ClientState {
   readonly url: string
@@ -118,6 +120,8 @@ interface ClientState {
   readonly isBehindPooler: boolean
   readonly maySetConfig: boolean
   readonly outputStyles: readonly Assignment[]
+  /** True if this module has changed a setting of the server's session. */
+  hasOwnSettings: boolean
   readonly prepared: PreparedStatements | undefined
   /** Only behind a pooler. */
   readonly localSettings: LocalSettings | undefined
@@ -131,6 +135,8 @@ class PostgresSession extends Session {
   /** Undefined for a connection that `fenbu/transaction` has lent. */
   readonly #state: ClientState | undefined
   #locks: AdvisoryLocks | undefined
+  /** True after `reset all` or `discard all`. */
+  #wasReset = false
 
   constructor(client: Client, label: string, state?: ClientState) {
     super(postgres, label)
@@ -157,6 +163,8 @@ class PostgresSession extends Session {
       prepared!.forget(sql)
     }
     const { command, rowCount, rows, fields } = Array.isArray(results) ? results.at(-1)! : results
+    if (this.#state?.hasOwnSettings && RESETS_ALL.test(sql)) this.#wasReset = true
+
     const columns = fields.map(({ name, dataTypeID }): ResultColumn => {
       const known = TYPES.get(dataTypeID)
       if (known) return { name, type: known[0], decode: known[2], castType: known[1] }
@@ -205,6 +213,7 @@ class PostgresSession extends Session {
     // Outside a transaction, `set local` only checks the value.
     await this.query(statementOf(`set ${isLocal ? 'local ' : ''}${name} = ${literal}`))
     localSettings?.add(name, literal)
+    if (!isLocal && this.#state) this.#state.hasOwnSettings = true
   }
 
   /** An SQL cursor, which exists only within a transaction. */
@@ -259,7 +268,9 @@ class PostgresSession extends Session {
 
   protected returnConnection(): void {
     this.#locks?.close().catch(() => {})
-    const isSpent = this.#locks?.isHeld === true || this.#state?.prepared?.isExhausted === true
+    const lacksSettings = this.#wasReset || this.#state?.localSettings?.isInTransaction === true
+    const isSpent =
+      this.#locks?.isHeld === true || this.#state?.prepared?.isExhausted === true || lacksSettings
     this.#client.release(this.isLost || this.isInTransaction || this.isOnReadOnlyServer || isSpent)
   }
 }
@@ -293,6 +304,7 @@ async function startSession(client: Client, url: string, options: PoolOptions): 
       isBehindPooler,
       maySetConfig,
       outputStyles,
+      hasOwnSettings: !isBehindPooler && settings.length > 0,
       prepared: isBehindPooler ? undefined : new PreparedStatements({ rowMode: 'array', types: RAW_TYPES }),
       localSettings,
     })

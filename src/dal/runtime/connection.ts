@@ -90,13 +90,10 @@ export class Connection implements DatabaseConnection, Lender {
     return this.#isInRawTransaction
   }
 
-  /** Runs a repeatable setting outside a transaction, in each session that the connection keeps, and later in each that it takes. */
+  /** Runs a repeatable setting outside a transaction in the first source, and in each other one before its next statement. */
   async set(statement: Statement): Promise<RawResult> {
     const result = await this.use(0, { isSticky: true }, (session) => session.query(statement))
     this.#repeated[0] = this.#settings.push(statement)
-
-    // A `reset` must reach them before they return to their pools.
-    for (const [source, session] of this.#sticky.entries()) if (session) await this.#repeatSettings(source)
     return result
   }
 
@@ -402,12 +399,17 @@ export class Connection implements DatabaseConnection, Lender {
   async release(): Promise<void> {
     if (this.transaction) await this.end(false)
     const sessions = this.#sticky.splice(0)
+    const repeated = this.#repeated.splice(0)
     this.#settings.length = 0
-    this.#repeated.length = 0
     try {
       if (this.#rawWatch) await this.#rawWatch.end(sessions)
     } finally {
-      for (const session of sessions) if (session) this.#return(session)
+      for (const [source, session] of sessions.entries()) {
+        if (!session) continue
+        // The application's own cleanup, such as `discard all`, may have reached only the first source.
+        if (source > 0 && repeated[source]) session.isLost = true
+        this.#return(session)
+      }
     }
   }
 

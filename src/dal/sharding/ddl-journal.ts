@@ -76,33 +76,12 @@ export class DdlJournal {
   readonly #sharded: ReadonlySet<string>
   readonly #guard: LayoutGuard
   readonly migrations: WeakMap<Connection, MigrationRun> = new WeakMap()
-  /** The runs in progress, and the refused ones, whose statements may still wait for a connection. */
-  readonly #runs = new Set<MigrationRun>()
 
   constructor(cluster: Cluster, layout: Layout, sharded: ReadonlySet<string>, guard: LayoutGuard) {
     this.#cluster = cluster
     this.#layout = layout
     this.#sharded = sharded
     this.#guard = guard
-  }
-
-  beginMigration(connection: Connection, migration: MigrationRun): void {
-    this.migrations.set(connection, migration)
-    this.#runs.add(migration)
-  }
-
-  endMigration(connection: Connection): void {
-    const migration = this.migrations.get(connection)
-    this.migrations.delete(connection)
-    if (!migration || migration.writes.isRefused) return
-    migration.leave()
-    this.#runs.delete(migration)
-  }
-
-  /** The migration that sends a statement, on its own connection or through the application's instance of Kysely. */
-  migrationOf(connection: Connection): MigrationRun | undefined {
-    if (this.#runs.size === 0) return undefined
-    return this.migrations.get(connection) ?? [...this.#runs].find(({ isCaller }) => isCaller)
   }
 
   async entries(): Promise<Entry[]> {

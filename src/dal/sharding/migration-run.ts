@@ -1,4 +1,3 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
 import {
   actualName,
   type Definition,
@@ -31,21 +30,6 @@ export class MigrationRun {
   readonly rebuilt: Set<string | undefined> = new Set()
   /** The entries that have replaced the effect of a skipped one. */
   readonly #replacements = new Set<number>()
-  readonly #context = new AsyncLocalStorage<true>()
-
-  /** True in the code that the migrator calls, whichever connection of the dialect it uses. Other requests of the process are not. */
-  get isCaller(): boolean {
-    return this.#context.getStore() === true
-  }
-
-  /** Marks the rest of the calling function, because Kysely has no hook around a migration. Call it before any `await`. */
-  enter(): void {
-    this.#context.enterWith(true)
-  }
-
-  leave(): void {
-    this.#context.disable()
-  }
 
   /** Replacements that the migration no longer contains, so that a change which was skipped has no effect. */
   get unreached(): number[] {

@@ -21,27 +21,15 @@ const CATALOG = /^(?:pg_catalog|information_schema|sqlite_master|sqlite_schema|p
 
 /** Records that the running migration has changed data, and refuses any migration while an earlier one has left that record. */
 export class MigrationWrites {
-  /** True if the check has failed. */
-  isRefused = false
-  /** Concurrent statements share one check, which would otherwise find the record of another of them. */
-  #checked: Promise<void> | undefined
-  /** Resolves when the record is committed. */
-  #recorded: Promise<void> | undefined
-  /** The last removal of a needless record. A statement on another connection writes the next one after it. */
-  #deleted: Promise<void> = Promise.resolve()
+  #isChecked = false
+  /** True while the record is committed. */
+  #isRecorded = false
   /** The statements of this migration that may have changed data. */
   #count = 0
 
   /** Fails if a migration has changed data and was never recorded. The migration lock excludes one that is still running. */
-  check(cluster: Cluster): Promise<void> {
-    this.#checked ??= this.#check(cluster).catch((error) => {
-      this.isRefused = true
-      throw error
-    })
-    return this.#checked
-  }
-
-  async #check(cluster: Cluster): Promise<void> {
+  async check(cluster: Cluster): Promise<void> {
+    if (this.#isChecked) return
     const { control, name } = cluster.sources[0]!
     const since = await control.use(readRecord)
     if (since !== undefined)
@@ -49,9 +37,10 @@ export class MigrationWrites {
         'DAL_MIGRATION_INTERRUPTED',
         `a migration that did not finish may have changed data since ${since}, and running it again would repeat those changes; undo them, or make the migration safe to repeat, and confirm that in ${name} with: delete from fenbu_step where step = '${STEP}'`,
       )
+    this.#isChecked = true
   }
 
-  /** Runs a statement of the migration, after the record if it may change data. */
+  /** Runs a statement of the migration, after the record if it may change data. Kysely sends them one at a time. */
   async run<Result>(
     cluster: Cluster,
     connection: Connection,
@@ -66,16 +55,13 @@ export class MigrationWrites {
     await this.check(cluster)
 
     const { control } = cluster.sources[0]!
-    this.#count++
     if (isLocked) await connection.use(0, {}, writeRecord)
-    else {
-      this.#recorded ??= this.#deleted.then(() => control.use(writeRecord))
-      await this.#recorded.catch((error) => {
-        this.#recorded = undefined
-        throw error
-      })
+    else if (!this.#isRecorded) {
+      await control.use(writeRecord)
+      this.#isRecorded = true
     }
 
+    this.#count++
     try {
       return await send()
     } catch (error) {
@@ -83,10 +69,9 @@ export class MigrationWrites {
       const hasNoEffect =
         !ast.is(root, 'RawNode') && (!isFenbuError(error) || error.outcome === 'not-executed')
       if (hasNoEffect && !locksFile && --this.#count === 0) {
-        this.#recorded = undefined
+        this.#isRecorded = false
         // A record that stays only asks the operator for a confirmation.
-        this.#deleted = control.use(deleteRecord).catch(() => {})
-        await this.#deleted
+        await control.use(deleteRecord).catch(() => {})
       }
       throw error
     }
@@ -96,7 +81,7 @@ export class MigrationWrites {
   async forget(session: Session): Promise<void> {
     if (this.#count > 0) await deleteRecord(session)
     this.#count = 0
-    this.#recorded = undefined
+    this.#isRecorded = false
   }
 }
 

@@ -11,6 +11,10 @@ const USES_LOCALE =
 const LETTER_CLASS = /\\[wWdDsSmMyY]|\[:|\(\?\w*i/
 const CHANGES_CASE = /\b(?:upper|lower|initcap)\b/i
 const COLLATE = /\bcollate\b/i
+/** A collation of a column, or of parentheses that are no call and have no others in them. No other one exempts its operand. */
+const COLLATED = /(?:(?<![\w"])\([^(),]*\)|[\p{L}\d_$".]+)\s+collate\b/giu
+/** A position in raw SQL, as in `order by 2`, which may name any column. */
+const POSITION = /(?:^|,(?![^(]*\)))[\s?]*\d+\s*(?:$|,|[a-z])/i
 /** Expressions that make text of another type, which then has the database's collation. So have the strings in a `jsonb`. */
 const MAKES_TEXT = /->|#>|(?:::|\bas\s)\s*(?:text|varchar|char)|\b(?:to_char|concat|concat_ws|format)\b/i
 /** Functions of text whose result is no text. */
@@ -33,16 +37,18 @@ export function dependsOnSetting(name: string, analysis: Analysis, catalog: Cata
 function dependsOnLocale({ root, tables }: Analysis, catalog: Catalog): boolean {
   const columns = tables.flatMap(({ name }) => [...(catalog.get(name)?.values() ?? [])])
   const texts = new Set(
-    columns.flatMap(({ name, hasDefaultCollation }) => (hasDefaultCollation ? [name] : [])),
+    columns.flatMap(({ name, type, hasDefaultCollation }) =>
+      hasDefaultCollation || type === 'jsonb' ? [name] : [],
+    ),
   )
   const names = new Set(columns.map(({ name }) => name))
 
-  const documents = new Set(columns.flatMap(({ name, type }) => (type === 'jsonb' ? [name] : [])))
-
   const hasText = (node: Node): boolean => {
-    const text = textOf(node)
-    if (COLLATE.test(text)) return false
-    return MAKES_TEXT.test(text) || wordsOf(node).some((word) => texts.has(word))
+    if (!COLLATE.test(textOf(node)))
+      return MAKES_TEXT.test(textOf(node)) || wordsOf(node).some((word) => texts.has(word))
+
+    const rest = outlineOf(node).replace(COLLATED, (operand) => (USES_LOCALE.test(operand) ? operand : ' '))
+    return COLLATE.test(rest) || MAKES_TEXT.test(rest) || wordsIn(rest).some((word) => texts.has(word))
   }
   const nodes = ast.nodesOf(root)
 
@@ -52,16 +58,11 @@ function dependsOnLocale({ root, tables }: Analysis, catalog: Catalog): boolean 
 
   return nodes.some((node) => {
     if (node.kind === 'OrderByItemNode') {
-      const position = positionOf(node)
-      const { orderBy } = node as OrderByItemNode
-      if (documents.has(ast.columnOf(orderBy)?.column ?? '')) return true
-      if (position === undefined) return hasText(node)
-      const selection = selectionAt(root, node, position)
-      return selection === undefined || hasText(selection)
+      const { orderBy, collation } = node as OrderByItemNode
+      if (collation && !textOf(orderBy).includes(',')) return false
+      return POSITION.test(textOf(orderBy)) || choosesText(orderBy) || hasText(orderBy)
     }
     if (!USES_LOCALE.test(ownTextOf(node)) && !extractsLetters(node)) return false
-    if (ast.is(node, 'RawNode') && COLLATE.test(textOf(node)))
-      return hasUncollatedPart(outlineOf(node), texts)
 
     // The letters of a parameter follow the locale too, as in `lower($1)`.
     const isOfValues = !wordsOf(node).some((word) => names.has(word)) && !COLLATE.test(textOf(node))
@@ -77,43 +78,13 @@ function extractsLetters(node: Node): boolean {
     .some((each) => LETTER_CLASS.test(ast.is(each, 'ValueNode') ? String(each.value) : ownTextOf(each)))
 }
 
-/** A collation covers the comparison that has it and the calls around it, but no call within its operand and no other condition. */
-function hasUncollatedPart(code: string, texts: ReadonlySet<string>): boolean {
-  const hasText = (part: string): boolean =>
-    MAKES_TEXT.test(part) ||
-    (part.match(/[\p{L}\d_$]+/gu) ?? []).some((word) => texts.has(word) || texts.has(word.toLowerCase()))
-  const depends = (part: string): boolean =>
-    !COLLATE.test(part) && (CHANGES_CASE.test(part) || (USES_LOCALE.test(part) && hasText(part)))
-  const anyDepends = (list: string): boolean => list.split(/,|\b(?:and|or|when|then|else)\b/i).some(depends)
-
-  const innermost = /(\w*)\(([^()]*)\)/.exec(code)
-  if (!innermost) return anyDepends(code)
-  const [call, name, inner] = innermost
-  if (depends(call) && (USES_LOCALE.test(`${name}(`) || /^\s*distinct\b/i.test(inner!))) return true
-  if (anyDepends(inner!)) return true
-
-  // The rest needs to know only whether the result is text, and whether it has a collation.
-  const plain = hasText(inner!) && !MEASURES.test(name!) ? ' ::text ' : ' '
-  const result = COLLATE.test(inner!) ? ' collate ' : plain
-  return hasUncollatedPart(code.replace(call, result), texts)
-}
-
-/** As in `order by 2`. */
-function positionOf(item: Node): number | undefined {
-  const match = ast.nodesOf(item).length <= 4 && /^[\s?]*(\d+)[\s?]*(?:asc|desc)?\s*$/i.exec(textOf(item))
-  return match ? Number(match[1]) : undefined
-}
-
-/** Undefined unless the item sorts the outer query, and each of its selections is one column. */
-function selectionAt(root: Node, item: Node, position: number): Node | undefined {
-  if (!ast.is(root, 'SelectQueryNode') || root.setOperations) return undefined
-  if (!root.orderBy?.items.some((each) => each === item)) return undefined
-
-  const selections = root.selections?.map(({ selection }) => selection) ?? []
-  const areSingle = selections.every(
-    (each) => ast.columnOf(each) || (ast.is(each, 'AliasNode') && !/[,*]/.test(ownTextOf(each.node))),
+/** True for a `case` that may have a text as its result. */
+function choosesText(expression: Node): boolean {
+  const nodes = ast.nodesOf(expression)
+  if (!nodes.some((node) => node.kind === 'CaseNode' || /\bcase\b/i.test(ownTextOf(node)))) return false
+  return nodes.some((node) =>
+    ast.is(node, 'ValueNode') ? typeof node.value === 'string' : ownTextOf(node).includes("'"),
   )
-  return areSingle ? selections[position - 1] : undefined
 }
 
 /** Removes the casts to numbers and the tests for equality from raw SQL, if the rest can only compare numbers or columns. */
@@ -154,7 +125,10 @@ function wordsOf(expression: Node): string[] {
   return ast.nodesOf(expression, hasValue).flatMap((node) => {
     if (ast.is(node, 'IdentifierNode')) return [node.name]
     if (!ast.is(node, 'RawNode')) return ast.columnOf(node)?.column ?? []
-    const words = ownTextOf(node).match(/[\p{L}\d_$]+/gu) ?? []
-    return words.flatMap((word) => [word, word.toLowerCase()])
+    return wordsIn(ownTextOf(node))
   })
+}
+
+function wordsIn(sql: string): string[] {
+  return (sql.match(/[\p{L}\d_$]+/gu) ?? []).flatMap((word) => [word, word.toLowerCase()])
 }

@@ -274,7 +274,7 @@ export class ShardRouter implements Router {
 
   /** The statements on the migrator's own table are no data changes of a migration. */
   #executeInMigration(connection: Connection, planned: Planned): Promise<RawResult> {
-    const migration = this.journal.migrationOf(connection)
+    const migration = this.journal.migrations.get(connection)
     const send = (): Promise<RawResult> => this.#executePlan(connection, planned)
     if (!migration) return send()
 
@@ -367,7 +367,7 @@ export class ShardRouter implements Router {
     if (!isLocal && query[COMPILED]?.hint?.source === undefined)
       this.#connectionSettings.checkSchemaChange(connection)
 
-    const writes = this.journal.migrationOf(connection)?.writes
+    const writes = this.journal.migrations.get(connection)?.writes
     await writes?.check(this.cluster)
     const send = (): Promise<RawResult> => this.#changeSchema(connection, query)
     return writes && fillsTable(query.query)

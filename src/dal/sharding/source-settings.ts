@@ -79,7 +79,7 @@ export function hasSettings(flavor: Flavor): boolean {
 
 /** False for a property of the database, which no session can change. */
 export function isSessionSetting(name: string): boolean {
-  return name !== 'locale' && name !== 'collation_database'
+  return !['database', 'locale', 'collation_database'].includes(name)
 }
 
 export async function readSettings(session: Session, scope: Scope): Promise<Settings> {
