@@ -10,16 +10,16 @@ export interface Task {
 
 const SLOTS = 16
 
-// On a busy machine few runs are short, and the worker would claim too few ahead.
-let ahead: ClaimsAhead | undefined
-ClaimsAhead.prototype.allowanceOf = function () {
-  ahead = this
-  return 64
-}
-
 const [url, poolSize] = process.argv.slice(2)
 process.on('disconnect', () => process.exit(1))
 process.once('message', async ({ jobsBeforeKill }: Task) => {
+  // On a busy machine few runs are short, and the worker would claim too few ahead.
+  let ahead: ClaimsAhead | undefined
+  ClaimsAhead.prototype.allowanceOf = function () {
+    ahead = this
+    return 64
+  }
+
   const { client, query } = await openDatabase(url, Number(poolSize))
   const workflows = await openWorkflows(client, { leaseMs: 1_500, pollMs: 50, concurrency: SLOTS })
   const retry = { attempts: 1 }
