@@ -1,6 +1,5 @@
 // Connections of each driver that belong to no pool of the application, but have its settings and pass its hooks.
 import { EventEmitter } from 'node:events'
-import type { Socket } from 'node:net'
 import { promisify } from 'node:util'
 import { onAbort } from '../base/index.ts'
 import { loadPostgresJs, nodeUnrefTimers, postgresStatement } from '../engines/index.ts'
@@ -19,6 +18,11 @@ export type Connector = (signal: AbortSignal, events: ConnectionEvents) => Promi
 export interface ConnectionEvents {
   onLost(): void
   onNotification(channel: string, payload: string): void
+}
+
+/** The published declarations must compile without the types of Node. */
+interface Socket {
+  destroy(): unknown
 }
 
 /** A client of `pg`, a callback connection of `mysql2`, or a connection of `mariadb`. */
