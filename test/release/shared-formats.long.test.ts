@@ -44,7 +44,7 @@ it.each(releasesWith('mysql-position'))(
   async (release) => {
     const { token, checksum, before, after } = recorded(release, 'mysql-position')
     const isReachedAt = async (...applied) => {
-      const replica = { query: async () => ({ rows: [[...applied, 0]] }) }
+      const replica = { query: async () => ({ rows: [[...applied, '', 1, 0]] }) }
       return (await mysqlReplication.replayOf(replica)).hasReached(token)
     }
 

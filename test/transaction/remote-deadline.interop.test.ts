@@ -20,17 +20,14 @@ describe.each(['postgres', 'mysql'])('a remote branch on %s destroys a silent co
   }
 
   it.each([
-    [
-      'prepare',
-      async () => {},
-      { code: 'TX_ABORTED', message: expect.stringContaining('within 300 ms (twice commitTimeoutMs)') },
-    ],
-    ['rollback of its work', () => Promise.reject(REGRET), { code: 'RPC_INTERNAL' }],
-  ])('at the %s', async (_, then, error) => {
-    const { client, part, hooks, books, stall, end } = await open()
+    ['prepare', async () => {}, 'TX_ABORTED', 'within 300 ms (twice commitTimeoutMs)'],
+    ['rollback of its work', () => Promise.reject(REGRET), 'RPC_INTERNAL', REGRET.message],
+  ])('at the %s', async (_, then, code, message) => {
+    const { client, part, hooks, books, stall, end, failures } = await open()
     const destroyed = stall(TARGET)
     hooks.within = (tx) => execute(tx, client, TARGET).then(then)
-    await expect(part.take(10)).rejects.toMatchObject(error)
+    await expect(part.take(10)).rejects.toMatchObject({ code })
+    expect(failures).toMatchObject([{ message: expect.stringContaining(message) }])
     await destroyed
     await end('rolled back')
     expect(await books()).toEqual([100, 100, 0])

@@ -83,13 +83,15 @@ export async function openTrade(stock: DatabaseHandle, options: Partial<Transact
       take: (amount: number) => methods.take(amount).finally(hooks.beforeAnswer),
       plain: async () => currentCall().method,
     }
-    await (await serve(registry, { onHandlerFailure() {} })).provide(service, provided)
+    const failures: unknown[] = []
+    const onHandlerFailure = ({ error }) => failures.push(error)
+    await (await serve(registry, { onHandlerFailure })).provide(service, provided)
     const clientWith = (more: Pick<ServiceOptions, 'mode'>) =>
       callFrom(registry).service<typeof provided>(service, more)
     const client = clientWith({})
     /** The calls of one remote branch, without a transaction that keeps them in order. */
     const part = client.with({ metadata: { 'fenbu-part': remoteBranchName(GID, 'secret') } })
-    return { seller, provided, client, clientWith, part }
+    return { seller, provided, client, clientWith, part, failures }
   }
   const [buyer, first] = await Promise.all([startBuyer(bank), startSeller()])
   const service = buyer.service('stock', first.client)
