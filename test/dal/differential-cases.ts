@@ -267,6 +267,22 @@ export function differentialCases(engine, made) {
       }
     })
 
+    it('runs upserts for different sources in one transaction', async () => {
+      await expectSame(
+        tentatively(async (tx) => {
+          const counts = []
+          for (const users of [[IN_DS0], [IN_DS1], [IN_DS0, IN_DS1], [IN_DS1]]) {
+            const insert = tx.insertInto('orders').values(users.map((user_id) => ({ user_id, id: 900 })))
+            const result = await insert
+              .onConflict((on) => on.columns(['user_id', 'id']).doNothing())
+              .execute()
+            counts.push(result[0].numInsertedOrUpdatedRows)
+          }
+          return counts
+        }),
+      )
+    })
+
     it('returns the rows of a batch in its order, whichever a conflict skips', async () => {
       const random = randomOf(firstSeed)
       const conflicts = [

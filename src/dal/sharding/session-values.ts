@@ -126,8 +126,8 @@ const VALUES: Readonly<Record<Flavor, readonly SessionValue[]>> = {
   ],
 }
 
-/** A user variable of MySQL, with its `:=` if it is assigned. */
-const VARIABLE = /(?<![@\w?])(@[\w$.]+)(\s*:=)?/g
+/** A user variable of MySQL, with its `:=` if it is assigned. A translated upsert resets its own in each session. */
+const VARIABLE = /(?<![@\w?])(@(?!fenbu_)[\w$.]+)(\s*:=)?/g
 
 /** For each value or user variable, the last statement that may have set it in each session, oldest first. */
 type History = Map<SessionValue | string, Origin[]>
