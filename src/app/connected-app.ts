@@ -211,7 +211,7 @@ export class ConnectedApp implements App {
     if (mq === undefined)
       throw appError(
         'APP_NOT_CONNECTED',
-        'this application has no message broker: name it in connect({ mq: URL, … })',
+        'this application has no message broker: name it in connect({ mq: URL, … }), or use fenbu/workflow as a job queue in your SQL database',
       )
     return mq.client
   }

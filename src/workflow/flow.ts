@@ -1,5 +1,7 @@
+import type { InputOf, OutputOf, StandardSchema } from '../platform/base/index.ts'
 import type { TransactionOf } from '../platform/orm/internal.ts'
 import type { StepCall } from '../transaction/index.ts'
+import type { SignalSchemas, WorkflowContract } from './contract.ts'
 import type { ChildOutcome } from './status.ts'
 
 /**
@@ -17,7 +19,7 @@ export interface Flow<Client = unknown, Input = unknown> {
   readonly signal: AbortSignal
   /**
    * Runs `action` at least once, and stores its result, which must be plain data. A step that finally fails is compensated before
-   * this rejects. The error keeps only its `name`, `message`, `code` and `data`, and its `cause` as text.
+   * this rejects. The error keeps only its `name`, `message`, `code` and `data`, and its `cause` as text. The `is` of its `defineError` still recognises it.
    */
   step<Result>(
     name: string,
@@ -47,13 +49,13 @@ export interface Flow<Client = unknown, Input = unknown> {
    */
   call<ChildInput, Result>(
     name: string,
-    workflow: ChildWorkflow<ChildInput, Result>,
+    workflow: ChildWorkflow<ChildInput, Result> | ChildContract<ChildInput, Result>,
     input: NoInfer<ChildInput>,
   ): Promise<Result>
   /** Like `call`, for up to 10,000 children in parallel. It waits for all, and returns their outcomes in the order of the inputs. */
   all<ChildInput, Result>(
     name: string,
-    workflow: ChildWorkflow<ChildInput, Result>,
+    workflow: ChildWorkflow<ChildInput, Result> | ChildContract<ChildInput, Result>,
     inputs: readonly NoInfer<ChildInput>[],
   ): Promise<ChildOutcome<Result>[]>
   /**
@@ -62,6 +64,27 @@ export interface Flow<Client = unknown, Input = unknown> {
    */
   continueWith(input: Input, options?: ContinueOptions): Promise<never>
 }
+
+/** The flow of a workflow with a contract, which gives `waitFor` and `continueWith` their types. */
+export interface FlowOf<Contract extends WorkflowContract, Client = unknown>
+  extends Omit<Flow<Client, InputOf<Contract['input']>>, 'waitFor'> {
+  /** Waits for the next signal of this name, which may have arrived earlier, and returns the output of its schema. */
+  waitFor<Name extends keyof Contract['signals'] & string>(
+    name: Name,
+  ): Promise<OutputOf<Contract['signals'][Name]>>
+  /** Returns undefined after the timeout. Either the wait returns a signal, or its sender gets `WORKFLOW_TOO_LATE`. */
+  waitFor<Name extends keyof Contract['signals'] & string>(
+    name: Name,
+    options: WaitOptions,
+  ): Promise<OutputOf<Contract['signals'][Name]> | undefined>
+}
+
+/** The contract of a workflow of the same database. */
+export type ChildContract<Input, Result> = WorkflowContract<
+  StandardSchema<Input, unknown>,
+  SignalSchemas,
+  StandardSchema<unknown, Result>
+>
 
 /** A workflow of the same database, as `define` or `handle` returns it. */
 export interface ChildWorkflow<Input, Result> {

@@ -1,30 +1,58 @@
 // The objects that `define`, `schedule` and `handle` return.
-import { checkKnownOptions, checkWaitOptions, shown, wholeNumberOption } from '../platform/base/index.ts'
+import {
+  checkKnownOptions,
+  checkWaitOptions,
+  oneOfOption,
+  shown,
+  wholeNumberOption,
+} from '../platform/base/index.ts'
+import { signalSchemaOf, validated, type WorkflowContract } from './contract.ts'
 import { cancelled, type Run, type RunKey, signalled, workflowError } from './core/index.ts'
 import { checkName, idOf, signalKeyOf } from './options.ts'
+import { summaryOf } from './run-report.ts'
 import type { Runtime } from './runtime.ts'
 import { startsOf } from './starts.ts'
-import { statusOf } from './status.ts'
+import { RUN_STATES, type RunStatus, statusOf } from './status.ts'
 import { request } from './store/database.ts'
+import { countByState, pageOfRows } from './store/listing.ts'
 import { storedTickSettings, triggerTick } from './trigger.ts'
 import { encode, isEqual } from './values.ts'
+import { watchRun } from './watch.ts'
 import { checkNotInTransaction } from './worker/transactions.ts'
 import type { RunId, ScheduledJob, Workflow, WorkflowRuns } from './workflows.ts'
 
 type Change = (run: Run, nowMs: number) => Run
 
+/** The default and the largest `limit` of `list`. */
+const LISTED = 100
+const LISTED_MAX = 1_000
+
 export function workflowOf<Input, Result, Client>(
   runtime: Runtime,
   name: string,
   version: number,
+  contract?: WorkflowContract,
 ): Workflow<Input, Result, Client> {
-  return { ...runsOf(runtime, name), ...startsOf(runtime, name, version), version }
+  return {
+    ...runsOf(runtime, name, contract),
+    ...startsOf(runtime, name, version, contract),
+    ...(contract && { contract }),
+    version,
+  }
 }
 
 export function runsOf<Result>(
-  { store, worker, results, monitor }: Runtime,
+  runtime: Runtime,
   name: string,
+  contract?: WorkflowContract,
 ): WorkflowRuns<Result> {
+  const { store, worker, results, monitor } = runtime
+
+  function noteChange(run: Run): void {
+    worker.noteDue(run)
+    results.changed(run)
+  }
+
   function checkedKey(where: string, id: RunId): RunKey {
     checkNotInTransaction(where, store)
     return { name, id: idOf(where, id) }
@@ -36,21 +64,23 @@ export function runsOf<Result>(
     async signal(id, signal, value, options = {}) {
       const where = `${name}.signal`
       checkKnownOptions(where, options, ['key'])
-      const change = sending(where, signal, value, options.key)
       const key = checkedKey(where, id)
-      worker.noteDue(await request(where, (deadline) => store.changeInTurn(key, change, deadline)))
+      const what = `${where}: the signal ${shown(signal)}`
+      const output = contract ? await validated(what, signalSchemaOf(where, contract, signal), value) : value
+      const change = sending(where, signal, output, options.key)
+      noteChange(await request(where, (deadline) => store.changeInTurn(key, change, deadline)))
     },
 
     async cancel(id) {
       const where = `${name}.cancel`
       const key = checkedKey(where, id)
-      worker.noteDue(await request(where, (signal) => store.change(key, cancelled, signal)))
+      noteChange(await request(where, (signal) => store.change(key, cancelled, signal)))
     },
 
     async restart(id) {
       const where = `${name}.restart`
       const key = checkedKey(where, id)
-      worker.noteDue(await request(where, (signal) => store.restart(key, signal)))
+      noteChange(await request(where, (signal) => store.restart(key, signal)))
       monitor.checkWithin(0)
     },
 
@@ -66,6 +96,43 @@ export function runsOf<Result>(
       const key = checkedKey(where, id)
       const run = await request(where, (signal) => store.find(key, signal))
       return run && statusOf(run, store.clock.nowMs())
+    },
+
+    watch(id, options = {}) {
+      const where = `${name}.watch`
+      checkKnownOptions(where, options, ['signal'])
+      return watchRun(runtime, checkedKey(where, id), options.signal) as AsyncIterableIterator<
+        RunStatus<Result>
+      >
+    },
+
+    async list(options = {}) {
+      const where = `${name}.list`
+      checkKnownOptions(where, options, ['state', 'after', 'limit'])
+      checkNotInTransaction(where, store)
+      const state =
+        options.state === undefined
+          ? undefined
+          : oneOfOption(where, 'state', options.state, 'queued', RUN_STATES)
+      const after = { name, id: options.after === undefined ? '' : idOf(where, options.after, 'after') }
+      const limit = wholeNumberOption(where, 'limit', options.limit, LISTED, 1, LISTED_MAX)
+
+      const { rows, next } = await request(where, (signal) =>
+        pageOfRows(store.database, after, state, limit, signal),
+      )
+
+      // A run may have left the state between two statements.
+      const runs = rows.map((row) => summaryOf(row, store.clock.nowMs()))
+      return {
+        runs: runs.filter((run) => state === undefined || [state, 'unreadable'].includes(run.state)),
+        next,
+      }
+    },
+
+    async counts() {
+      const where = `${name}.counts`
+      checkNotInTransaction(where, store)
+      return request(where, (signal) => countByState(store.database, name, signal))
     },
   }
 }

@@ -1,12 +1,22 @@
 export { isFenbuError } from '../platform/base/index.ts'
+export {
+  type DefineWorkflowOptions,
+  defineWorkflow,
+  type SignalSchemas,
+  type WorkflowContract,
+  type WorkflowInputOf,
+  type WorkflowReturnOf,
+} from './contract.ts'
 export type { WorkflowErrorCode } from './core/index.ts'
 export type {
   ActionCall,
   AttemptOptions,
+  ChildContract,
   ChildWorkflow,
   ContinueOptions,
   Flow,
   FlowCall,
+  FlowOf,
   FlowTransactionOptions,
   StepOptions,
   WaitOptions,
@@ -19,16 +29,29 @@ export type {
   ScheduleOptions,
   WorkflowsOptions,
 } from './options.ts'
-export type { ChildOutcome, OperationStatus, RunError, RunState, RunStatus, SignalStatus } from './status.ts'
+export type { RunSummary } from './run-report.ts'
 export type {
+  ChildOutcome,
+  OperationStatus,
+  RunCounts,
+  RunError,
+  RunState,
+  RunStatus,
+  SignalStatus,
+} from './status.ts'
+export type {
+  ListOptions,
   ResultOptions,
   RunId,
+  RunPage,
   ScheduledJob,
   SignalOptions,
   StartOptions,
   Tick,
   TriggerOptions,
+  WatchOptions,
   Workflow,
+  WorkflowOf,
   WorkflowRuns,
   Workflows,
 } from './workflows.ts'

@@ -6,12 +6,15 @@ import {
   subscribed,
   withReloadAdvice,
 } from '../platform/base/index.ts'
+import { isContract, type WorkflowContract } from './contract.ts'
 import { parseCron, timetableOf } from './cron.ts'
 import { runsOf, triggerOf, workflowOf } from './handles.ts'
 import {
   checkName,
   concurrencyOf,
+  type DefineOptions,
   drainTimeOf,
+  type HandleOptions,
   onAbortOf,
   perKeyOf,
   perSecondOf,
@@ -23,6 +26,8 @@ import {
 import { Runtime } from './runtime.ts'
 import type { WorkflowFunction } from './worker/running-function.ts'
 import type { Workflows } from './workflows.ts'
+
+const DEFINE_OPTIONS = ['retry', 'concurrency', 'perKey', 'perSecond', 'onAbort']
 
 /**
  * Opens durable workflows and schedules on a client of Prisma, Drizzle, TypeORM, Kysely, Knex or Sequelize, or on a plain driver.
@@ -49,27 +54,42 @@ export async function openWorkflows<Client extends object>(
 /** @internal */
 export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
   const { settings, store, scheduler, worker, monitor } = runtime
-  return {
-    define(name, run, options = {}) {
-      const where = `workflows.define(${shown(name)})`
-      checkName(where, name)
-      checkFunction(where, 'run', run)
-      checkKnownOptions(where, options, ['version', 'retry', 'concurrency', 'perKey', 'perSecond', 'onAbort'])
 
-      const version = versionOf(where, options)
-      runtime.define(where, {
-        name,
-        version,
-        run: run as WorkflowFunction,
-        retry: resolveRetry(where, options.retry),
-        hasRetryOption: options.retry !== undefined,
-        concurrency: concurrencyOf(where, options),
-        perKey: perKeyOf(where, options),
-        perSecond: perSecondOf(where, options),
-        onAbort: onAbortOf(where, options),
-      })
-      return workflowOf(runtime, name, version)
-    },
+  /** By version and name, for `continueWith` to another version. */
+  const contracts = new Map<string, WorkflowContract>()
+
+  function define(
+    target: string | WorkflowContract,
+    run: WorkflowFunction,
+    options: DefineOptions = {},
+  ): object {
+    const { where, name, version, contract } = identityOf('define', target, options, DEFINE_OPTIONS)
+    checkFunction(where, 'run', run)
+    runtime.define(where, {
+      name,
+      version,
+      run,
+      contractOf: (wanted) => contracts.get(`${wanted} ${name}`),
+      retry: resolveRetry(where, options.retry),
+      hasRetryOption: options.retry !== undefined,
+      concurrency: concurrencyOf(where, options),
+      perKey: perKeyOf(where, options),
+      perSecond: perSecondOf(where, options),
+      onAbort: onAbortOf(where, options),
+    })
+    if (contract) contracts.set(`${version} ${name}`, contract)
+    return workflowOf(runtime, name, version, contract)
+  }
+
+  function handle(target: string | WorkflowContract, options: HandleOptions = {}): object {
+    const { name, version, contract } = identityOf('handle', target, options, [])
+    const workflow = workflowOf(runtime, name, version, contract)
+    return contract ? workflow : { ...workflow, trigger: triggerOf(runtime, name, options.version) }
+  }
+
+  return {
+    define: define as Workflows<Client>['define'],
+    handle: handle as Workflows<Client>['handle'],
 
     schedule(name, cron, job, options = {}) {
       const where = `workflows.schedule(${shown(name)})`
@@ -107,16 +127,6 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
       return { ...runsOf(runtime, name), trigger: triggerOf(runtime, name, undefined) }
     },
 
-    handle(name, options = {}) {
-      const where = `workflows.handle(${shown(name)})`
-      checkName(where, name)
-      checkKnownOptions(where, options, ['version'])
-      return {
-        ...workflowOf(runtime, name, versionOf(where, options)),
-        trigger: triggerOf(runtime, name, options.version),
-      }
-    },
-
     get problems() {
       return runtime.problems
     },
@@ -125,4 +135,31 @@ export function workflowsOf<Client>(runtime: Runtime): Workflows<Client> {
     close: async (options) => runtime.close(drainTimeOf('workflows.close', options, settings.drainTimeoutMs)),
     [Symbol.asyncDispose]: () => runtime.close(),
   }
+}
+
+/** Checks the first argument and the names of the options. A contract has its own version. */
+function identityOf(
+  method: string,
+  target: string | WorkflowContract,
+  options: HandleOptions,
+  known: readonly string[],
+): {
+  readonly where: string
+  readonly name: string
+  readonly version: number
+  readonly contract: WorkflowContract | undefined
+} {
+  const contract = isContract(target) ? target : undefined
+  const name = contract ? contract.name : (target as string)
+  const where = `workflows.${method}(${shown(name)})`
+  checkName(where, name)
+  checkKnownOptions(where, options, ['version', ...known])
+  if (contract && options.version !== undefined)
+    throw invalidOption(
+      where,
+      'version',
+      options.version,
+      'none beside a contract: give the version to defineWorkflow',
+    )
+  return { where, name, version: versionOf(where, contract ?? options), contract }
 }

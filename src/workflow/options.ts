@@ -10,7 +10,7 @@ import {
 } from '../platform/base/index.ts'
 import type { TransactionOf } from '../platform/orm/internal.ts'
 import { KEY_BYTES_MAX, LOCAL_OPTIONS } from '../platform/sql/internal.ts'
-import { type EffectOperation, OVERDUE_MS } from './core/index.ts'
+import { type EffectOperation, OVERDUE_MS, PRIORITY_MAX } from './core/index.ts'
 import type { AttemptOptions } from './flow.ts'
 
 /** Options of `openWorkflows`. Times are in milliseconds. */
@@ -231,16 +231,45 @@ export function onAbortOf(
   return onAbort as ((input: unknown, tx: object) => unknown) | undefined
 }
 
-/** A number is refused, because a duration would be taken for a time in 1970. */
 export function deadlineOf(where: string, deadline: unknown): number | undefined {
-  if (deadline === undefined) return undefined
-  if (isDate(deadline) && deadline.getTime() >= 0) return deadline.getTime()
-  throw invalidOption(
-    where,
-    'deadline',
-    isDate(deadline) ? (deadline.toJSON() ?? 'Invalid Date') : deadline,
-    'a Date from 1970 on',
-  )
+  return deadline === undefined ? undefined : timeOf(where, 'deadline', deadline, 'a Date from 1970 on')
+}
+
+/** The time until which a start is delayed. Undefined if its run is due at once. */
+export function delayedUntilOf(
+  where: string,
+  { delayMs, at }: { readonly delayMs?: unknown; readonly at?: unknown },
+  nowMs: number,
+): number | undefined {
+  let dueMs = nowMs
+  if (at !== undefined) {
+    if (delayMs !== undefined)
+      throw invalidOption(where, 'delayMs', delayMs, 'either delayMs or at, but not both')
+    dueMs = timeOf(where, 'at', at, 'a Date from 1970 until 100 years from now', nowMs + DURATION_MS_MAX)
+  } else if (delayMs !== undefined) {
+    // A fraction is the usual result of adding jitter.
+    if (typeof delayMs !== 'number' || !(delayMs >= 0 && delayMs <= DURATION_MS_MAX))
+      throw invalidOption(where, 'delayMs', delayMs, `a number of milliseconds from 0 to ${DURATION_MS_MAX}`)
+    dueMs += Math.ceil(delayMs)
+  }
+  return dueMs > nowMs ? dueMs : undefined
+}
+
+/** Undefined for the default, which is not stored. */
+export function priorityOf(where: string, priority: number | undefined): number | undefined {
+  return wholeNumberOption(where, 'priority', priority, 0, -PRIORITY_MAX, PRIORITY_MAX) || undefined
+}
+
+/** A number is refused, because a duration would be taken for a time in 1970. */
+function timeOf(
+  where: string,
+  name: string,
+  given: unknown,
+  allowed: string,
+  latestMs = Number.POSITIVE_INFINITY,
+): number {
+  if (isDate(given) && given.getTime() >= 0 && given.getTime() <= latestMs) return given.getTime()
+  throw invalidOption(where, name, isDate(given) ? (given.toJSON() ?? 'Invalid Date') : given, allowed)
 }
 
 export function drainTimeOf(where: string, options: WorkflowsOptions | undefined, defaultMs: number): number {
@@ -257,8 +286,8 @@ export function checkName(where: string, name: unknown): void {
     throw invalidOption(where, 'name', name, `a text of 1 to ${NAME_BYTES_MAX} bytes, without a NUL`)
 }
 
-export function idOf(where: string, given: unknown): string {
-  return identifierOf(where, 'id', given, KEY_BYTES_MAX)
+export function idOf(where: string, given: unknown, name = 'id'): string {
+  return identifierOf(where, name, given, KEY_BYTES_MAX)
 }
 
 export function signalKeyOf(where: string, given: unknown): string | undefined {

@@ -35,8 +35,12 @@ export type RunAction =
 export interface RunSummary extends Pick<RunStatus, 'name' | 'id' | 'version'> {
   /** `unreadable`: the record cannot be decoded, for the reason in `problem`. */
   readonly state: RunState | 'unreadable'
-  readonly attention?: ProblemKind | undefined
+  /** The reason why the run is in `problems`. */
+  readonly attention?: 'stuck' | 'overdue' | 'unread' | 'failed' | undefined
   readonly waitsFor?: RunStatus['waitsFor'] | undefined
+  readonly priority?: number | undefined
+  readonly delayedUntil?: Date | undefined
+  readonly deadline?: Date | undefined
   /** The name of the last operation in the journal. */
   readonly operation?: string | undefined
   readonly problem?: RunStatus['problem']
@@ -44,6 +48,7 @@ export interface RunSummary extends Pick<RunStatus, 'name' | 'id' | 'version'> {
   readonly error?: RunError | undefined
   readonly startedAt?: Date
   readonly dueAt?: Date | undefined
+  readonly endedAt?: Date | undefined
 }
 
 /** The work that `fenbu workflow resolve` would record as done by hand. */
@@ -82,6 +87,10 @@ export function summaryOf(row: RunRow, nowMs: number): RunSummary {
       error: thrown,
       startedAt,
       dueAt,
+      endedAt,
+      priority,
+      delayedUntil,
+      deadline,
     } = reportOf(row, nowMs)
     const error = thrown && { ...thrown, data: undefined }
     return {
@@ -94,6 +103,10 @@ export function summaryOf(row: RunRow, nowMs: number): RunSummary {
       error,
       startedAt,
       dueAt,
+      endedAt,
+      priority,
+      delayedUntil,
+      deadline,
     }
   } catch (error) {
     if (!isFenbuError(error, 'WORKFLOW_RECORD_UNREADABLE')) throw error

@@ -143,14 +143,14 @@ export class Runtime {
     this.#prepareForWork()
   }
 
-  /** The first part of `close`. Afterwards `result` still waits for the runs that other processes finish. */
+  /** The first part of `close`. It ends the watches, but `result` still waits for the runs that other processes finish. */
   async drain(timeoutMs: number = this.settings.drainTimeoutMs): Promise<void> {
     this.#draining ??= Promise.all([
       this.scheduler.close(),
       this.worker.close(timeoutMs).finally(() => this.#connection?.close()),
       this.monitor.close(),
       closeTask(nodeTimers, this.#sweep),
-    ])
+    ]).finally(() => this.results.closeWatches())
     await this.#draining
   }
 
@@ -178,7 +178,8 @@ export class Runtime {
     const { record } = released
     if (claimed.record.problem?.code !== record.problem?.code || stateOf(record) === 'unread')
       this.monitor.checkWithin(0)
-    if (record.endedMs !== undefined) this.#onFinished(released, thrown)
+    if (record.endedMs === undefined) this.results.changed(released)
+    else this.#onFinished(released, thrown)
   }
 
   #onFinished(run: Run, thrown: unknown): void {

@@ -2,8 +2,9 @@
 import { randomUUID } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
+import { validated, type WorkflowContract } from './contract.ts'
 import { type Run, runLabel, started, workflowError } from './core/index.ts'
-import { deadlineOf, idOf } from './options.ts'
+import { deadlineOf, delayedUntilOf, idOf, priorityOf } from './options.ts'
 import type { Runtime } from './runtime.ts'
 import { type Query, request } from './store/database.ts'
 import { RUN_SQL } from './store/dialects.ts'
@@ -15,6 +16,8 @@ import type { StartOptions, Workflow } from './workflows.ts'
 
 const PAIRS = 'an array or another iterable of pairs [id, input]'
 
+type Pair = readonly [id: unknown, input: unknown]
+
 /** A batch of new runs with its insert. */
 interface Prepared {
   readonly batch: readonly Run[]
@@ -25,25 +28,58 @@ export function startsOf<Input, Client>(
   { store, worker, settings, spans }: Runtime,
   name: string,
   version: number,
+  contract: WorkflowContract | undefined,
 ): Pick<Workflow<Input, unknown, Client>, 'start' | 'startAll'> {
   const { database, clock } = store
   const { startedMax } = RUN_SQL[database.dialect]
+  let lastDelayed = { dueMs: 0, nextSeq: 0 }
+
+  function validatedInput(
+    where: string,
+    { input }: WorkflowContract,
+    id: unknown,
+    value: unknown,
+  ): Promise<unknown> {
+    return validated(`the input of ${runLabel({ name, id: idOf(where, id) })}`, input, value)
+  }
+
+  /** A delayed run takes its position among the runs of its key at its due time. Those of this handle keep their order if that is equal. */
+  function delayedSeq(dueMs: number): number {
+    const seq = dueMs < lastDelayed.dueMs ? dueMs * 1_000 : Math.max(dueMs * 1_000, lastDelayed.nextSeq)
+    lastDelayed = { dueMs, nextSeq: seq + 1 }
+    return seq
+  }
 
   /** Returns the function that creates the runs of one call, which all have the same time and trace. */
   function runMaker(where: string, options: StartOptions<Client>): (id: unknown, value: unknown) => Run {
-    checkKnownOptions(where, options, ['tx', 'deadline'])
+    checkKnownOptions(where, options, ['tx', 'deadline', 'delayMs', 'at', 'priority'])
     const deadlineMs = deadlineOf(where, options.deadline)
     const onAbort = worker.onAbortOf({ name, version })
     const { retentionMs } = settings
     const trace = spans?.current()
     const nowMs = clock.nowMs()
+    const delayedUntilMs = delayedUntilOf(where, options, nowMs)
+    const priority = priorityOf(where, options.priority)
     return (id, value) => {
       const key = { name, id: idOf(where, id) }
       const input = encode(`the input of ${runLabel(key)}`, value)
-      return started(
-        { name, id: key.id, version, retentionMs, trace, input, deadlineMs, onAbort, uid: randomUUID() },
+      const run = started(
+        {
+          name,
+          id: key.id,
+          version,
+          retentionMs,
+          trace,
+          input,
+          deadlineMs,
+          onAbort,
+          priority,
+          delayedUntilMs,
+          uid: randomUUID(),
+        },
         nowMs,
       )
+      return delayedUntilMs === undefined ? run : { ...run, seq: delayedSeq(delayedUntilMs) }
     }
   }
 
@@ -67,13 +103,16 @@ export function startsOf<Input, Client>(
     tx: unknown,
     check: (stored: readonly Run[]) => void,
   ): Promise<void> {
-    const numbered = (first: number): readonly Run[] =>
-      runs.map((run, index) => Object.assign(run, { seq: first + index }))
+    async function numbered(reserve: () => Promise<number>): Promise<readonly Run[]> {
+      if (runs[0]?.record.delayedUntilMs !== undefined) return runs
+      const first = await reserve()
+      return runs.map((run, index) => Object.assign(run, { seq: first + index }))
+    }
 
     if (tx !== undefined) {
       const { query } = await database.local.within(where, tx)
       if (runs.length === 0) return
-      const ordered = byId(numbered(await reserveSeqs(database, query, runs.length)))
+      const ordered = byId(await numbered(() => reserveSeqs(database, query, runs.length)))
       for (const batch of batchesOf(ordered, startedMax)) {
         check(await insertBatch(database, query, batch, (run) => insertWithin(database, query, run)))
         if (batch[0]) worker.expectCommit(batch[0], runs.length > 1)
@@ -87,10 +126,12 @@ export function startsOf<Input, Client>(
       (signal: AbortSignal): Query =>
       (text, values = []) =>
         database.query(text, values, signal)
-    const first = await request(where, (signal) => reserveSeqs(database, queryUntil(signal), runs.length))
+    const ordered = await numbered(() =>
+      request(where, (signal) => reserveSeqs(database, queryUntil(signal), runs.length)),
+    )
 
     // Each batch commits by itself and has its own time limit. Workers may begin it at once, so the batches keep the given order.
-    const batches = batchesOf(numbered(first), startedMax)
+    const batches = batchesOf(ordered, startedMax)
     const prepare = (): Prepared | undefined => {
       const { value, done } = batches.next()
       const batch = done ? undefined : byId(value)
@@ -116,7 +157,8 @@ export function startsOf<Input, Client>(
   return {
     async start(id, value, options = {}) {
       const where = `${name}.start`
-      const run = runMaker(where, options)(id, value)
+      const input = contract ? await validatedInput(where, contract, id, value) : value
+      const run = runMaker(where, options)(id, input)
 
       let existing: Run | undefined
       if (options.tx === undefined) {
@@ -135,7 +177,12 @@ export function startsOf<Input, Client>(
 
     async startAll(pairs, options = {}) {
       const where = `${name}.startAll`
-      const runs = runsById(where, pairs, runMaker(where, options))
+      const given = pairsOf(where, pairs)
+      const inputs: Pair[] = []
+      if (contract)
+        for (const [id, value] of given) inputs.push([id, await validatedInput(where, contract, id, value)])
+
+      const runs = runsById(where, contract ? inputs : given, runMaker(where, options))
       const reused: Run[] = []
       await insertAll(where, [...runs.values()], options.tx, (batch) => {
         for (const stored of batch) {
@@ -152,20 +199,26 @@ export function startsOf<Input, Client>(
   }
 }
 
-/** Checks all pairs before any is stored. */
-function runsById(
-  where: string,
-  pairs: Iterable<unknown>,
-  runOf: (id: unknown, value: unknown) => Run,
-): ReadonlyMap<string, Run> {
+function* pairsOf(where: string, pairs: Iterable<unknown>): Generator<Pair> {
   if (typeof pairs !== 'object' || typeof pairs?.[Symbol.iterator] !== 'function')
     throw invalidOption(where, 'runs', pairs, PAIRS)
 
-  const runs = new Map<string, Run>()
   for (const pair of pairs) {
     if (!Array.isArray(pair) || pair.length > 2)
       throw invalidOption(where, 'an item of runs', pair, 'a pair [id, input]')
-    const run = runOf(pair[0], pair[1])
+    yield [pair[0], pair[1]]
+  }
+}
+
+/** Checks all pairs before any is stored. */
+function runsById(
+  where: string,
+  pairs: Iterable<Pair>,
+  runOf: (id: unknown, value: unknown) => Run,
+): ReadonlyMap<string, Run> {
+  const runs = new Map<string, Run>()
+  for (const [id, value] of pairs) {
+    const run = runOf(id, value)
     const earlier = runs.get(run.id)
     if (earlier && !isRepeat(run, earlier)) {
       const text = `${where}: ${runLabel(run)} is given twice with different inputs, so no run was started: give each run its own id`

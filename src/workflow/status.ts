@@ -13,7 +13,7 @@ import { decode } from './values.ts'
 
 /**
  * - `queued`: the run is due, and waits for a worker, or for the limit in `waitsFor`.
- * - `waiting`: it sleeps, or waits for a signal, its children or a retry.
+ * - `waiting`: its start is delayed, it sleeps, or it waits for a signal, its children or a retry.
  * - `stuck`: it cannot continue, for the reason in `problem`.
  * - `failed` and `cancelled`: it has finished, and all of its compensations have run.
  */
@@ -28,8 +28,29 @@ export type RunState =
   | 'cancelled'
   | 'skipped'
 
+export const RUN_STATES: readonly RunState[] = [
+  'queued',
+  'running',
+  'waiting',
+  'compensating',
+  'stuck',
+  'completed',
+  'failed',
+  'cancelled',
+  'skipped',
+]
+
+/** The number of a workflow's unfinished runs in each state, over all versions. */
+export interface RunCounts {
+  readonly queued: number
+  readonly running: number
+  readonly waiting: number
+  readonly compensating: number
+  readonly stuck: number
+}
+
 /** A run as it is stored. Times are those of the database's clock. */
-export interface RunStatus {
+export interface RunStatus<Result = unknown> {
   readonly name: string
   readonly id: string
   readonly version: number
@@ -40,6 +61,10 @@ export interface RunStatus {
   readonly waitsFor?: 'perKey' | 'perSecond'
   /** Its key of `perKey`, from its admission until its end. */
   readonly key?: string
+  /** Its priority, unless that is 0. */
+  readonly priority?: number
+  /** The time until which `delayMs` or `at` has delayed its start. */
+  readonly delayedUntil?: Date
   /** Its deadline, unless `clearDeadline` has removed it. */
   readonly deadline?: Date
   /** True if its deadline has cancelled the run. */
@@ -51,7 +76,7 @@ export interface RunStatus {
   /** Number of calls of `continueWith`, if there was one. The input, the operations and the signals are those since the last. */
   readonly continuations?: number
   readonly input: unknown
-  readonly result?: unknown
+  readonly result?: Result
   /** The error that the function has thrown. */
   readonly error?: RunError
   readonly problem?: { readonly code: string; readonly message: string }
@@ -112,7 +137,7 @@ export interface RunError {
 
 export function statusOf(run: Run, nowMs: number): RunStatus {
   const { name, id, version, dueMs, record } = run
-  const { outcome, problem, endedMs, continued, deadlineMs, onAbort } = record
+  const { outcome, problem, endedMs, continued, deadlineMs, onAbort, priority, delayedUntilMs } = record
   const parent = record.parent ?? record.formerParent
   const unread = new Set(unreadSignals(record))
   const waitsFor = run.waitsFor === 'worker' ? undefined : run.waitsFor
@@ -125,6 +150,8 @@ export function statusOf(run: Run, nowMs: number): RunStatus {
     isOverdue: isOverdue(run, nowMs),
     ...(waitsFor && { waitsFor }),
     ...(key !== undefined && { key }),
+    ...(priority !== undefined && { priority }),
+    ...(delayedUntilMs !== undefined && { delayedUntil: new Date(delayedUntilMs) }),
     ...(deadlineMs !== undefined && { deadline: new Date(deadlineMs) }),
     ...(hasExpired(record) && { isExpired: true }),
     ...(onAbort && onAbort !== 'unknown' && { onAbort }),
@@ -154,7 +181,10 @@ export function childOutcomeOf(outcome: StoredOutcome): ChildOutcome<unknown> {
     : { state: 'failed', error: runErrorOf({ ...outcome, causes: undefined }) }
 }
 
-function runStateOf({ owner, dueMs, record: { outcome, endedMs, problem } }: Run, nowMs: number): RunState {
+export function runStateOf(
+  { owner, dueMs, record: { outcome, endedMs, problem } }: Run,
+  nowMs: number,
+): RunState {
   if (problem) return 'stuck'
   if (outcome) return endedMs === undefined ? 'compensating' : outcome.type
   if (dueMs <= nowMs) return 'queued'

@@ -3,8 +3,8 @@ import { isDeepStrictEqual } from 'node:util'
 import {
   describeCauses,
   describeError,
-  FenbuError,
   isFenbuError,
+  RestoredError,
   STORED_ERROR_LENGTH_MAX,
   shownError,
   withoutQuotedValues,
@@ -117,9 +117,10 @@ export function storedErrorOf(thrown: unknown): StoredError {
   }
 }
 
-/** Rebuilds an error without its class. `isFenbuError` still recognises one of fenbu or of `defineError`. */
+/** Rebuilds an error without its class. `isFenbuError` still recognises one of fenbu or of `defineError`, and so does the `is` of the latter. */
 export function errorOf({ name, message, code, cause, data }: StoredError): Error {
-  const error = name === 'FenbuError' ? new FenbuError(String(code), 'unknown', message) : new Error(message)
+  const error =
+    name === 'FenbuError' ? new RestoredError(String(code), 'unknown', message) : new Error(message)
   return Object.assign(
     error,
     { name },

@@ -1,15 +1,26 @@
-import type { AsyncClosable } from '../platform/base/index.ts'
+import type { AsyncClosable, InputOf, OutputOf } from '../platform/base/index.ts'
 import type { AnyTransactionOf } from '../platform/orm/internal.ts'
 import type { MetricSource } from '../platform/telemetry/index.ts'
-import type { Flow } from './flow.ts'
+import type { WorkflowContract, WorkflowInputOf, WorkflowReturnOf } from './contract.ts'
+import type { Flow, FlowOf } from './flow.ts'
 import type { DefineOptions, HandleOptions, ScheduleOptions, WorkflowsOptions } from './options.ts'
-import type { RunStatus } from './status.ts'
+import type { RunSummary } from './run-report.ts'
+import type { RunCounts, RunState, RunStatus } from './status.ts'
 
 /** The id of a run within its workflow, of up to 800 bytes. An integer stands for its decimal text. */
 export type RunId = string | number | bigint
 
 /** The workflows and schedules of one database. */
 export interface Workflows<Client = unknown> extends AsyncClosable {
+  /** Defines the workflow of a contract, which gives it its name, its version and its types. */
+  define<Contract extends WorkflowContract>(
+    contract: Contract,
+    run: (
+      flow: FlowOf<Contract, Client>,
+      input: WorkflowInputOf<Contract>,
+    ) => WorkflowReturnOf<Contract> | PromiseLike<WorkflowReturnOf<Contract>>,
+    options?: Omit<DefineOptions<WorkflowInputOf<Contract>, Client>, 'version'>,
+  ): WorkflowOf<Contract, Client>
   /** Defines a workflow, whose runs this process executes from now on. Throws `OPTION_INVALID` if the version is defined already. */
   define<Input = void, Result = void>(
     name: string,
@@ -26,6 +37,8 @@ export interface Workflows<Client = unknown> extends AsyncClosable {
     job: (flow: Flow<Client>, tick: Tick) => unknown,
     options?: ScheduleOptions,
   ): ScheduledJob
+  /** Reaches the workflow of a contract. It does not make this process execute the runs. */
+  handle<Contract extends WorkflowContract>(contract: Contract): WorkflowOf<Contract, Client>
   /** Reaches a workflow or a schedule that is defined elsewhere, such as in another service. It does not make this process execute the runs. */
   handle<Input = void, Result = void>(
     name: string,
@@ -40,7 +53,7 @@ export interface Workflows<Client = unknown> extends AsyncClosable {
   readonly metrics: MetricSource
   /**
    * Stops claiming runs and starting ticks, gives running operations the drain time, and releases their runs. Call it before closing
-   * the client. `start`, `signal`, `cancel` and `status` keep working while the client is open.
+   * the client. It ends each `watch`. `start`, `signal`, `cancel` and `status` keep working while the client is open.
    */
   close(options?: Pick<WorkflowsOptions, 'drainTimeoutMs'>): Promise<void>
 }
@@ -84,6 +97,19 @@ export interface Workflow<Input, Result = void, Client = unknown> extends Workfl
   startAll(runs: Iterable<readonly [id: RunId, input: Input]>, options?: StartOptions<Client>): Promise<void>
 }
 
+/** A workflow with a contract. It validates each input and signal, and refuses a wrong one with `WORKFLOW_VALUE_INVALID`. */
+export interface WorkflowOf<Contract extends WorkflowContract, Client = unknown>
+  extends Omit<Workflow<InputOf<Contract['input']>, OutputOf<Contract['result']>, Client>, 'signal'> {
+  readonly contract: Contract
+  /** Like `signal` of any workflow, for a name of the contract. It stores the output of that name's schema. */
+  signal<Name extends keyof Contract['signals'] & string>(
+    id: RunId,
+    name: Name,
+    value: InputOf<Contract['signals'][NoInfer<Name>]>,
+    options?: SignalOptions,
+  ): Promise<void>
+}
+
 /** Options of `start` and `startAll`. */
 export interface StartOptions<Client> {
   /** An open transaction of the client, or the result of `tx.use` for its database. The run exists if and only if it commits. */
@@ -93,6 +119,15 @@ export interface StartOptions<Client> {
    * `flow.clearDeadline`. A repeated start does not change it. Default: none.
    */
   readonly deadline?: Date | undefined
+  /** Time before the run is due, in ms, up to 100 years. A repeated start does not change it. Default 0. */
+  readonly delayMs?: number | undefined
+  /** Instead of `delayMs`: the time at which the run is due, by the database's clock. A time in the past means now. */
+  readonly at?: Date | undefined
+  /**
+   * A whole number from -10 to 10. Among the due runs of a workflow, a higher priority begins or continues first. Children inherit it,
+   * and a repeated start does not change it. Default 0.
+   */
+  readonly priority?: number | undefined
 }
 
 /** The runs of a workflow or a schedule. After `WORKFLOW_UNAVAILABLE`, each call is safe to repeat. */
@@ -110,6 +145,15 @@ export interface WorkflowRuns<Result> {
   result(id: RunId, options?: ResultOptions): Promise<Result>
   /** The state and the timeline of the run, or undefined if there is none. */
   status(id: RunId): Promise<RunStatus | undefined>
+  /**
+   * Yields the present status of the run and then each change, and ends after its outcome. It may leave out a status that is soon
+   * replaced, and it waits out a failure of the database. Fails with `WORKFLOW_NOT_FOUND` or `WORKFLOW_CLOSED`.
+   */
+  watch(id: RunId, options?: WatchOptions): AsyncIterableIterator<RunStatus<Result>>
+  /** One page of the stored runs of all versions, in the order of their ids. Only a page without `next` is the last. */
+  list(options?: ListOptions): Promise<RunPage>
+  /** Counts the unfinished runs. It reads each unfinished run of the table. */
+  counts(): Promise<RunCounts>
   /**
    * If this resolves, the run begins no further operation, is compensated and ends as cancelled. Fails with `WORKFLOW_TOO_LATE` if it
    * has completed or failed, and with `WORKFLOW_NOT_FOUND`.
@@ -138,4 +182,27 @@ export interface ResultOptions {
   readonly timeoutMs?: number
   /** Aborting ends the wait, and rejects with the signal's reason. */
   readonly signal?: AbortSignal
+}
+
+/** Options of `watch`. */
+export interface WatchOptions {
+  /** Aborting ends the iteration, which throws the signal's reason. */
+  readonly signal?: AbortSignal
+}
+
+/** Options of `list`. */
+export interface ListOptions {
+  /** Lists only the runs in this state. A page then examines up to 10,000 runs, so it can be short or empty before the last. Default: all. */
+  readonly state?: RunState | undefined
+  /** The `next` of the previous page, or any id. The page has only later ids. Default: it begins with the first run. */
+  readonly after?: RunId | undefined
+  /** Most runs of the page, from 1 to 1,000. Default 100. */
+  readonly limit?: number | undefined
+}
+
+/** The result of `list`. */
+export interface RunPage {
+  readonly runs: readonly RunSummary[]
+  /** The option `after` for the following page. Undefined on the last one. */
+  readonly next: string | undefined
 }

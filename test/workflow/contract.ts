@@ -69,6 +69,27 @@ export function itRunsWorkflows(name: string, dialect: string): void {
     expect(results.some(({ stamps }) => stamps.size > 1)).toBe(true)
   })
 
+  it('delays, orders, watches, lists and counts runs', async () => {
+    const { workflows } = await openWithShop()
+    const job = workflows.define(TEXTS.join(''), (flow) => flow.id, { perKey: { key: (id) => id, limit: 1 } })
+    await job.startAll(
+      TEXTS.map((id) => [id, id]),
+      { delayMs: HOUR_MS, priority: -1 },
+    )
+    await job.start('urgent', 'urgent', { delayMs: HOUR_MS, priority: 1 })
+    const watches = TEXTS.map((id) => job.watch(id))
+    const states = () => Promise.all(watches.map(async (watch) => (await watch.next()).value.state))
+    expect(await states()).toEqual(TEXTS.map(() => 'waiting'))
+    expect(await job.counts()).toMatchObject({ waiting: TEXTS.length + 1, queued: 0 })
+
+    await workflows.advance(2 * HOUR_MS)
+    expect(await states()).toEqual(TEXTS.map(() => 'completed'))
+    const listed = []
+    for (let page = {}; listed.length === 0 || page.next !== undefined; listed.push(...page.runs))
+      page = await job.list({ state: 'completed', limit: 2, after: page.next })
+    expect(listed.map(({ id }) => id).sort()).toEqual([...TEXTS, 'urgent'].sort())
+  })
+
   it('keeps children until their parent has the outcomes, cancels them, and continues a run', async () => {
     const { workflows, query } = await openWithShop({ retentionMs: HOUR_MS })
     const child = workflows.define(TEXTS.join(''), async (flow, hours) => {

@@ -5,7 +5,8 @@ import { WorkflowOperator } from '../../src/workflow/internal.ts'
 import { Monitor } from '../../src/workflow/monitor.ts'
 import { WorkflowDatabase } from '../../src/workflow/store/database.ts'
 import { expireRuns } from '../../src/workflow/store/deadlines.ts'
-import { queueOf } from '../../src/workflow/store/queues.ts'
+import { pageOfRows } from '../../src/workflow/store/listing.ts'
+import { priorityQueueOf, queueOf } from '../../src/workflow/store/queues.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
 import { changingColumnsOf, runOf } from '../../src/workflow/store/table.ts'
 import { encode } from '../../src/workflow/values.ts'
@@ -45,7 +46,7 @@ const STATISTICS = {
 function backlogOf(nowMs) {
   const digits = `(${Array.from({ length: 10 }, (_, digit) => `select ${digit} as digit`).join(' union all ')})`
   const number = `concat(e.digit, '.', a.digit, b.digit, c.digit, d.digit)`
-  const insert = (name, count, dueMs, record = {}, fields = {}) => {
+  const insert = (name, count, dueMs, record = {}, fields = {}, suffix = 'Z') => {
     const run = started({ name, id: '', version: 1, uid: 'uid', retentionMs: 1, input: encode('', 1) }, nowMs)
     const columns = changingColumnsOf({
       ...run,
@@ -58,7 +59,7 @@ function backlogOf(nowMs) {
       typeof value === 'string' ? `'${value}'` : (value ?? 'null'),
     )
     return `insert into fenbu_workflow (name, id, ${Object.keys(columns)})
-      select '${name}', concat('2020-01-01T00:00:0', ${number}, 'Z'), ${values}
+      select '${name}', concat('2020-01-01T00:00:0', ${number}, '${suffix}'), ${values}
       from ${[...'abcde'].map((alias) => `${digits} as ${alias}`)} limit ${count}`
   }
   const completed = { endedMs: nowMs, outcome: { type: 'completed', value: encode('', 1) } }
@@ -75,6 +76,8 @@ function backlogOf(nowMs) {
     insert('sync', 3_000, nowMs, {}, { seq: 1, key: 'acme', waitsFor: 'perKey' }),
     insert('import', 3_000, nowMs, {}, { seq: 1 }),
     insert('sms', 3_000, nowMs, {}, { seq: 1, waitsFor: 'worker' }),
+    insert('ranked', 1_000, nowMs + DAY_MS, { priority: 9 }, { seq: (nowMs + DAY_MS) * 1_000 }),
+    insert('ranked', 1_000, nowMs, { priority: 2 }, { seq: 1 }, 'y'),
     insert('failed', 1, nowMs + HOUR_MS, failed(nowMs)),
     insert('overdue', 1, nowMs - HOUR_MS),
     insert('stuck', 1, nowMs + DAY_MS, { problem: { code: 'WORKFLOW_TOO_LARGE', message: '', count: 1 } }),
@@ -130,7 +133,7 @@ it.each([
   expect(await within(200, () => operator.schedules(signal))).toHaveLength(1)
   expect(await within(100, () => operator.list({}, 10, signal))).toHaveLength(10)
   expect(await within(200, () => operator.list({ workflow: 'failed' }, 10, signal))).toHaveLength(1)
-  expect(await within(3 * 15_000, () => operator.counts(signal))).toHaveLength(7)
+  expect(await within(3 * 15_000, () => operator.counts(signal))).toHaveLength(8)
   expect(await within(8_000, () => operator.search({ state: 'cancelled' }, 10, signal))).toEqual({
     runs: [],
     isPartial: true,
@@ -165,6 +168,26 @@ it.each([
     const waiting = sourceOf('sms', 'waiting', 'admitted')
     expect(await within(400, () => store.claim(claimOf(waiting), signal))).toHaveLength(16)
   }
+
+  // A poll reads one run of each priority, and a claim none of the delayed runs of a higher one.
+  const ranked = { name: 'ranked', version: 1 }
+  const claimable = { dueByMs: nowMs, expiredByMs: undefined, except: [] }
+  const versions = [ranked, { name: 'sms', version: 1, isAdmitted: true }, { name: 'mail', version: 1 }]
+  const { due } = await within(100, () => store.findWork([], claimable, signal, versions))
+  expect(due.map(({ queue }) => queue)).toEqual([priorityQueueOf(ranked, 2)])
+  const source = { ...ranked, takes: 'due', queue: due[0].queue }
+  expect(
+    await within(400, () => store.claim({ source, claimable, limit: 16, ahead: 0, leaseMs: DAY_MS }, signal)),
+  ).toHaveLength(16)
+
+  const pageOf = (state, id = '') => pageOfRows(database, { name: 'expired', id }, state, 10, signal)
+  const { next } = await within(100, () => pageOf(undefined))
+  expect((await within(100, () => pageOf(undefined, next))).rows).toHaveLength(10)
+  expect(await within(10_200, () => pageOf('stuck'))).toEqual({ rows: [], next: undefined })
+  const partial = await within(23_000, () => pageOf('failed'))
+  expect(partial).toEqual({ rows: [], next: expect.any(String) })
+  expect(await within(11_000, () => pageOf('failed', partial.next))).toEqual({ rows: [], next: undefined })
+
   expect(await within(100, () => store.findFinished(keys, signal))).toHaveLength(10)
   await within(20, () => store.change(keys[0], cancelled, signal))
   const many = (await query(`select id from fenbu_workflow where name = 'report' limit 128`)).map(
@@ -182,15 +205,16 @@ it.each([
   for (const [name, kind] of [
     ['sync', 'keyed'],
     ['import', 1],
+    ['ranked', undefined],
   ]) {
     const admission = new Admission(database, name)
     admission.define({ name, version: 1, perKey: { key: () => 'acme', limit: 1 } })
-    const found = new Set([queueOf({ name, version: 1 }, kind)])
+    const found = new Set([kind ? queueOf({ name, version: 1 }, kind) : source.queue])
     expect(await within(1_500, () => admission.advance(found, found, signal))).toMatchObject({
       hasChanged: true,
     })
   }
-  expect(await query(`select id from fenbu_workflow where mutex like 'place %'`)).toHaveLength(2)
+  expect(await query(`select id from fenbu_workflow where mutex like 'place %'`)).toHaveLength(3)
 
   expect(await within(10 * 1_000, () => store.removeExpired(signal))).toBe(true)
 })
@@ -205,7 +229,10 @@ it('on sqlite, no statement scans the table, even with the statistics of a singl
   await workflows.define('parent', (flow) => flow.call('work', child)).start(1)
   const limits = { perKey: { key: () => 1, limit: 1 }, perSecond: 1_000 }
   await workflows.define('sync', () => {}, limits).startAll([[1], [2]])
+  const urgent = workflows.define('urgent', () => {}, limits)
+  await urgent.start(1, undefined, { priority: 1, delayMs: 1 })
   await workflows.advance(10)
+  await Promise.all([urgent.list(), urgent.list({ state: 'failed' }), urgent.counts()])
   await (await WorkflowOperator.open(db, undefined)).counts(new AbortController().signal)
 
   const statements = prepare.mock.calls.flat().filter((text) => /^(?:select|update|delete)/.test(text))

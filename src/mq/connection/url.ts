@@ -1,4 +1,5 @@
 import { FENBU_PORT_DEFAULT, invalidOption, withoutCredentials } from '../../platform/base/index.ts'
+import { jobQueueHint } from '../../platform/base/internal.ts'
 import { type Address, formatAddress, parseAddress } from '../../platform/host/index.ts'
 import { parseUrlParameters, type UrlParameters } from './url-parameters.ts'
 
@@ -33,7 +34,13 @@ const PORT_DEFAULTS: Readonly<Record<string, number>> = {
 export function parseMqUrl(url: string): MqUrl {
   const match = FORM.exec(String(url))
   // The URL may contain a password.
-  if (!match) throw invalidOption('mq', 'url', withoutCredentials(String(url)), ALLOWED)
+  if (!match)
+    throw invalidOption(
+      'mq',
+      'url',
+      withoutCredentials(String(url)),
+      `${ALLOWED}${jobQueueHint(String(url))}`,
+    )
   const scheme = match[1]!.toLowerCase()
   const hosts = match[4]!.split(',').map((host) => addressOf(host, PORT_DEFAULTS[scheme], url))
   const path = scheme === 'fenbu' ? '' : (match[5] ?? '')

@@ -39,7 +39,10 @@ export class WorkflowLifecycle {
   trackRequests(): void {
     // An application context has no adapter.
     const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
-    server?.on('request', (_request, response) => this.#track(response))
+    server?.on('request', (request, response) => {
+      // The stream of a `watch` ends only with the drain, so the drain must not wait for it.
+      if (request.headers.accept !== 'text/event-stream') this.#track(response)
+    })
   }
 
   /** Starts the worker and the schedules. */
@@ -52,7 +55,7 @@ export class WorkflowLifecycle {
     await withTimeout<unknown>(nodeTimers, this.#drainTimeoutMs, Promise.all(this.#responses), () => {})
   }
 
-  /** Stops the worker and the schedules. Later requests get their results from other processes. */
+  /** Stops the worker, the schedules and the watches. Later requests get their results from other processes. */
   drain(): Promise<void> {
     return this.#controls?.drain() ?? this.close()
   }

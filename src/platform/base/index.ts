@@ -86,6 +86,7 @@ export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
 export { escapeControls, printable, printableLines } from './printable.ts'
 export { quoting, quotingIssues, withoutQuotedValues } from './quoted-values.ts'
+export { RestoredError } from './restored-error.ts'
 export { HIDDEN, hideSecrets, isSecretName, withoutLoggedSecrets } from './secrets.ts'
 export { Semaphore } from './semaphore.ts'
 export {

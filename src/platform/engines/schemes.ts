@@ -1,4 +1,5 @@
 import { shown, withoutCredentials } from '../base/index.ts'
+import { jobQueueHint } from '../base/internal.ts'
 import type { EngineRole } from './engine.ts'
 import { engineError } from './errors.ts'
 
@@ -68,7 +69,7 @@ export function schemeOf<Role extends EngineRole>(url: unknown, role: Role): Sch
 
   throw engineError(
     'ENGINE_WRONG_ROLE',
-    `${scheme}: cannot serve as ${role} (${shownUrl(url)}); write for example ${examples(role)}`,
+    `${scheme}: cannot serve as ${role} (${shownUrl(url)}); write for example ${examples(role)}${role === 'mq' ? jobQueueHint(url as string) : ''}`,
   )
 }
 
@@ -80,7 +81,7 @@ export function canServeAs(scheme: Scheme, role: EngineRole): boolean {
 function unknownScheme(scheme: string, url: string, role: EngineRole): Error {
   return engineError(
     'ENGINE_SCHEME_UNKNOWN',
-    `${role} ${shownUrl(url)}: there is no engine ${scheme}:;${schemeHint(url)} as ${role} it takes ${examples(role)}`,
+    `${role} ${shownUrl(url)}: there is no engine ${scheme}:;${schemeHint(url)} as ${role} it takes ${examples(role)}${role === 'mq' ? jobQueueHint(url) : ''}`,
   )
 }
 

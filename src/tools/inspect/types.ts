@@ -577,6 +577,10 @@ export interface RunRow {
   readonly attention: RunAttention | undefined
   /** The limit for which a queued run waits. Its key is left out, because it may be a secret of the input. */
   readonly waitsFor: 'perKey' | 'perSecond' | undefined
+  /** Undefined for the default. */
+  readonly priority: number | undefined
+  /** True while it waits for the end of the delay of its start. */
+  readonly isDelayed: boolean
   /** The reason why it is stuck or unreadable, or has failed. */
   readonly problem: string | undefined
   readonly startedMs: number | undefined
@@ -588,6 +592,8 @@ export interface RunDetail extends RunRow {
   /** The ids of some of the runs that have the places for which this one waits. */
   readonly holders: readonly string[] | undefined
   readonly continuations: number | undefined
+  readonly delayedUntilMs: number | undefined
+  readonly deadlineMs: number | undefined
   readonly dueMs: number | undefined
   readonly endedMs: number | undefined
   readonly input: Value

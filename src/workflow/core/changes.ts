@@ -27,9 +27,21 @@ import {
 } from './run.ts'
 
 export type RunStart = Pick<Run, 'name' | 'id' | 'version'> &
-  Pick<RunRecord, 'uid' | 'input' | 'retentionMs' | 'trace' | 'overlap' | 'parent' | 'deadlineMs' | 'onAbort'>
+  Pick<
+    RunRecord,
+    | 'uid'
+    | 'input'
+    | 'retentionMs'
+    | 'trace'
+    | 'overlap'
+    | 'parent'
+    | 'deadlineMs'
+    | 'onAbort'
+    | 'priority'
+    | 'delayedUntilMs'
+  >
 
-/** Creates the row of a run that is due now. */
+/** Creates the row of a new run. */
 export function started({ name, id, version, ...given }: RunStart, nowMs: number): Run {
   // On Node 20, properties after a spread take longer than all the rest of a start.
   const record = Object.assign(given, { revision: 0, startedMs: nowMs, journal: [], signals: [] })
@@ -37,7 +49,7 @@ export function started({ name, id, version, ...given }: RunStart, nowMs: number
     name,
     id,
     version,
-    dueMs: nowMs,
+    dueMs: given.delayedUntilMs ?? nowMs,
     owner: undefined,
     stamp: given.uid,
     takeovers: 0,

@@ -63,7 +63,7 @@ function* tryStart(run: OwnedRun, index: number, operation: ChildrenOperation): 
   const nowMs = entry.startedMs
   if (count === 0) return run.progress(index, { ...entry, state: 'completed', outcomes: [], endedMs: nowMs })
 
-  const { retentionMs, trace } = run.record
+  const { retentionMs, trace, priority } = run.record
   const ancestors = ancestorsOf(run.record)
   const onAbort = world.onAbortOf(operation.workflow)
   const inherited = hasWorkToUndo(run.record, index) && ({ hasWorkToUndo: true } as const)
@@ -75,7 +75,10 @@ function* tryStart(run: OwnedRun, index: number, operation: ChildrenOperation): 
       ...inherited,
     }
     const key = childKey(children, position)
-    return started({ ...key, version, uid: world.token(), input, retentionMs, trace, parent, onAbort }, nowMs)
+    return started(
+      { ...key, version, uid: world.token(), input, retentionMs, trace, parent, onAbort, priority },
+      nowMs,
+    )
   })
   yield* run.trySuspend(withEntry(run.record, index, entry), nowMs + RECHECK_MS, { type: 'insert', runs })
 }

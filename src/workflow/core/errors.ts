@@ -107,14 +107,14 @@ export const WORKFLOW_ERRORS: ErrorTable<WorkflowErrorCode> = {
   WORKFLOW_CLOSED: {
     outcome: 'not-executed',
     meaning: 'The workflows of this process were closed.',
-    remedy: 'Ask another process for the result. The run is not affected.',
+    remedy: 'Ask another process for the result, or watch the run there. The run is not affected.',
   },
   WORKFLOW_VALUE_INVALID: {
     outcome: 'not-executed',
     meaning:
-      'An input or a signal cannot be stored and is refused, or a result cannot be stored and the run is stuck.',
+      'A value cannot be stored, or does not match the contract of its workflow. An input or a signal is refused. A value of the function makes its run stuck.',
     remedy:
-      'Pass and return plain data. A stuck run continues when the corrected code is deployed. A job without operations has done its work: cancel it, or retry it to repeat that work.',
+      'Pass and return plain data that matches the contract. A stuck run continues when the corrected code is deployed. A job without operations has done its work: cancel it, or retry it to repeat that work.',
   },
   WORKFLOW_TOO_LARGE: {
     outcome: 'not-executed',

@@ -1,5 +1,5 @@
 // The rules of the options `perKey` and `perSecond`. A worker admits the runs of such a definition before it claims them.
-import { NOT_WAITING, type Place, type Run, type RunRecord } from './run.ts'
+import { firstDueMsOf, NOT_WAITING, type Place, type Run, type RunRecord } from './run.ts'
 
 /** The limits of a definition. */
 export interface Limits {
@@ -52,6 +52,6 @@ export function isMisplaced(run: Run, key: string | undefined, limit: number): b
 
 /** Releases a run so that it is admitted again, in the position of its start. */
 export function readmitted(run: Run, record: RunRecord, nowMs: number): Run {
-  const seq = run.record.place?.seq ?? run.seq ?? record.startedMs * 1_000
+  const seq = run.record.place?.seq ?? run.seq ?? firstDueMsOf(record) * 1_000
   return { ...run, ...NOT_WAITING, seq, owner: undefined, dueMs: nowMs, record }
 }

@@ -10,6 +10,8 @@ export const OVERDUE_MS = 60_000
 export const FAILURE_REPORT_MS = 3_600_000
 /** Most ancestors that a child checks, so that its row does not grow with the depth of a recursion. */
 const ANCESTORS_MAX = 32
+/** The highest priority, and the negative of the lowest. Each has a queue of its own. */
+export const PRIORITY_MAX = 10
 
 /** The fields of a run that waits neither for its admission nor for a limit. */
 export const NOT_WAITING: Pick<Run, 'seq' | 'waitsFor' | 'key'> = {
@@ -37,7 +39,7 @@ export interface Run extends RunKey {
   readonly stamp: string
   /** Number of claims after an expired lease since the run last made progress. */
   readonly takeovers: number
-  /** Orders a run from its start until its first claim, or while it waits for a limit. With 0, its insert assigns the number. */
+  /** Orders a run from its start until its first claim, or while it waits for a limit. With 0, its insert assigns the number. That of a delayed run follows from its due time. */
   readonly seq?: number | undefined
   /** Set from the admission of a run whose definition has a limit until its claim. */
   readonly waitsFor?: 'perKey' | 'perSecond' | 'worker' | undefined
@@ -53,6 +55,10 @@ export interface RunRecord {
   readonly revision: number
   readonly startedMs: number
   readonly retentionMs: number
+  /** Absent for the default, 0. */
+  readonly priority?: number | undefined
+  /** The first due time of a run whose start was delayed. */
+  readonly delayedUntilMs?: number | undefined
   /** The trace context of the starter. */
   readonly trace?: Readonly<Record<string, string>> | undefined
   /** Set if a schedule has started the run: its option `overlap`. */
@@ -244,6 +250,11 @@ function hasUsedDeadline({ deadlineMs, journal }: RunRecord): boolean {
 function needsFormat2({ parent, continued, journal, signals }: RunRecord): boolean {
   const hasChildren = journal.some(({ children }) => children !== undefined)
   return Boolean(parent || continued) || hasChildren || signals.some(({ key }) => key !== undefined)
+}
+
+/** The time at which the run was first due. */
+export function firstDueMsOf({ delayedUntilMs, startedMs }: RunRecord): number {
+  return delayedUntilMs ?? startedMs
 }
 
 /** True if the run waits for a limit, and not for a worker. */

@@ -7,6 +7,7 @@ import type { Query, WorkflowDatabase } from './database.ts'
 import { BY_SEQ, byKey, RUN_SQL } from './dialects.ts'
 import { admissionRowOf, insertLimitRow, timeOf } from './limit-rows.ts'
 import { queryUnion } from './places.ts'
+import { hasPrioritySql, ordinaryQueuesOf, priorityQueuesOf, type Version } from './queues.ts'
 import { type ColumnValues, INDEXES, Parameters, RUN_COLUMNS, type RunRow, unindexed } from './table.ts'
 
 /** A longer record is read by a second statement, which takes only as many as fit into `LONG_BYTES_MAX`. */
@@ -14,13 +15,23 @@ const SHORT_BYTES_MAX = 2_048
 const LONG_BYTES_MAX = 8 * 1024 * 1024
 /** Most rows that one statement moves, or whose long records it reads. */
 const MOVED_MAX = 1_024
+/** More than the error of any process's estimate of the database's time, in ms. */
+const SOON_MS = 1_000
 
 /** On PostgreSQL, a row of a page has its address, through which a write finds it sooner than through its key. */
 type Addressed = RunKey & { readonly address?: string }
 
-/** The first runs of some queues in the order of their `seq`. */
+type WaitingRow = RunRow & { readonly priority_rank: unknown }
+
+/** The place of a run in the index `order`. */
+export type Position = Pick<WaitingRow, 'priority_rank' | 'seq' | 'id'>
+
+/** A long record is null. */
+type FoundRow = Omit<WaitingRow, 'record'> & { readonly record: string | null; readonly bytes: unknown }
+
+/** The first runs of some queues. */
 interface Page {
-  readonly rows: readonly RunRow[]
+  readonly rows: readonly WaitingRow[]
   readonly hasMore: boolean
 }
 
@@ -141,7 +152,7 @@ export class AdmissionTransaction {
   /** Moves a run whose record is damaged to an ordinary queue, so that it does not hold up its key. A claim reports it. */
   async evict(row: RunKey, queue: string): Promise<void> {
     const parameters = new Parameters()
-    const assignments = `queue = ${parameters.of(queue)}, state = 'live', seq = null, key_hash = null`
+    const assignments = `queue = ${parameters.of(queue)}, state = 'live', seq = null, priority_rank = 0, key_hash = null`
     await this.#update(parameters, [row], assignments, '1 = 1')
   }
 
@@ -200,42 +211,105 @@ export async function hasUnadmitted(
 ): Promise<boolean> {
   const parameters = new Parameters()
   const parts = queues.map(
-    (queue) => `select id from ${bySeq(database, parameters.of(queue), '1 = 1')} limit 1`,
+    (queue) => `select id from ${bySeq(database, `queue = ${parameters.of(queue)}`)} limit 1`,
   )
   return (await queryUnion(database.rangeQuery(signal), 'id', parts, parameters)).length > 0
 }
 
-/** Reads up to `size` runs, and fewer if their records are long. They come after the position `after`, or after all runs with its `seq`. */
-export async function readPage(
+/**
+ * Reads up to `size` runs that wait for their admission, in the order of their starts. One statement reads all queues that have any, so no
+ * run is missed that was started before another of the page. It leaves out the runs whose delays are far from over.
+ */
+export async function readUnadmitted(
   database: WorkflowDatabase,
   query: Query,
-  queues: readonly string[],
+  versions: readonly Version[],
   size: number,
-  after?: { readonly seq: number; readonly id?: string },
+  isNumbered = false,
 ): Promise<Page> {
+  const condition = isNumbered ? ' and priority_rank = 0 and seq > 0' : ''
+  const inQueue = (queue: string) => (parameters: Parameters) =>
+    `${bySeq(database, `queue = ${parameters.of(queue)}${condition}`)} limit ${size}`
+  const withPriority = (version: Version) => (parameters: Parameters) =>
+    `${bySeq(database, hasPrioritySql(parameters, version), `queue, ${BY_SEQ}`)} limit 1`
+
+  const ordinary = versions.flatMap(ordinaryQueuesOf)
+  let found = await readParts(database, query, [...ordinary.map(inQueue), ...versions.map(withPriority)])
+  if (found.some(({ queue }) => !ordinary.includes(String(queue))))
+    found = await readParts(
+      database,
+      query,
+      [...ordinary, ...versions.flatMap(priorityQueuesOf)].map(inQueue),
+    )
+
+  // Only a delayed run has a `seq` that lies as far ahead as its due time.
+  const soonMs = database.clock.nowMs() + SOON_MS
+  const isDelayed = ({ due_ms: dueMs, seq }: FoundRow): boolean =>
+    Number(dueMs) > soonMs && Number(seq) >= Number(dueMs) * 1_000
+  const near = found.filter((row) => !isDelayed(row)).sort((a, b) => Number(a.seq) - Number(b.seq))
+  return pageOf(database, query, near, size)
+}
+
+/** Reads up to `size` runs of a queue that waits for a limit, in the order of its claims. */
+export async function readWaiting(
+  database: WorkflowDatabase,
+  query: Query,
+  queue: string,
+  size: number,
+  after?: Position,
+): Promise<Page> {
+  const where = (condition: (parameters: Parameters) => string) => (parameters: Parameters) =>
+    `${bySeq(database, `queue = ${parameters.of(queue)} and ${condition(parameters)}`)} limit ${size}`
+  const rank = Number(after?.priority_rank)
+  const seq = Number(after?.seq)
+  const parts = after
+    ? [
+        where(
+          (parameters) =>
+            `priority_rank = ${rank} and seq >= ${seq} and ${unindexed(`seq > ${seq} or id > ${parameters.of(after.id)}`)}`,
+        ),
+        where(() => `priority_rank > ${rank}`),
+      ]
+    : [where(() => '1 = 1')]
+
+  const found = (await readParts(database, query, parts)).toSorted(
+    (a, b) => Number(a.priority_rank) - Number(b.priority_rank) || Number(a.seq) - Number(b.seq),
+  )
+  return pageOf(database, query, found, size)
+}
+
+/** Each part writes the text after `from`. */
+function readParts(
+  database: WorkflowDatabase,
+  query: Query,
+  parts: readonly ((parameters: Parameters) => string)[],
+): Promise<readonly FoundRow[]> {
   const { recordBytes } = RUN_SQL[database.dialect]
   const columns = RUN_COLUMNS.replace(
     'record',
-    `${recordBytes} as bytes, case when ${recordBytes} <= ${SHORT_BYTES_MAX} then record end as record`,
+    `priority_rank, ${recordBytes} as bytes, case when ${recordBytes} <= ${SHORT_BYTES_MAX} then record end as record`,
   )
   const hasAddress = database.dialect === 'postgres'
   const parameters = new Parameters()
-  const isTie = after?.id === undefined ? '1 = 0' : `id > ${parameters.of(after.id)}`
-  const isLater = after
-    ? `priority_rank = 0 and seq >= ${after.seq} and ${unindexed(`seq > ${after.seq} or ${isTie}`)}`
-    : '1 = 1'
-  const parts = queues.map(
-    (queue) =>
-      `select ${columns}${hasAddress ? ', ctid::text as address' : ''} from ${bySeq(database, parameters.of(queue), isLater)} limit ${size}`,
+  return queryUnion(
+    query,
+    `${RUN_COLUMNS}, priority_rank, bytes${hasAddress ? ', address' : ''}`,
+    parts.map(
+      (part) => `select ${columns}${hasAddress ? ', ctid::text as address' : ''} from ${part(parameters)}`,
+    ),
+    parameters,
   )
+}
 
-  type Row = Omit<RunRow, 'record'> & { readonly record: string | null; readonly bytes: unknown }
-  const found = (
-    await queryUnion<Row>(query, `${RUN_COLUMNS}, bytes${hasAddress ? ', address' : ''}`, parts, parameters)
-  ).toSorted((a, b) => Number(a.seq) - Number(b.seq))
-
-  const rows: Row[] = []
-  const long: Row[] = []
+/** Takes the first `size` rows, and fewer if their records are long. */
+async function pageOf(
+  database: WorkflowDatabase,
+  query: Query,
+  found: readonly FoundRow[],
+  size: number,
+): Promise<Page> {
+  const rows: FoundRow[] = []
+  const long: FoundRow[] = []
   let longBytes = 0
   for (const row of found) {
     if (rows.length === size || longBytes >= LONG_BYTES_MAX || long.length === MOVED_MAX) break
@@ -248,7 +322,7 @@ export async function readPage(
   const records = await readRecords(database, query, long)
   return {
     rows: rows.map((row) =>
-      row.record === null ? { ...row, record: records.get(row.id) ?? '' } : (row as RunRow),
+      row.record === null ? { ...row, record: records.get(row.id) ?? '' } : (row as WaitingRow),
     ),
     hasMore: rows.length === size || rows.length < found.length,
   }
@@ -268,8 +342,8 @@ async function readRecords(
   return new Map(rows.map(({ id, record }) => [id, record]))
 }
 
-function bySeq({ dialect, table }: WorkflowDatabase, queue: string, condition: string): string {
-  return `${table} ${RUN_SQL[dialect].using(INDEXES.order.name)} where queue = ${queue} and seq is not null and ${condition} order by ${BY_SEQ}`
+function bySeq({ dialect, table }: WorkflowDatabase, condition: string, order: string = BY_SEQ): string {
+  return `${table} ${RUN_SQL[dialect].using(INDEXES.order.name)} where ${condition} and seq is not null order by ${order}`
 }
 
 function isIn(parameters: Parameters, queues: readonly string[]): string {

@@ -5,6 +5,8 @@ import type { Clock } from '../../platform/base/index.ts'
  * since then. So the wall clocks of workers never matter, and a write needs no further round trip.
  */
 export class DatabaseClock {
+  /** The most by which a test has moved this clock ahead of the database's. It never decreases. */
+  leadMs = 0
   readonly #clock: Pick<Clock, 'monotonicMs'>
   /** The database's time minus the monotonic time. */
   #offsetMs = Number.NEGATIVE_INFINITY
@@ -34,6 +36,7 @@ export class DatabaseClock {
   /** For `fenbu/testing`: sets the time, which then stands still until `resume`. */
   pauseAt(timeMs: number): void {
     this.#pausedAtMs = timeMs
+    this.leadMs = Math.max(this.leadMs, timeMs - this.#runningMs() + this.#skippedMs)
   }
 
   resume(): void {

@@ -130,6 +130,18 @@ export class WorkflowDatabase {
     return row && { ...row, nowMs: this.clock.observe(Number(row.now_ms), sentMs) }
   }
 
+  /** Like `queryWithTime`, for any number of rows. */
+  async queryAllWithTime<Row>(
+    text: string,
+    values: readonly string[],
+    signal: AbortSignal,
+  ): Promise<readonly Row[]> {
+    const sentMs = nodeClock.monotonicMs()
+    const rows = await this.query<Row & { readonly now_ms: unknown }>(text, values, signal)
+    if (rows[0]) this.clock.observe(Number(rows[0].now_ms), sentMs)
+    return rows
+  }
+
   /** Returns a time that the database's clock has certainly reached. */
   async readTime(signal: AbortSignal): Promise<number> {
     return Number((await this.queryWithTime(`select ${this.timeColumn}`, [], signal))?.nowMs)

@@ -38,8 +38,8 @@ export interface RunSql {
   readonly recordBytes: string
   /** Most runs that one statement of `startAll` inserts. */
   readonly startedMax: number
-  /** Most queues that one statement of a poll reads. Default: all. */
-  readonly polledQueuesMax?: number
+  /** Most subqueries in one statement of a poll. Default: no limit. */
+  readonly lookupsMax?: number
   /** The condition that finds the rows with these keys through the primary key. There is at least one key. */
   hasKey(table: string, parameters: Parameters, keys: readonly RunKey[]): string
   /** Whether the function of that name sends one statement, and so needs no transaction. */
@@ -97,7 +97,7 @@ const MYSQL: RunSql = {
   using: (index) => `force index (${index})`,
   recordBytes: 'length(record)',
   // The time of a statement grows faster than the number of its subqueries, above all on MariaDB.
-  polledQueuesMax: 200,
+  lookupsMax: 200,
   startedMax: 500,
   hasKey: hasPlainKey,
   removeExpired,

@@ -1,7 +1,7 @@
-// The queries of `fenbu workflow` and the console. None takes a lock, so they need only the privilege `select`.
+// The queries of `list`, `counts`, `fenbu workflow` and the console. None takes a lock, so they need only the privilege `select`.
 
 import { OVERDUE_MS, type RunKey } from '../core/index.ts'
-import type { RunState } from '../status.ts'
+import type { RunCounts, RunState } from '../status.ts'
 import type { WorkflowDatabase } from './database.ts'
 import { RUN_SQL } from './dialects.ts'
 import { byStateHint, hasProblemSql, type ProblemKind } from './reports.ts'
@@ -29,6 +29,8 @@ type Range = (typeof RANGES)[number] | 'unexpected'
 
 /** Most runs of one range that `searchRows` examines. */
 const SEARCHED_MAX = 2_000
+/** Most runs of its workflow that `pageOfRows` examines. */
+const WINDOW = 10_000
 const PAGE_SIZE = 100
 const OF_WORKFLOW = 'where name = $1 order by id'
 
@@ -42,7 +44,7 @@ export async function countUnfinished(
     `count(case when ${hasProblemSql(kind, nowMs)} then 1 end) as ${kind}`
 
   const text = `select name, version, count(*) as unfinished, ${countOf('stuck')}, ${countOf('overdue')}
-from (select name, version, state, due_ms from ${database.table} ${byStateHint(database)} where state in ('live', 'parked', 'stuck') order by state, due_ms) as unfinished_runs
+from ${unfinishedRuns(database, 'name, version, state, due_ms')}
 group by name, version order by name, version`
 
   const rows = await database.queryRange<VersionCount>(text, [], signal)
@@ -53,6 +55,73 @@ group by name, version order by name, version`
     stuck: Number(row.stuck),
     overdue: Number(row.overdue),
   }))
+}
+
+/** Like `countUnfinished`, by the states of one workflow. */
+export async function countByState(
+  database: WorkflowDatabase,
+  name: string,
+  signal: AbortSignal,
+): Promise<RunCounts> {
+  const nowMs = await database.readTime(signal)
+  const states = ['queued', 'running', 'waiting', 'compensating', 'stuck'] as const
+  const counts = states.map(
+    (state) => `count(case when ${hasStateSql(state, nowMs)} then 1 end) as ${state}_runs`,
+  )
+  const text = `select ${counts} from ${unfinishedRuns(database, 'name, state, outcome, due_ms, owner')} where ${unindexed('name = $1')}`
+
+  const [row = {}] = await database.queryRange<Record<string, unknown>>(text, [name], signal)
+  return Object.fromEntries(states.map((state) => [state, Number(row[`${state}_runs`])])) as Record<
+    keyof RunCounts,
+    number
+  >
+}
+
+/**
+ * Up to `limit` runs of a workflow in the order of their ids, from after `id` on. `next` is the id after which the following page begins. To bound its cost, it
+ * examines only the next `WINDOW` runs, unless the index by state has few candidates.
+ */
+export async function pageOfRows(
+  database: WorkflowDatabase,
+  { name, id }: RunKey,
+  state: RunState | undefined,
+  limit: number,
+  signal: AbortSignal,
+): Promise<{ readonly rows: readonly RunRow[]; readonly next: string | undefined }> {
+  const { table, dialect } = database
+  const nowMs = await database.readTime(signal)
+  const idsOf = async (text: string, ...values: string[]): Promise<string[]> =>
+    (await database.queryRange<RunKey>(text, [name, id, ...values], signal)).map((row) => row.id)
+
+  const isLater = 'name = $1 and id > $2'
+  const later = `select id from ${table} ${RUN_SQL[dialect].using('primary')} where ${isLater}`
+  const first = `order by id limit ${limit + 1}`
+  const matches = unindexed(hasStateSql(state, nowMs))
+  let [windowEnd] =
+    state === undefined ? [] : await idsOf(`${later} order by id limit 1 offset ${WINDOW - 1}`)
+
+  let ids: string[]
+  const sources = selectionOf(state, nowMs).ranges.map(
+    (range) => `${table} ${byStateHint(database)} where ${isInRangeSql(range, nowMs)} order by due_ms`,
+  )
+  if (windowEnd === undefined) ids = await idsOf(`${later} and ${matches} ${first}`)
+  else if (await areSmall(database, sources, signal)) {
+    // The limit keeps the conditions on the key out of the subquery, and leaves room for runs that have just arrived.
+    const parts = sources.map(
+      (source, index) =>
+        `select * from (select name, id, state, outcome, due_ms, owner from ${source} limit ${WINDOW}) as part${index}`,
+    )
+    ids = await idsOf(
+      `select id from (${parts.join(' union all ')}) as candidates where ${isLater} and ${matches} ${first}`,
+    )
+    windowEnd = undefined
+  } else ids = await idsOf(`${later} and id <= $3 and ${matches} ${first}`, windowEnd)
+
+  const keys = ids.slice(0, limit).map((each) => ({ name, id: each }))
+  return {
+    rows: await rowsWithKeys(database, keys, signal),
+    next: ids.length > limit ? ids[limit - 1] : windowEnd,
+  }
 }
 
 /**
@@ -180,6 +249,15 @@ async function hasFewRuns(
   )
 }
 
+async function areSmall(
+  database: WorkflowDatabase,
+  sources: readonly string[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (const source of sources) if (await exceedsSearch(database, source, [], signal)) return false
+  return true
+}
+
 async function exceedsSearch(
   database: WorkflowDatabase,
   source: string,
@@ -199,6 +277,15 @@ function filterSql(
   const { ranges, conditions } = selectionOf(state, nowMs)
   const matches = [workflow === undefined ? '1 = 1' : 'name = $1', ...conditions].join(' and ')
   return { ranges, matches, values: workflow === undefined ? [] : [workflow] }
+}
+
+function unfinishedRuns(database: WorkflowDatabase, columns: string): string {
+  return `(select ${columns} from ${database.table} ${byStateHint(database)} where state in ('live', 'parked', 'stuck') order by state, due_ms) as unfinished_runs`
+}
+
+function hasStateSql(state: RunState | undefined, nowMs: number): string {
+  const { ranges, conditions } = selectionOf(state, nowMs)
+  return [`(${ranges.map((range) => isInRangeSql(range, nowMs)).join(' or ')})`, ...conditions].join(' and ')
 }
 
 function orderOf(range: Range): string {

@@ -1,6 +1,6 @@
 // The values of the column `queue`. Each holds all that a worker must know to execute a run, so a worker reads only its own ranges
 // of an index, however many other runs are due.
-import { RECORD_FORMATS, type Run } from '../core/index.ts'
+import { PRIORITY_MAX, RECORD_FORMATS, type Run } from '../core/index.ts'
 
 export type Version = Pick<Run, 'name' | 'version'>
 
@@ -17,8 +17,11 @@ type Kind = 'keyed' | 'admitted' | 'expired'
  */
 export const EARLIER_QUEUES = 'parked'
 
-/** Number of queues that a worker polls for each definition. */
-export const QUEUES_PER_DEFINITION: number = RECORD_FORMATS.length + 3
+/** The priorities that have queues of their own. */
+export const PRIORITIES: readonly number[] = Array.from(
+  { length: 2 * PRIORITY_MAX + 1 },
+  (_, index) => PRIORITY_MAX - index,
+).filter((priority) => priority !== 0)
 
 /** A format names the ordinary queue of its runs. */
 export function queueOf({ name, version }: Version, kind: number | Kind): string {
@@ -27,6 +30,26 @@ export function queueOf({ name, version }: Version, kind: number | Kind): string
 
 export function ordinaryQueuesOf(version: Version): readonly string[] {
   return RECORD_FORMATS.map((format) => queueOf(version, format))
+}
+
+/** Replaces the ordinary queues for the runs of a priority other than 0. The last two digits count from the highest priority. */
+export function priorityQueueOf({ name, version }: Version, priority: number): string {
+  return `level ${version} ${name} ${String(PRIORITY_MAX - priority).padStart(2, '0')}`
+}
+
+export function priorityQueuesOf(version: Version): readonly string[] {
+  return PRIORITIES.map((priority) => priorityQueueOf(version, priority))
+}
+
+/**
+ * The condition for the one range of an index that has all priority queues of a version, so that a workflow without priorities
+ * pays for one lookup. The range may include the queues of a workflow whose name continues with a space and a number.
+ */
+export function hasPrioritySql(parameters: { of(value: string): string }, version: Version): string {
+  const [first, last] = [PRIORITY_MAX, -PRIORITY_MAX].map((priority) =>
+    parameters.of(priorityQueueOf(version, priority)),
+  )
+  return `queue between ${first} and ${last}`
 }
 
 /** The condition for the runs that wait for a place. */

@@ -21,11 +21,12 @@ import { writeChildren } from './children.ts'
 import type { DatabaseClock } from './clock.ts'
 import { backOff, type Query, type WorkflowDatabase } from './database.ts'
 import { firstDeadlineSql } from './deadlines.ts'
-import { byKey, type ClaimSql, RUN_SQL, type RunSql, replaceRun, runAlone } from './dialects.ts'
+import { BY_SEQ, byKey, type ClaimSql, RUN_SQL, type RunSql, replaceRun, runAlone } from './dialects.ts'
 import { hasEarlierQueuesSql } from './earlier-queues.ts'
 import { queryWithLockTimeout } from './lock-timeout.ts'
-import { QUEUES_PER_DEFINITION, queueOf, type Version } from './queues.ts'
+import { hasPrioritySql, priorityQueuesOf, queueOf, type Version } from './queues.ts'
 import {
+  INDEXES,
   insertOf,
   keyOf,
   Parameters,
@@ -49,7 +50,18 @@ export interface Claimable {
 export interface Due {
   readonly queue: string
   readonly dueMs: number
+  /** For a queue `admitted`: the `priority_rank` of its first run. */
+  readonly firstRank?: number | undefined
 }
+
+/** A version whose priorities a poll reads. */
+export interface PolledVersion extends Version {
+  /** True if the poll also reads the rank of its first admitted run. */
+  readonly isAdmitted?: boolean
+}
+
+/** Writes an expression of a poll, whose value is a number. */
+type Lookup = (parameters: Parameters, isClaimable: string) => string
 
 /** The answer to a poll. */
 export interface Work {
@@ -63,6 +75,8 @@ export interface Work {
 /** A queue of a version, and the runs that a claim takes from it. */
 export interface ClaimSource extends Version {
   readonly queue: string
+  /** The priority of its runs. It is Infinity for those whose deadlines have passed, and 0 for a queue that waits for a limit. */
+  readonly priority: number
   /** `due`: the earliest. `admitted`: the same, except for those that wait for their admission. `waiting`: the first by `seq`. */
   readonly takes: 'due' | 'admitted' | 'waiting'
 }
@@ -77,7 +91,16 @@ export interface Claim {
   readonly leaseMs: number
 }
 
+/** A row without its record, which has `bytes`. */
+export interface UnfinishedRow extends RunKey {
+  readonly stamp: string
+  readonly record: null
+  readonly bytes: unknown
+}
+
 const FINISHED = ['done', 'unread'] as const
+/** PostgreSQL allows only 1,664 columns. */
+const LOOKUPS_PER_COLUMN = 32
 
 /** Reads and writes the rows of runs. */
 export class RunStore {
@@ -270,40 +293,63 @@ export class RunStore {
     }
   }
 
-  /** Reads one run of each queue. */
-  async findWork(queues: readonly string[], claimable: Claimable, signal: AbortSignal): Promise<Work> {
-    const size = this.#sql.polledQueuesMax ?? queues.length
-    const work = await this.#readWork(queues.slice(0, size), claimable, signal)
-    const due = [...work.due]
-    for (let at = size; at < queues.length; at += size)
-      due.push(...(await this.#readWork(queues.slice(at, at + size), claimable, signal)).due)
-    return { ...work, due: due.sort((a, b) => a.dueMs - b.dueMs) }
+  /** Reads one run of each queue. A further statement reads the priority queues of those `versions` that have a run in any. */
+  async findWork(
+    queues: readonly string[],
+    claimable: Claimable,
+    signal: AbortSignal,
+    versions: readonly PolledVersion[] = [],
+  ): Promise<Work> {
+    const table = this.#table
+    const earliestOf =
+      (queue: string): Lookup =>
+      (parameters, isClaimable) =>
+        `coalesce((select due_ms from ${table} where queue = ${parameters.of(queue)} and ${isClaimable} order by due_ms limit 1), ${NEVER_MS})`
+    const hasPriorities =
+      (version: Version): Lookup =>
+      (parameters) =>
+        `coalesce((select 1 from ${table} where ${hasPrioritySql(parameters, version)} order by queue, due_ms, id limit 1), 0)`
+    const firstRankOf =
+      (queue: string): Lookup =>
+      (parameters) =>
+        `coalesce((select priority_rank from ${table} ${this.#sql.using(INDEXES.order.name)} where queue = ${parameters.of(queue)} and seq is not null order by ${BY_SEQ} limit 1), 0)`
+
+    const admitted = versions.filter(({ isAdmitted }) => isAdmitted).map((each) => queueOf(each, 'admitted'))
+    const lookups = [
+      () => firstDeadlineSql(this.database),
+      () => hasEarlierQueuesSql(this.database),
+      ...queues.map(earliestOf),
+      ...admitted.map(firstRankOf),
+      ...versions.map(hasPriorities),
+    ]
+    const [deadlineMs = NEVER_MS, earlier, ...numbers] = await this.#lookUp(lookups, claimable, signal)
+    const times = numbers.splice(0, queues.length)
+    const ranks = new Map(admitted.map((queue) => [queue, numbers.shift()]))
+
+    const further = versions.filter((_, index) => numbers[index] === 1).flatMap(priorityQueuesOf)
+    times.push(...(await this.#lookUp(further.map(earliestOf), claimable, signal)))
+    const due = [...queues, ...further]
+      .map((queue, index) => ({ queue, dueMs: Number(times[index]), firstRank: ranks.get(queue) }))
+      .filter(({ dueMs }) => dueMs <= claimable.dueByMs)
+    return { due: due.sort((a, b) => a.dueMs - b.dueMs), deadlineMs, hasEarlierQueues: earlier === 1 }
   }
 
-  async #readWork(queues: readonly string[], claimable: Claimable, signal: AbortSignal): Promise<Work> {
-    const parameters = new Parameters()
-    const isClaimable = isClaimableSql(parameters, claimable)
-    const earliest = queues.map(
-      (queue) =>
-        `coalesce((select due_ms from ${this.#table} where queue = ${parameters.of(queue)} and ${isClaimable} order by due_ms limit 1), ${NEVER_MS})`,
-    )
+  async #lookUp(lookups: readonly Lookup[], claimable: Claimable, signal: AbortSignal): Promise<number[]> {
+    const numbers: number[] = []
+    const size = this.#sql.lookupsMax ?? lookups.length
+    for (let at = 0; at < lookups.length; at += size) {
+      const parameters = new Parameters()
+      const isClaimable = isClaimableSql(parameters, claimable)
+      const left = lookups.slice(at, at + size).map((lookup) => lookup(parameters, isClaimable))
+      const columns: string[] = []
+      while (left.length > 0)
+        columns.push(`${this.#sql.joined(left.splice(0, LOOKUPS_PER_COLUMN))} as due${columns.length}`)
 
-    // The queues of a definition share a column, because PostgreSQL allows only 1,664 of them.
-    const columns: string[] = []
-    while (earliest.length > 0)
-      columns.push(`${this.#sql.joined(earliest.splice(0, QUEUES_PER_DEFINITION))} as due${columns.length}`)
-
-    const others = this.#sql.joined([firstDeadlineSql(this.database), hasEarlierQueuesSql(this.database)])
-    const text = this.database.onPrimary(
-      `select ${this.database.timeColumn}, ${others} as other_work, ${columns}`,
-    )
-    const row = await this.database.queryWithTime<Record<string, unknown>>(text, parameters.values, signal)
-    const times = columns.flatMap((_, index) => String(row?.[`due${index}`]).split(' '))
-    const [deadlineMs, earlier] = String(row?.['other_work']).split(' ')
-    const due = queues
-      .map((queue, index) => ({ queue, dueMs: Number(times[index]) }))
-      .filter(({ dueMs }) => dueMs <= claimable.dueByMs)
-    return { due, deadlineMs: Number(deadlineMs), hasEarlierQueues: earlier === '1' }
+      const text = this.database.onPrimary(`select ${this.database.timeColumn}, ${columns}`)
+      const row = await this.database.queryWithTime<Record<string, unknown>>(text, parameters.values, signal)
+      numbers.push(...columns.flatMap((_, index) => String(row?.[`due${index}`]).split(' ').map(Number)))
+    }
+    return numbers
   }
 
   /** Takes a lease on the first runs of a queue. A run that still has an owner has an expired lease, and counts a takeover. */
@@ -329,7 +375,7 @@ export class RunStore {
     const ordinary = (format: number): string =>
       `when ${format} then ${parameters.of(queueOf(source, format))}`
     const endsWait = isBySeq
-      ? `, queue = case format ${RECORD_FORMATS.map(ordinary).join(' ')} end, run_key = null, key_hash = null,
+      ? `, queue = case format ${RECORD_FORMATS.map(ordinary).join(' ')} end, priority_rank = 0, run_key = null, key_hash = null,
   state = case when state = 'stuck' then state else 'live' end`
       : ''
 
@@ -341,18 +387,18 @@ export class RunStore {
     return { parameters, isInQueue, isClaimable, isEligible, isBySeq, assignments, limit, ahead }
   }
 
-  /** The rows of those runs that exist. The record of an unfinished one is left out, and is null. */
-  findFinished(
+  /** The rows of those runs that exist. The record of an unfinished one is left out, and is null. It sets the clock. */
+  async findFinished(
     keys: readonly RunKey[],
     signal: AbortSignal,
-  ): Promise<readonly (RunRow | (RunKey & { readonly record: null }))[]> {
+  ): Promise<readonly (RunRow | UnfinishedRow)[]> {
     const { source, values } = byKey(this.database, keys)
     const columns = RUN_COLUMNS.replace(
       'record',
-      `case when state in ('done', 'unread') then record end as record`,
+      `case when state in ('done', 'unread') then record end as record, ${this.#sql.recordBytes} as bytes`,
     )
-    const text = `select ${columns} from ${source} limit ${keys.length}`
-    return this.database.query(text, values, signal)
+    const text = `select ${columns}, ${this.database.timeColumn} from ${source} limit ${keys.length}`
+    return this.database.queryAllWithTime(text, values, signal)
   }
 
   /** Deletes a batch of the finished runs that have expired. True if more may be left. */

@@ -26,7 +26,7 @@ export async function insertWithin(
 /** Returns the first of `count` values of `seq` for the runs of one call, which are inserted in another order than their own. */
 export async function reserveSeqs(database: WorkflowDatabase, query: Query, count: number): Promise<number> {
   const [row] = await query<{ seq: unknown }>(
-    database.onPrimary(`select ${nextSeqSql(database.dialect, count)} as seq`),
+    database.onPrimary(`select ${nextSeqSql(database, count)} as seq`),
   )
   return Number(row?.seq)
 }

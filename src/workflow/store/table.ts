@@ -20,8 +20,9 @@ import {
   stateOf,
   workflowError,
 } from '../core/index.ts'
+import type { DatabaseClock } from './clock.ts'
 import { postgresRowsOf } from './column-lists.ts'
-import { queueOf } from './queues.ts'
+import { priorityQueueOf, queueOf } from './queues.ts'
 
 export const TABLE = 'fenbu_workflow'
 
@@ -172,11 +173,17 @@ export function changingColumnsOf(run: Run): RowUpdate['columns'] {
     takeovers: run.takeovers,
     mutex: place ? placeMutexOf(keyHashOf(run.name, place.key), place.index) : mutexOf(run),
     seq: run.seq,
+    priority_rank: run.waitsFor === undefined || run.waitsFor === 'perKey' ? 0 : rankOf(run),
     run_key,
     key_hash,
     deadline_ms: pendingDeadlineOf(run.record),
     record: asciiJsonOf(run.record),
   }
+}
+
+/** The column `priority_rank` of a run in the queue `admitted`. In all other queues it is 0. */
+export function rankOf({ record: { priority = 0 } }: Run): number {
+  return 0 - priority
 }
 
 /** The columns of a run that waits for a place of this key. */
@@ -189,11 +196,16 @@ export function columnsOf(run: Run): ColumnValues & RowUpdate['columns'] {
   return Object.assign(changingColumnsOf(run), { name: run.name, id: run.id })
 }
 
+/** The database for which a statement is written. */
+interface Target {
+  readonly table: string
+  readonly dialect: SqlDialect
+  readonly clock: DatabaseClock
+}
+
 /** The statement that inserts at least one run, with its parameters. Those without a `seq` yet get one in their order. */
-export function insertOf(
-  { table, dialect }: { readonly table: string; readonly dialect: SqlDialect },
-  runs: readonly Run[],
-): readonly [string, readonly string[]] {
+export function insertOf(database: Target, runs: readonly Run[]): readonly [string, readonly string[]] {
+  const { table, dialect } = database
   const parameters = new Parameters()
   const rows = runs.map(columnsOf)
   const into = `insert into ${table} (${Object.keys(rows[0] ?? {})})`
@@ -202,7 +214,7 @@ export function insertOf(
     return [`${into} select ${Object.values(columns)} from ${source}`, parameters.values]
   }
 
-  const nowUs = nextSeqSql(dialect, runs.length)
+  const nowUs = nextSeqSql(database, runs.length)
   const tuples = rows.map(
     (row, index) =>
       `(${Object.entries(row).map(([column, value]) => (column === 'seq' && value === 0 ? `${nowUs} + ${index}` : parameters.of(value)))})`,
@@ -216,9 +228,15 @@ let nextLocalSeq = 0
  * The expression for the first of `count` values of `seq`: the database's time in microseconds. Storing a run takes longer than
  * one, so a start that follows an awaited one gets a higher value, in whichever process.
  */
-export function nextSeqSql(dialect: SqlDialect, count: number): string {
-  if (dialect !== 'sqlite') return dialect === 'postgres' ? STATEMENT_US : MYSQL_NOW_US
+export function nextSeqSql({ dialect, clock }: Target, count: number): string {
+  const nowUs =
+    { postgres: STATEMENT_US, mysql: MYSQL_NOW_US, sqlite: undefined }[dialect] ?? nextLocalSeqs(count)
 
+  // In a test that has skipped time, a new run must still follow the delayed ones that have become due.
+  return clock.leadMs > 0 ? `${nowUs} + ${clock.leadMs * 1_000}` : nowUs
+}
+
+function nextLocalSeqs(count: number): string {
   // SQLite's clock has only milliseconds, but it is that of this machine. The precise time drifts when that clock is set.
   const coarseUs = Date.now() * 1_000
   const preciseUs = Math.floor((performance.timeOrigin + performance.now()) * 1_000)
@@ -263,7 +281,8 @@ export function placeMutexOf(keyHash: string, index: number): string {
 /** The column `queue` of an unfinished run. */
 export function unfinishedQueueOf(run: Run, format: number = formatOf(run.record)): string {
   if (run.waitsFor) return queueOf(run, run.waitsFor === 'perKey' ? 'keyed' : 'admitted')
-  return queueOf(run, hasExpired(run.record) ? 'expired' : format)
+  if (hasExpired(run.record)) return queueOf(run, 'expired')
+  return run.record.priority ? priorityQueueOf(run, run.record.priority) : queueOf(run, format)
 }
 
 /** The condition for the runs with a `reportedFailureMs` from `sinceMs` on. It is one range of the index on `queue`. */

@@ -1,11 +1,11 @@
 import { backoffMs } from '../../platform/base/index.ts'
 import { freePlaces, nextLimitOf, placed, type Run } from '../core/index.ts'
-import { AdmissionTransaction, hasUnadmitted, readPage } from '../store/admission.ts'
+import { AdmissionTransaction, hasUnadmitted, readUnadmitted } from '../store/admission.ts'
 import { lockRows, replaceLocked } from '../store/bulk-changes.ts'
 import type { WorkflowDatabase } from '../store/database.ts'
 import { attend } from '../store/limit-rows.ts'
 import { awaitedKeysAfter, firstWaiters, KEYS_MAX, takenPlaces } from '../store/places.ts'
-import { ordinaryQueuesOf, queueOf } from '../store/queues.ts'
+import { ordinaryQueuesOf, priorityQueuesOf, queueOf } from '../store/queues.ts'
 import {
   type ColumnValues,
   keyColumnsOf,
@@ -13,6 +13,7 @@ import {
   keyOf,
   ROWS_MAX,
   type RunRow,
+  rankOf,
   readableRunOf,
 } from '../store/table.ts'
 import { Interval } from './interval.ts'
@@ -66,6 +67,8 @@ export class Admission {
   readonly #name: string
   /** By version, the latest first. */
   #definitions: ReadonlyMap<number, Definition> = new Map()
+  /** The queues in which their runs wait for the admission. */
+  readonly #queues: string[] = []
   readonly #keyChecks = new Map<Definition, KeyCheck>()
   /** The checks that have read their first page, or had no waiting run to read. */
   readonly #checked = new Set<KeyCheck>()
@@ -94,6 +97,7 @@ export class Admission {
   define(definition: Definition): void {
     const all = [...this.#definitions.values(), definition].sort((a, b) => b.version - a.version)
     this.#definitions = new Map(all.map((each) => [each.version, each]))
+    this.#queues.push(...ordinaryQueuesOf(definition), ...priorityQueuesOf(definition))
     if (definition.perKey)
       this.#keyChecks.set(definition, new KeyCheck(this.#database, definition, definition.perKey))
   }
@@ -156,9 +160,9 @@ export class Admission {
     if (this.isCorrecting) return { hasChanged, delayMs: 0 }
     if (this.#isSweepDue(filled)) await this.#sweepPage(signal)
 
-    const queues = this.#queues
-    const mayHaveNew = hasChanged || queues.some((queue) => due.has(queue))
-    if (!this.hasFreedPlaces && !(mayHaveNew && (await hasUnadmitted(this.#database, queues, signal))))
+    // A key check may have returned runs to any of the queues.
+    const queues = this.#queues.filter((queue) => hasChanged || due.has(queue))
+    if (!this.hasFreedPlaces && !(await hasUnadmitted(this.#database, queues, signal)))
       return { hasChanged, delayMs: Number.POSITIVE_INFINITY }
 
     const admitted = await this.admit(signal)
@@ -200,10 +204,6 @@ export class Admission {
     } finally {
       for (const hash of left) this.#pending.add(hash)
     }
-  }
-
-  get #queues(): readonly string[] {
-    return [...this.#definitions.values()].flatMap(ordinaryQueuesOf)
   }
 
   /** The definition whose `limit` applies to all versions. */
@@ -265,12 +265,12 @@ export class Admission {
 
   /** Moves the first new runs to the queue of the limit that they must pass. */
   async #takeIn(transaction: AdmissionTransaction): Promise<Intake> {
-    const queues = this.#queues
-    let page = await readPage(this.#database, transaction.query, queues, this.#batchSize)
+    const versions = [...this.#definitions.values()]
+    let page = await readUnadmitted(this.#database, transaction.query, versions, this.#batchSize)
 
     const unnumbered = page.rows.filter(({ seq }) => Number(seq) === 0)
     if (unnumbered.length > 0) {
-      await transaction.number(queues, unnumbered)
+      await transaction.number(queuesOf(unnumbered), unnumbered)
       if (page.hasMore && unnumbered.length === page.rows.length)
         return {
           count: unnumbered.length,
@@ -279,27 +279,39 @@ export class Admission {
           missedHashes: new Set(),
           hashes: [],
         }
-      page = await readPage(this.#database, transaction.query, queues, this.#batchSize, { seq: 0 })
+      page = await readUnadmitted(this.#database, transaction.query, versions, this.#batchSize, true)
     }
 
+    const nowMs = this.#database.clock.nowMs()
     const moves = new Map<string, readonly [RunRow[], ColumnValues]>()
     const released: RunRow[] = []
     const taken: RunRow[] = []
+    let hasMore = page.hasMore
     for (const row of page.rows) {
-      const { queue, key } = this.#destinationOf(row) ?? {}
-      const group = `${queue}\0${key}`
+      // A delayed run joins its key when it is due. The runs after the last such one are later still.
+      const run = readableRunOf(row)
+      if (run && run.dueMs === run.record.delayedUntilMs && run.dueMs > nowMs) {
+        if (row === page.rows.at(-1)) hasMore = false
+        continue
+      }
+
+      const { queue, key, rank = 0 } = this.#destinationOf(run) ?? {}
+      const group = `${queue}\0${rank}\0${key}`
       if (queue !== undefined && !moves.has(group)) {
-        if (moves.size === BATCH_KEYS_MAX) break
-        moves.set(group, [[], { queue, ...keyColumnsOf(this.#name, key) }])
+        if (moves.size === BATCH_KEYS_MAX) {
+          hasMore = true
+          break
+        }
+        moves.set(group, [[], { queue, priority_rank: rank, ...keyColumnsOf(this.#name, key) }])
       }
       const [rows = released] = moves.get(group) ?? []
       rows.push(row)
       taken.push(row)
     }
 
+    const queues = queuesOf(taken)
     await transaction.release(queues, released)
     const missed = await transaction.move(queues, [...moves.values()])
-    const hasMore = page.hasMore || taken.length < page.rows.length
     const incomplete = [...moves.values()].filter(([rows]) => rows.some(({ id }) => missed.has(id)))
     return {
       count: taken.length - missed.size,
@@ -311,8 +323,9 @@ export class Admission {
   }
 
   /** Undefined if a worker may claim the run. A claim reports a damaged run, and makes one without a key stuck. */
-  #destinationOf(row: RunRow): { readonly queue: string; readonly key?: string } | undefined {
-    const run = readableRunOf(row)
+  #destinationOf(
+    run: Run | undefined,
+  ): { readonly queue: string; readonly key?: string; readonly rank?: number } | undefined {
     const definition = run && this.#definitions.get(run.version)
     if (run?.seq === undefined || definition === undefined) return undefined
 
@@ -320,7 +333,7 @@ export class Admission {
     if (run.record.revision > 0 && run.dueMs > this.#database.clock.nowMs()) return undefined
 
     const limit = nextLimitOf(run.record, definition)
-    if (limit === 'perSecond') return { queue: queueOf(run, 'admitted') }
+    if (limit === 'perSecond') return { queue: queueOf(run, 'admitted'), rank: rankOf(run) }
     const key = limit && definition.perKey && keyOfRun(run, definition.perKey)
     return typeof key === 'string' ? { queue: queueOf(run, 'keyed'), key } : undefined
   }
@@ -382,4 +395,8 @@ export class Admission {
     await replaceLocked(database, query, runs)
     return { given: runs, unfilled: [...unfilled] }
   }
+}
+
+function queuesOf(rows: readonly RunRow[]): readonly string[] {
+  return [...new Set(rows.map(({ queue }) => String(queue)))]
 }

@@ -1,7 +1,7 @@
 import { runDetached } from '../../platform/async-context/index.ts'
 import { assert, type Timer } from '../../platform/base/index.ts'
 import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
-import type { Run } from '../core/index.ts'
+import { firstDueMsOf, type Run } from '../core/index.ts'
 import type { Share } from './share.ts'
 
 /** An execution is short if it leaves its slot within this time, in ms. */
@@ -66,10 +66,10 @@ export class ClaimsAhead {
     this.size += runs.length
   }
 
-  /** Removes the next run of the definition that has the fewest slots. There is at least one. */
+  /** Removes the most urgent run of the definition that has the fewest slots. There is at least one. */
   take(): readonly [Share, Run] {
     let next: Waiting | undefined
-    for (const each of this.#waiting) if (!next || each.share.executing < next.share.executing) next = each
+    for (const each of this.#waiting) if (!next || precedes(each, next)) next = each
     const run = next?.runs.pop()
     assert(next !== undefined && run !== undefined, 'a run is waiting')
 
@@ -98,7 +98,7 @@ export class ClaimsAhead {
     timer.cancel()
     this.#waiting.delete(waiting)
     this.size -= runs.length
-    for (const run of runs) this.#giveBack(share, run, Math.max(run.record.startedMs, firstDueMs))
+    for (const run of runs) this.#giveBack(share, run, Math.max(firstDueMsOf(run.record), firstDueMs))
   }
 
   #paceOf(share: Share): Pace {
@@ -110,4 +110,9 @@ export class ClaimsAhead {
     this.#paces.set(share, pace)
     return pace
   }
+}
+
+function precedes(a: Waiting, b: Waiting): boolean {
+  if (a.share !== b.share) return a.share.executing < b.share.executing
+  return (a.runs[0]?.record.priority ?? 0) > (b.runs[0]?.record.priority ?? 0)
 }

@@ -1,6 +1,7 @@
 import { abortable } from '../../platform/base/index.ts'
 import {
   type Defect,
+  firstDueMsOf,
   nextLimitOf,
   type Run,
   readmitted,
@@ -10,7 +11,7 @@ import {
 import { changeAll } from '../store/bulk-changes.ts'
 import { takePermits } from '../store/rates.ts'
 import type { Claimable, ClaimSource, RunStore } from '../store/run-store.ts'
-import { type RunRow, runOf } from '../store/table.ts'
+import { type RunRow, rankOf, runOf } from '../store/table.ts'
 import { warnOfFailure } from '../warnings.ts'
 import type { AttemptTools } from './attempts.ts'
 import { keyOfRun } from './keys.ts'
@@ -143,6 +144,6 @@ function inOrderOfStart(rows: readonly RunRow[]): Run[] {
       warnOfFailure(row, error)
     }
   }
-  const positionOf = ({ record }: Run): number => record.place?.seq ?? record.startedMs * 1_000
-  return runs.sort((a, b) => positionOf(a) - positionOf(b) || (a.id < b.id ? -1 : 1))
+  const positionOf = ({ record }: Run): number => record.place?.seq ?? firstDueMsOf(record) * 1_000
+  return runs.sort((a, b) => rankOf(a) - rankOf(b) || positionOf(a) - positionOf(b) || (a.id < b.id ? -1 : 1))
 }

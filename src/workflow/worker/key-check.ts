@@ -1,5 +1,5 @@
 import { hasBegun, isMisplaced, type Run, readmitted } from '../core/index.ts'
-import { readPage } from '../store/admission.ts'
+import { type Position, readWaiting } from '../store/admission.ts'
 import { changeAll } from '../store/bulk-changes.ts'
 import type { WorkflowDatabase } from '../store/database.ts'
 import { queueOf } from '../store/queues.ts'
@@ -24,7 +24,7 @@ export class KeyCheck {
   readonly #database: WorkflowDatabase
   readonly #perKey: NonNullable<Definition['perKey']>
   /** The queues that have further pages in this round, each with the last run that was read. */
-  readonly #cursors = new Map<string, { seq: number; id: string } | undefined>()
+  readonly #cursors = new Map<string, Position | undefined>()
   readonly #queues: readonly string[]
   #isRestarting = false
 
@@ -50,10 +50,10 @@ export class KeyCheck {
     const isWrong = (run: Run): boolean => run.waitsFor !== undefined && this.isMisplaced(run, limit)
     let hasChanged = false
     for (const [queue, after] of this.#cursors) {
-      const { rows, hasMore } = await readPage(
+      const { rows, hasMore } = await readWaiting(
         database,
         database.rangeQuery(signal),
-        [queue],
+        queue,
         ROWS_MAX,
         after,
       )
@@ -68,7 +68,7 @@ export class KeyCheck {
       if (changed.length < misplaced.length) return 'blocked'
 
       const last = rows.at(-1)
-      if (hasMore && last) this.#cursors.set(queue, { seq: Number(last.seq), id: last.id })
+      if (hasMore && last) this.#cursors.set(queue, last)
       else this.#cursors.delete(queue)
     }
 

@@ -76,7 +76,12 @@ export function childrenOf(
   const where = `flow.${kind}(${shown(name)})`
   checkName(where, name)
   if (Object(workflow).version === undefined)
-    throw invalidArgument(where, 'workflow', workflow, 'the result of workflows.define or workflows.handle')
+    throw invalidArgument(
+      where,
+      'workflow',
+      workflow,
+      'a contract, or the result of workflows.define or workflows.handle',
+    )
   checkName(`${where}: workflow`, workflow.name)
   if (!Array.isArray(inputs)) throw invalidArgument(where, 'inputs', inputs, 'an array')
 

@@ -11,7 +11,7 @@ import type { WorkerConnection } from '../store/worker-connection.ts'
 import { workflowTask } from '../tasks.ts'
 import { type ClaimParts, Claims } from './claims.ts'
 import type { Preparation } from './preparation.ts'
-import { roomOf, type Share } from './share.ts'
+import { needsAdmission, notePriority, priorityOf, roomOf, type Share } from './share.ts'
 import type { Slots } from './slots.ts'
 
 /** Most runs that one statement claims for free slots. */
@@ -99,8 +99,9 @@ export class Poller {
 
   /** Another process has made runs of a definition due. */
   onDue(share: Share, queue: string | undefined): void {
+    if (queue !== undefined) notePriority(share, share.sources.get(queue)?.priority)
     if (roomOf(share) === 0) return
-    if (this.#slots.free === 0) this.joinBacklog(share)
+    if (this.#slots.free === 0) this.joinBacklog(share, queue)
     else if (queue === undefined || !this.#slots.worksAhead(share)) this.pollWithin(0)
     else {
       this.#dueQueues.add(queue)
@@ -108,16 +109,24 @@ export class Poller {
     }
   }
 
-  /** The next free slot causes a poll, which finds the queue. */
-  joinBacklog(share: Share): void {
+  /** The next free slot causes a poll, which finds the queue. A known backlog gets that queue, whose priority may be higher. */
+  joinBacklog(share: Share, queue: string | undefined): void {
     if (!this.#backlog.has(share)) this.#polledMs = Number.NEGATIVE_INFINITY
+    else if (queue !== undefined && this.#slots.worksAhead(share)) this.#dueQueues.add(queue)
     this.#backlog.add(share)
   }
 
   /** The quick poll. With a backlog, each free slot causes a claim anyway. */
-  async findDue(queues: readonly string[], signal: AbortSignal): Promise<readonly Due[]> {
+  async findDue(shares: readonly Share[], signal: AbortSignal): Promise<readonly Due[]> {
     if (!this.canClaim || this.#backlog.size > 0) return []
-    return (await this.#store.findWork(queues, this.#claims.claimable(this.#world.nowMs()), signal)).due
+
+    // The runs that wait for a limit are always due, and do not arrive from a starter.
+    const queues = shares.flatMap(({ queues, sources }) =>
+      queues.filter((queue) => sources.has(queue) && sources.get(queue)?.takes !== 'waiting'),
+    )
+    const versions = shares.map(({ definition }) => definition)
+    return (await this.#store.findWork(queues, this.#claims.claimable(this.#world.nowMs()), signal, versions))
+      .due
   }
 
   /** Claims due runs for the free slots. Resolves with the delay before the next poll. */
@@ -126,6 +135,12 @@ export class Poller {
     if (this.#writable.problem) this.#options.connection?.check()
 
     this.#delay.polled()
+    const polled = [...this.#shares.values()]
+    for (const share of polled) {
+      share.polledPriority = Math.max(share.polledPriority, share.notedPriority)
+      share.notedPriority = Number.NEGATIVE_INFINITY
+    }
+
     const pollAtMs = this.#world.nowMs() + this.#delay.ms
     const work = await this.#findWork(this.#world.nowMs() + this.#options.pollMs, signal)
     if (work === undefined) return this.#delay.ms
@@ -136,14 +151,17 @@ export class Poller {
     const found = this.#claimableOf(work.due)
     for (const share of this.#shares.values()) {
       share.firstDueMs = found.find(({ queue }) => share.sources.has(queue))?.dueMs
-      share.waitingSinceMs = work.due.find(
-        ({ queue }) => share.sources.get(queue)?.takes === 'waiting',
-      )?.dueMs
+      const waiting = work.due.find(({ queue }) => share.sources.get(queue)?.takes === 'waiting')
+      share.waitingSinceMs = waiting?.dueMs
+      share.admittedPriority = 0 - (waiting?.firstRank ?? 0)
     }
     const dueQueues = new Set(found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
 
+    const hasClaimed = await this.#claimShares([...dueQueues], signal)
+    for (const share of polled) share.polledPriority = Number.NEGATIVE_INFINITY
+
     // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
-    if ((await this.#claimShares([...dueQueues], signal)) && this.#backlog.size === 0) return 0
+    if (hasClaimed && this.#backlog.size === 0) return 0
 
     const times = [pollAtMs, work.deadlineMs, ...found.map(({ dueMs }) => dueMs)]
     const nextMs = Math.min(...times.filter((timeMs) => timeMs > nowMs || timeMs === pollAtMs))
@@ -221,23 +239,45 @@ export class Poller {
     const backlog = new Set<Share>()
     for (const [index, share] of ordered.entries()) {
       const slots = Math.min(Math.ceil(this.#slots.free / (ordered.length - index)), CLAIMED_MAX)
-      let claimed = 0
-      const sources = sourcesOf(share, dueQueues)
-      for (const source of sources) {
-        if (this.canClaim && !this.#writable.problem)
-          claimed += await this.#claims.claim(share, source, slots - claimed, signal)
-      }
+      const { claimed, left } = await this.#claimSources(share, sourcesOf(share, dueQueues), slots, signal)
       hasClaimed ||= claimed > 0
       if (claimed < slots || roomOf(share) === 0) continue
 
       backlog.add(share)
-      if (this.#slots.worksAhead(share)) for (const { queue } of sources) this.#dueQueues.add(queue)
+      if (this.#slots.worksAhead(share)) for (const { queue } of left) this.#dueQueues.add(queue)
     }
 
     // An execution that has ended meanwhile has not seen the backlog.
     this.#backlog = backlog
     this.#slots.fill()
     return hasClaimed
+  }
+
+  /** Fills the slots from one source after another. `left` has those that may have further due runs. */
+  async #claimSources(
+    share: Share,
+    sources: readonly ClaimSource[],
+    slots: number,
+    signal: AbortSignal,
+  ): Promise<{ readonly claimed: number; readonly left: readonly ClaimSource[] }> {
+    const left: ClaimSource[] = []
+    let claimed = 0
+
+    // The highest priority of the due runs that are not admitted yet.
+    let unadmitted = Number.NEGATIVE_INFINITY
+    for (const source of sources) {
+      const priority = priorityOf(share, source)
+      if (priority < unadmitted && this.#preparation.mustAwaitAdmission(share.definition))
+        return { claimed, left }
+      if (this.canClaim && !this.#writable.problem)
+        claimed += await this.#claims.claim(share, source, slots - claimed, signal)
+
+      if (claimed >= slots) left.push(source)
+      else if (source.takes === 'admitted') unadmitted = Math.max(unadmitted, priority)
+    }
+
+    this.#preparation.claimed(share.definition)
+    return { claimed, left }
   }
 
   /** While one queue has a backlog of short runs, the database claims the next ones during the execution of the last. */
@@ -271,8 +311,14 @@ export class Poller {
 
   async #findWork(dueByMs: number, signal: AbortSignal): Promise<Work | undefined> {
     if (!this.canClaim) return undefined
-    const queues = [...this.#shares.values()].flatMap((share) => share.queues)
-    return this.#store.findWork(queues, this.#claims.claimable(dueByMs), signal)
+    const shares = [...this.#shares.values()]
+    const queues = shares.flatMap((share) => share.queues)
+    const versions = shares.map(({ definition }) => ({
+      name: definition.name,
+      version: definition.version,
+      isAdmitted: needsAdmission(definition),
+    }))
+    return this.#store.findWork(queues, this.#claims.claimable(dueByMs), signal, versions)
   }
 
   /** The queues from which this worker claims, the earliest first. Waiting runs are due when their rate may permit one. */
@@ -289,9 +335,8 @@ export class Poller {
   }
 }
 
-/** The sources of a definition among the due queues. Runs whose deadlines have passed go first. */
-function sourcesOf({ sources }: Share, dueQueues: readonly string[]): readonly ClaimSource[] {
-  const [expired] = sources.keys()
-  const ordered = dueQueues.toSorted((a, b) => Number(b === expired) - Number(a === expired))
-  return ordered.flatMap((queue) => sources.get(queue) ?? [])
+/** The sources of a definition among the due queues, the highest priority first. */
+function sourcesOf(share: Share, dueQueues: readonly string[]): readonly ClaimSource[] {
+  const sources = dueQueues.flatMap((queue) => share.sources.get(queue) ?? [])
+  return sources.sort((a, b) => priorityOf(share, b) - priorityOf(share, a))
 }

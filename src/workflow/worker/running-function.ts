@@ -1,9 +1,11 @@
 import { AsyncContext } from '../../platform/async-context/index.ts'
 import { assert, isObservable, lastValue, propertyOf, shownError } from '../../platform/base/index.ts'
 import { guardListeners } from '../../platform/telemetry/index.ts'
+import { signalSchemaOf, type WorkflowContract } from '../contract.ts'
 import {
   type Defect,
   type EffectOperation,
+  type Encoded,
   labelOf,
   type NextTick,
   ON_ABORT_INDEX,
@@ -33,11 +35,14 @@ import {
   waitOf,
 } from './operations.ts'
 import { isInAttempt } from './transactions.ts'
+import { childContractOf, validatedChildren, validatedContinuation, validatedResult } from './validation.ts'
 
 export type WorkflowFunction = (flow: Flow, input: unknown) => unknown
 
 export interface Definition extends Pick<Run, 'name' | 'version'> {
   readonly run: WorkflowFunction
+  /** The contract with which this process has defined a version of the workflow. */
+  readonly contractOf?: (version: number) => WorkflowContract | undefined
   /** The defaults of its steps and transactions. */
   readonly retry: Retry
   readonly hasRetryOption: boolean
@@ -151,6 +156,16 @@ export class RunningFunction {
     return this.#hasReadSignal && this.#stop.signal.aborted && !isAnswer(thrown)
   }
 
+  get #contract(): WorkflowContract | undefined {
+    return this.#definition.contractOf?.(this.#run.version)
+  }
+
+  /** True if nothing that the function requests next will be stored, so that it needs no validation. */
+  get #isReplaying(): boolean {
+    const { journal, outcome } = this.#run.record
+    return this.#operations < journal.length || outcome !== undefined
+  }
+
   /** It undoes the start, so it gets the first input even after `continueWith`. */
   #onAbort(): RequestedEffect {
     const { input, continued } = this.#run.record
@@ -166,7 +181,10 @@ export class RunningFunction {
       const workflowFunction = this.#definition.run
       const value = await workflowFunction(this.#flow(), decode(this.#run.record.input))
       const result = isObservable(value) ? await lastValue(value) : value
-      end = this.mayHaveReturnedEarly() ? { type: 'interrupted' } : returned(result)
+      const contract = this.#isReplaying ? undefined : this.#contract
+      if (this.mayHaveReturnedEarly()) end = { type: 'interrupted' }
+      else if (contract && !this.#pending) end = returned(await validatedResult(contract, result))
+      else end = returned(encodeResult('the result of the function', result))
     } catch (error) {
       const thrown = readableErrorOf(error)
       end = this.isStoppedBy(thrown) ? { type: 'interrupted' } : this.#threw(thrown)
@@ -230,6 +248,20 @@ export class RunningFunction {
           return operation
         })
 
+    const children = <Result>(
+      kind: 'call' | 'all',
+      name: string,
+      workflow: Pick<Run, 'name' | 'version'>,
+      inputs: readonly unknown[],
+    ): Promise<Result> =>
+      this.#request(
+        () => childrenOf(kind, name, workflow, inputs),
+        (operation) => {
+          const contract = childContractOf(workflow)
+          return contract && validatedChildren(contract, operation, inputs)
+        },
+      )
+
     const readSignal = (): AbortSignal => {
       this.#hasReadFlowSignal = true
       return this.readSignal()
@@ -238,19 +270,35 @@ export class RunningFunction {
       id: this.#run.id,
       step: effect('step'),
       transaction: effect('transaction'),
-      call: (name, workflow, input) => this.#request(() => childrenOf('call', name, workflow, [input])),
-      all: (name, workflow, inputs) => this.#request(() => childrenOf('all', name, workflow, inputs)),
-      continueWith: (input, options = {}) => this.#request(() => continuationOf(this.#run, input, options)),
+      call: (name, workflow, input) => children('call', name, workflow, [input]),
+      all: (name, workflow, inputs) => children('all', name, workflow, inputs),
+      continueWith: (input, options = {}) =>
+        this.#request(
+          () => continuationOf(this.#run, input, options),
+          (operation) => {
+            const contract = this.#definition.contractOf?.(operation.version)
+            return contract && validatedContinuation(contract, operation, input)
+          },
+        ),
       clearDeadline: () => this.#request(clearingOf),
       sleep: (name, durationMs) => this.#request(() => sleepOf(name, durationMs)),
       waitFor: <Value>(name: string, options: WaitOptions = {}) =>
-        this.#request<Value>(() => waitOf(name, options)),
+        this.#request<Value>(() => {
+          const operation = waitOf(name, options)
+
+          // No sender could end a wait for a name that the contract lacks.
+          if (this.#contract && !this.#isReplaying) signalSchemaOf('flow.waitFor', this.#contract, name)
+          return operation
+        }),
     }
     return withObservedSignal(flow, readSignal)
   }
 
   /** A refused operation never settles. If it threw, the function could take the mistake for a failure of its work. */
-  #request<Result>(checked: () => Operation): Promise<Result> {
+  #request<Result, Checked extends Operation = Operation>(
+    checked: () => Checked,
+    validated?: (operation: Checked) => Promise<Checked> | undefined,
+  ): Promise<Result> {
     const settled = new Promise<unknown>((resolve, reject) => {
       // Here it must throw, because a rollback or a compensation may be waiting for the end of the caller.
       if (isInAttempt()) {
@@ -260,7 +308,7 @@ export class RunningFunction {
         throw workflowError('WORKFLOW_FUNCTION_INVALID', message)
       }
 
-      let operation: Operation
+      let operation: Checked
       try {
         operation = checked()
       } catch (error) {
@@ -271,9 +319,12 @@ export class RunningFunction {
           `${labelOf(operation)} was requested while ${labelOf(this.#pending.operation)} was pending: await one operation at a time, as in a for loop, or run children in parallel with flow.all`,
         )
 
+      const validation = this.#isReplaying ? undefined : validated?.(operation)
       this.#operations++
       this.#pending = { operation, resolve, reject }
-      this.#onRequest({ type: 'operation', operation })
+      if (validation)
+        void validation.then((valid) => this.#onRequest({ type: 'operation', operation: valid }))
+      else this.#onRequest({ type: 'operation', operation })
     })
 
     // The failure of an operation that the function awaits only later must not end the process.
@@ -288,8 +339,7 @@ export class RunningFunction {
   }
 }
 
-function returned(result: unknown): Request {
-  const encoded = encodeResult('the result of the function', result)
+function returned(encoded: Encoded | Defect): Request {
   return typeof encoded === 'string'
     ? { type: 'returned', value: encoded }
     : { type: 'defect', defect: encoded }

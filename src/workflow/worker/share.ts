@@ -1,12 +1,12 @@
-import type { Run } from '../core/index.ts'
-import { ordinaryQueuesOf, queueOf } from '../store/queues.ts'
+import { PRIORITY_MAX, type Run } from '../core/index.ts'
+import { ordinaryQueuesOf, PRIORITIES, priorityQueueOf, queueOf } from '../store/queues.ts'
 import type { ClaimSource } from '../store/run-store.ts'
 import type { Definition } from './running-function.ts'
 
 /** A definition with its use of a worker. */
 export interface Share {
   readonly definition: Definition
-  /** The queues that a poll reads. */
+  /** The queues that a poll always reads. It finds those of the priorities by itself. */
   readonly queues: readonly string[]
   /** By queue: those from which it claims. A deploy may have removed the limit for which runs still wait. */
   readonly sources: ReadonlyMap<string, ClaimSource>
@@ -19,26 +19,59 @@ export interface Share {
   reserved: number
   /** The due time of its first waiting run at the last poll. */
   firstDueMs?: number | undefined
+  /** The priority of its first admitted run at the last poll. */
+  admittedPriority: number
+  /** The highest priority of the runs that have become due since the last poll began, and of those that this poll has yet to claim. */
+  notedPriority: number
+  polledPriority: number
 }
 
 export function shareOf(definition: Definition): Share {
   const { name, version, perKey } = definition
-  const sourceOf = (queue: string, takes: ClaimSource['takes']): [string, ClaimSource] => [
+  const sourceOf = (queue: string, takes: ClaimSource['takes'], priority = 0): [string, ClaimSource] => [
     queue,
-    { name, version, queue, takes },
+    { name, version, queue, takes, priority },
   ]
   const keyed = queueOf(definition, 'keyed')
-  const sources = new Map([
-    sourceOf(queueOf(definition, 'expired'), 'due'),
-    ...ordinaryQueuesOf(definition).map((queue) =>
-      sourceOf(queue, needsAdmission(definition) ? 'admitted' : 'due'),
-    ),
+  const takes = needsAdmission(definition) ? 'admitted' : 'due'
+  const polled = [
+    sourceOf(queueOf(definition, 'expired'), 'due', Number.POSITIVE_INFINITY),
+    ...ordinaryQueuesOf(definition).map((queue) => sourceOf(queue, takes)),
     sourceOf(queueOf(definition, 'admitted'), 'waiting'),
     sourceOf(keyed, 'waiting'),
+  ]
+  const sources = new Map([
+    ...polled,
+    ...PRIORITIES.map((priority) => sourceOf(priorityQueueOf(definition, priority), takes, priority)),
   ])
-  const queues = [...sources.keys()]
   if (perKey) sources.delete(keyed)
-  return { definition, queues, sources, permittedMs: 0, executing: 0, reserved: 0 }
+
+  return {
+    definition,
+    queues: polled.map(([queue]) => queue),
+    sources,
+    permittedMs: 0,
+    executing: 0,
+    reserved: 0,
+    admittedPriority: 0,
+    notedPriority: Number.NEGATIVE_INFINITY,
+    // Before the first poll, a run of any priority may be waiting.
+    polledPriority: PRIORITY_MAX,
+  }
+}
+
+/** The priority of the run that a claim from this source takes first. */
+export function priorityOf(share: Share, source: ClaimSource): number {
+  return source.takes === 'waiting' ? share.admittedPriority : source.priority
+}
+
+/** Notes that a run is due, so that no start of a lower priority claims its own run before a poll has found it. */
+export function notePriority(share: Share, priority = 0): void {
+  share.notedPriority = Math.max(share.notedPriority, priority)
+}
+
+export function isOutranked({ notedPriority, polledPriority }: Share, priority = 0): boolean {
+  return priority < Math.max(notedPriority, polledPriority)
 }
 
 export function shareKeyOf({ name, version }: Pick<Run, 'name' | 'version'>): string {

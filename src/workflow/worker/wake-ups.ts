@@ -7,8 +7,8 @@ import { QUICK_POLL_MS, RECENT_MS, workflowTask } from '../tasks.ts'
 import { roomOf, type Share } from './share.ts'
 
 export interface WakeUpsHost {
-  /** Reads which of these queues have due runs. */
-  findDue(queues: readonly string[], signal: AbortSignal): Promise<readonly Due[]>
+  /** Reads which queues of these definitions have due runs. */
+  findDue(shares: readonly Share[], signal: AbortSignal): Promise<readonly Due[]>
   /** `queue` is undefined if only the workflow is known. */
   onDue(share: Share, queue: string | undefined): void
 }
@@ -63,18 +63,15 @@ export class WakeUps {
   }
 
   async #check(signal: AbortSignal): Promise<number> {
-    // The runs that wait for a limit are always due, and do not arrive from a starter.
-    const shares = new Map<string, Share>()
+    const shares: Share[] = []
     for (const [share, untilMs] of this.#active) {
       if (nodeClock.monotonicMs() >= untilMs) this.#active.delete(share)
-      else if (roomOf(share) > 0)
-        for (const { queue, takes } of share.sources.values())
-          if (takes !== 'waiting') shares.set(queue, share)
+      else if (roomOf(share) > 0) shares.push(share)
     }
 
-    const due = shares.size > 0 ? await this.#host.findDue([...shares.keys()], signal) : []
+    const due = shares.length > 0 ? await this.#host.findDue(shares, signal) : []
     for (const { queue } of due) {
-      const share = shares.get(queue)
+      const share = shares.find(({ sources }) => sources.has(queue))
       if (share) this.#host.onDue(share, queue)
     }
     return this.#active.size > 0 ? QUICK_POLL_MS : Number.POSITIVE_INFINITY

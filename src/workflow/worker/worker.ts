@@ -17,6 +17,7 @@ import type { Spans } from '../spans.ts'
 import { withDeadline } from '../store/database.ts'
 import type { Version } from '../store/queues.ts'
 import type { RunStore } from '../store/run-store.ts'
+import { unfinishedQueueOf } from '../store/table.ts'
 import type { WorkerConnection } from '../store/worker-connection.ts'
 import type { AttemptTools } from './attempts.ts'
 import { ON_ABORT } from './operations.ts'
@@ -24,7 +25,7 @@ import { Poller } from './poller.ts'
 import { Preparation } from './preparation.ts'
 import { RunWriter } from './run-writer.ts'
 import type { Definition } from './running-function.ts'
-import { isLimited, roomOf, type Share, shareKeyOf, shareOf } from './share.ts'
+import { isLimited, isOutranked, notePriority, roomOf, type Share, shareKeyOf, shareOf } from './share.ts'
 import { Slots } from './slots.ts'
 import { firstAttemptMs } from './statements.ts'
 import { Steps } from './steps.ts'
@@ -110,7 +111,7 @@ export class Worker {
     }
     this.poller = new Poller(parts, this.#shares, options)
     this.#wakeUps = new WakeUps({
-      findDue: (queues, signal) => this.poller.findDue(queues, signal),
+      findDue: (shares, signal) => this.poller.findDue(shares, signal),
       onDue: (share, queue) => this.poller.onDue(share, queue),
     })
     options.connection?.onNotification((payload) => this.#wakeUps.notified(payload))
@@ -183,7 +184,10 @@ export class Worker {
     const share = this.#shares.get(shareKeyOf(run))
 
     // The backlog leaves out the runs that wait for their definition's limit, which a new run must not overtake.
-    if (!hasSlot || !this.poller.canClaim || share === undefined || isLimited(share)) {
+    const { priority, delayedUntilMs } = run.record
+    const mayBegin =
+      share && !isLimited(share) && !isOutranked(share, priority) && delayedUntilMs === undefined
+    if (!hasSlot || !this.poller.canClaim || !mayBegin) {
       const isNew = await this.#store[insert](run, signal)
       if (isNew) this.noteDue(run)
       return isNew
@@ -215,16 +219,18 @@ export class Worker {
     const share = this.#shares.get(shareKeyOf(run))
     const delayMs = dueMs - this.#world.nowMs()
     if (delayMs <= 0 && (isOneOfMany || !this.#canBegin(share))) notifier?.runDue(run)
+    if (share && delayMs <= 0) notePriority(share, record.priority)
     if (!share || roomOf(share) === 0) return
-    if (delayMs <= 0 && this.#slots.free === 0) this.poller.joinBacklog(share)
+    if (delayMs <= 0 && this.#slots.free === 0) this.poller.joinBacklog(share, unfinishedQueueOf(run))
     else if (delayMs < this.#options.pollMs) this.poller.pollWithin(delayMs)
   }
 
   /** Polls more often for a while, because most ORMs do not report the commit of a transaction that has started a run. */
   expectCommit(run: Run, isOneOfMany = false): void {
+    const share = this.#shares.get(shareKeyOf(run))
+    if (share) notePriority(share, run.record.priority)
     this.poller.expectCommit()
-    if (isOneOfMany || !this.#canBegin(this.#shares.get(shareKeyOf(run))))
-      this.#options.notifier?.expectCommit(run)
+    if (isOneOfMany || !this.#canBegin(share)) this.#options.notifier?.expectCommit(run)
   }
 
   /** Resolves when no run is being claimed or executed. */

@@ -6,6 +6,7 @@ import {
   type Outcome,
   type OutputOf,
   oneOfOption,
+  RestoredError,
   recogniseAcrossCopies,
   type StandardSchema,
   shown,
@@ -87,7 +88,7 @@ export interface ErrorDefinition<Code extends string, Data> {
   readonly outcome: Outcome
   readonly httpStatus?: number | undefined
   readonly schema: StandardSchema<unknown, Data> | undefined
-  /** True for an error made by this definition, locally or from a provider's response. */
+  /** True for an error made by this definition, locally or from a provider's response, and for one with its code that a workflow has stored. */
   is(error: unknown): error is DefinedError<Code, Data>
 }
 
@@ -170,7 +171,9 @@ function makeDefinition(
     return withDefinedOutcome(new DefinedError(definition, declared, message, data, cause))
   }
   const is = (error: unknown): error is DefinedError =>
-    error instanceof DefinedError && error.definition === definition
+    error instanceof DefinedError
+      ? error.definition === definition
+      : error instanceof RestoredError && error.code === code
   const definition: ErrorDefinition<string, unknown> = Object.freeze(
     Object.assign(make, { code, outcome, schema, httpStatus, is }),
   )

@@ -4,7 +4,7 @@ import type { ErrorTable } from '../../../platform/base/index.ts'
 import type { OperationStatus } from '../../../workflow/index.ts'
 import type { RunAction, RunFilter, RunReport, RunSummary, VersionCount } from '../../../workflow/internal.ts'
 import { WORKFLOW_ERRORS } from '../../../workflow/internal.ts'
-import { commandOf, errorText, jsonOf } from '../../inspect/workflows/index.ts'
+import { commandOf, errorText, isDelayed, jsonOf } from '../../inspect/workflows/index.ts'
 import { type WorkflowFlags, withRun, withWorkflows } from '../clients/with-workflows.ts'
 import { print, printMessage, printTable, printText } from '../output/output.ts'
 
@@ -13,7 +13,18 @@ interface ReadFlags extends WorkflowFlags {
 }
 
 const COUNT_COLUMNS = ['WORKFLOW', 'VERSION', 'UNFINISHED', 'STUCK', 'OVERDUE']
-const RUN_COLUMNS = ['ID', 'WORKFLOW', 'VERSION', 'STATE', 'LAST OPERATION', 'STARTED', 'DUE', 'PROBLEM']
+const RUN_COLUMNS = [
+  'ID',
+  'WORKFLOW',
+  'VERSION',
+  'STATE',
+  'PRIORITY',
+  'LAST OPERATION',
+  'STARTED',
+  'DUE',
+  'DEADLINE',
+  'PROBLEM',
+]
 const OPERATION_COLUMNS = [
   '#',
   'OPERATION',
@@ -76,6 +87,7 @@ export function printRun(run: RunReport): void {
     id: run.id,
     workflow: `${run.name}, version ${run.version}`,
     state: run.state,
+    priority: run.priority,
     key: run.key,
     waits: waitText(run),
     parent: run.parent && `${run.parent.id} of ${run.parent.name}`,
@@ -88,6 +100,7 @@ export function printRun(run: RunReport): void {
       run.isOverdue && `check that a running process defines version ${run.version}, and has a free slot`,
     unread: run.attention === 'unread' && 'the run has ended without reading a signal that it had accepted',
     started: run.startedAt.toJSON(),
+    delayed: run.delayedUntil && `until ${run.delayedUntil.toJSON()}`,
     due: run.dueAt?.toJSON(),
     deadline:
       run.deadline && `${run.deadline.toJSON()}${run.isExpired ? ', which has cancelled the run' : ''}`,
@@ -137,10 +150,20 @@ function countRow({ name, version, unfinished, stuck, overdue }: VersionCount): 
 }
 
 function runRow(run: RunSummary): readonly string[] {
-  const { id, name, version, waitsFor, operation = '-', attention = '-' } = run
-  const state = waitsFor ? `${run.state} (${waitsFor})` : run.state
+  const { id, name, version, priority = 0, operation = '-', attention = '-' } = run
+  const reason = isDelayed(run) ? 'delayed' : run.waitsFor
+  const state = reason ? `${run.state} (${reason})` : run.state
   const problem = run.problem?.code ?? (attention === 'unread' ? 'unread signal' : attention)
-  return [id, name, version, state, operation, timeOf(run.startedAt), timeOf(run.dueAt), problem].map(String)
+  return [
+    id,
+    name,
+    version,
+    state,
+    priority,
+    operation,
+    ...[run.startedAt, run.dueAt, run.deadline].map(timeOf),
+    problem,
+  ].map(String)
 }
 
 function operationRow(operation: OperationStatus, index: number): readonly string[] {

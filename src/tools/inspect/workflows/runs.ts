@@ -14,7 +14,7 @@ import type {
   Value,
 } from '../types.ts'
 import { SHORT_TEXT_MAX, shortText, shownValue } from '../values.ts'
-import { commandOf, errorText, jsonOf } from './texts.ts'
+import { commandOf, errorText, isDelayed, jsonOf } from './texts.ts'
 
 /** Most runs of one group that a poll reads, and most groups of which it reads any. */
 const EXAMPLES_MAX = 10
@@ -99,6 +99,8 @@ function rowOf(database: string, run: RunSummary): RunRow {
     state,
     attention,
     waitsFor,
+    priority: run.priority,
+    isDelayed: isDelayed(run),
     problem: shortError(run.problem ?? (run.error && { ...run.error, data: undefined })),
     startedMs: run.startedAt?.getTime(),
   }
@@ -110,6 +112,8 @@ function detailOf(database: string, run: RunReport, flags: CommandFlags): RunDet
     parent: run.parent && { workflow: run.parent.name, id: run.parent.id },
     holders: run.holders?.slice(0, EXAMPLES_MAX),
     continuations: run.continuations,
+    delayedUntilMs: run.delayedUntil?.getTime(),
+    deadlineMs: run.deadline?.getTime(),
     dueMs: run.dueAt?.getTime(),
     endedMs: run.endedAt?.getTime(),
     input: shownValue(jsonOf(run.input, 2)),

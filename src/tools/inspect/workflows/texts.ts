@@ -2,7 +2,7 @@
 import { describeError, stringifyExactJson, withoutCredentials } from '../../../platform/base/index.ts'
 import { type CommandFlags, commandHint } from '../../../platform/base/internal.ts'
 import type { RunError } from '../../../workflow/index.ts'
-import type { RunAction, RunKey } from '../../../workflow/internal.ts'
+import type { RunAction, RunKey, RunSummary } from '../../../workflow/internal.ts'
 import type { DatabaseTarget } from '../transactions/index.ts'
 import { readable } from '../values.ts'
 
@@ -14,6 +14,11 @@ export function jsonOf(value: unknown, indent: number = 0): string {
 export function errorText({ data, causes, ...error }: Partial<RunError>, lengthMax?: number): string {
   const text = describeError({ ...error, cause: causes ?? error.cause }, lengthMax)
   return data === undefined ? text : `${text} ${jsonOf(data)}`
+}
+
+/** True while a run waits for the end of the delay of its start. */
+export function isDelayed({ state, delayedUntil, dueAt }: RunSummary): boolean {
+  return state === 'waiting' && delayedUntil !== undefined && delayedUntil.getTime() === dueAt?.getTime()
 }
 
 /** The flags that name a database in a command, without its credentials. */

@@ -159,7 +159,9 @@ function Run({ run }: { readonly run: RunDetail }): VNode {
             [words.progress, progress && <ValueText value={progress} />],
             [t.overview.problem, causeOf(run)],
             [words.started, run.startedMs && dateTime(run.startedMs)],
+            [words.delayedUntil, run.delayedUntilMs && dateTime(run.delayedUntilMs)],
             [words.due, run.dueMs && dateTime(run.dueMs)],
+            [words.deadline, run.deadlineMs && dateTime(run.deadlineMs)],
             [words.ended, run.endedMs && dateTime(run.endedMs)],
             [words.input, <ValueText key="input" value={run.input} />],
             [words.result, run.result && <ValueText value={run.result} />],
@@ -282,12 +284,14 @@ function stateOf(state: State): VNode {
   return badge(TONES[state] ?? 'neutral', t.workflows.states[state])
 }
 
-export function stateOfRun({ state, attention, waitsFor }: RunRow): ComponentChildren {
+export function stateOfRun({ state, attention, waitsFor, priority, isDelayed }: RunRow): ComponentChildren {
   return [
     stateOf(state),
     ' ',
     attention && attention !== state && badge('warning', t.workflows.attention[attention]),
     waitsFor && badge('neutral', waitsFor),
+    isDelayed && badge('neutral', t.workflows.delayed),
+    priority !== undefined && [' ', badge('neutral', `${t.workflows.priority} ${priority}`)],
   ]
 }
 

@@ -1,0 +1,96 @@
+import { describe, expect, it } from 'vitest'
+import { itOrdersRuns } from './priorities.ts'
+import { codeOf, DAY_MS, HOUR_MS, MINUTE_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
+
+describe('on sqlite', () =>
+  itOrdersRuns(() => {
+    const db = memoryDatabase()
+    return (options) => open(db, options)
+  }))
+
+it('refuses a delay, a time or a priority beyond its limits, and stores nothing', async () => {
+  const job = (await open()).handle('job')
+  for (const options of [
+    ...[-1, Number.NaN, Number.POSITIVE_INFINITY, '5', null, 101 * 366 * DAY_MS].map((delayMs) => ({
+      delayMs,
+    })),
+    ...[Date.now(), '2030-01-01', null, new Date(Number.NaN), new Date(-1), new Date(8e15)].map((at) => ({
+      at,
+    })),
+    ...[11, -11, 0.5, '1', null].map((priority) => ({ priority })),
+    { delayMs: 0, at: new Date() },
+  ]) {
+    expect(await codeOf(job.start(1, 1, options))).toBe('OPTION_INVALID')
+    expect(await codeOf(job.startAll([[1, 1]], options))).toBe('OPTION_INVALID')
+  }
+  expect((await job.list()).runs).toEqual([])
+})
+
+it('at is a time of the database, and a fraction of a delay is rounded up', async () => {
+  const job = (await open()).handle('job')
+  const at = new Date(Date.now() + DAY_MS)
+  await job.start(1, undefined, { at })
+  await job.start(2, undefined, { delayMs: HOUR_MS + 0.25 })
+  expect(await job.status(1)).toMatchObject({ state: 'waiting', dueAt: at, delayedUntil: at })
+  const { dueAt, startedAt } = await job.status(2)
+  expect(dueAt - startedAt).toBe(HOUR_MS + 1)
+})
+
+it('a priority lasts through a retry, a continuation and a restart, and children inherit it', async () => {
+  recordWarnings()
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  const queues = () =>
+    db
+      .prepare('select queue from fenbu_workflow where name = ?')
+      .all('job')
+      .map(({ queue }) => queue)
+  const child = workflows.define('child', () => {})
+  let isBroken = true
+  const job = workflows.define('job', async (flow, isContinued) => {
+    if (!isContinued) return flow.continueWith(true)
+    await flow.call('child', child)
+    await flow.step('work', () => isBroken && Promise.reject(new Error('down')), {
+      retry: { attempts: 2, delayMs: MINUTE_MS },
+    })
+    await flow.waitFor('end')
+  })
+  await job.start(1, false, { priority: 7 })
+  await workflows.advance(0)
+  expect(queues()).toEqual(['level 1 job 03'])
+  expect((await child.list()).runs).toMatchObject([{ priority: 7 }])
+
+  await workflows.advance(HOUR_MS)
+  isBroken = false
+  await job.restart(1)
+  await workflows.advance(0)
+  expect(queues()).toEqual(['level 1 job 03'])
+})
+
+it('a changed key function reaches the admitted runs of every priority', async () => {
+  const db = memoryDatabase()
+  const before = await open(db)
+  const old = before.define('job', () => {}, { perKey: { key: (id) => id, limit: 1 }, perSecond: 0.001 })
+  for (const priority of [2, 0, -2])
+    await old.startAll(
+      Array.from({ length: 70 }, (_, index) => [`${priority} ${index}`, `${priority} ${index}`]),
+      { priority },
+    )
+  await before.advance(0)
+  await before.close()
+
+  const after = await open(db)
+  after.define('job', (flow) => flow.waitFor('end'), { perKey: { key: () => 'all', limit: 1 } })
+  await after.advance(0)
+  expect(db.prepare(`select id from fenbu_workflow where mutex like 'place %'`).all()).toHaveLength(1)
+})
+
+it('the priority queues of workflows with similar names are separate', async () => {
+  const workflows = await open()
+  const begun: string[] = []
+  workflows.define('job', (flow) => void begun.push(flow.id), { perSecond: 100 })
+  await workflows.handle('job 05').start('other', undefined, { priority: 5 })
+  await workflows.handle('job').start('own', undefined, { priority: 5 })
+  await workflows.advance(1_000)
+  expect(begun).toEqual(['own'])
+})
