@@ -43,7 +43,7 @@ const TIMES: readonly Edit[] = [
 const DEFINE_VERSION_2: Edit = [
   'orders/payments.service',
   'this.payment =',
-  `const version2 = workflows.define('payment', async (flow, order: Order) => {
+  `const version2 = workflows.define({ ...Payment, version: 2 }, async (flow, order) => {
     const box = { item: order.item + '-box', quantity: 1 }
     await flow.step('hold box', () => {}, { compensate: () => stock.release(order.id, box) })
     const label = { item: order.item + '-label', quantity: 1 }
@@ -52,7 +52,7 @@ const DEFINE_VERSION_2: Edit = [
       compensate: (_, call) => stock.with(call).putBack(label),
     })
     await this.run(flow, order)
-  }, { version: 2 })
+  })
   $&`,
 ]
 const START_VERSION_2: Edit = ['orders/payments.service', 'this.payment =', '$& version2;']

@@ -13,5 +13,5 @@ describe.each([
   itOrdersRuns(async () => {
     const { client } = await closing(openDatabase((await engine()).url, 5))
     return (options) => open(client, options)
-  }),
+  }, 2 * 256),
 )

@@ -6,7 +6,7 @@ describe('on sqlite', () =>
   itOrdersRuns(() => {
     const db = memoryDatabase()
     return (options) => open(db, options)
-  }))
+  }, 0))
 
 it('refuses a delay, a time or a priority beyond its limits, and stores nothing', async () => {
   const job = (await open()).handle('job')

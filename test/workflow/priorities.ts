@@ -4,8 +4,8 @@ import { codeOf, HOUR_MS, latch, MINUTE_MS } from './setup.ts'
 const ONE_AT_A_TIME = { concurrency: 1 }
 const perKey = { key: (id) => id[0], limit: 1 }
 
-/** The rules of `priority`, `delayMs` and `at`. `openDatabase` resolves with a function that opens a process on a new database. */
-export function itOrdersRuns(openDatabase): void {
+/** The rules of `priority`, `delayMs` and `at`. `openDatabase` resolves with a function that opens a process on a new database. `aheadMax` is the most runs that a worker holds without a slot. */
+export function itOrdersRuns(openDatabase, aheadMax: number): void {
   /** A worker with one slot, whose run `gate` keeps that slot until `open` is called. */
   async function blockedWorker(options = {}, run = (_flow, _id) => {}) {
     const openProcess = await openDatabase()
@@ -115,10 +115,10 @@ export function itOrdersRuns(openDatabase): void {
       await job.start('urgent', undefined, { priority: 1 })
       startedAt = begun.length
     })
-    await job.startAll(Array.from({ length: 1_200 }, (_, index) => [index]))
+    await job.startAll(Array.from({ length: aheadMax + 100 }, (_, index) => [index]))
     await workflows.advance(0)
-    expect(begun).toHaveLength(1_201)
-    expect(begun.indexOf('urgent') - startedAt).toBeLessThanOrEqual(2 * 256 + 4)
+    expect(begun).toHaveLength(aheadMax + 101)
+    expect(begun.indexOf('urgent') - startedAt).toBeLessThanOrEqual(aheadMax + 4)
   })
 
   it.each([

@@ -94,6 +94,23 @@ test('an unpaid order gives its stock back, and a late payment is refused', asyn
   expect(await pieces()).toBe(before)
 })
 
+test('the customer sees the states of the payment as events', async () => {
+  const { body } = await order('keyboard').expect(201)
+  await workflows.advance(MINUTE_MS)
+
+  let events = ''
+  await ada
+    .get(`/orders/${body.id}/payment`)
+    .accept('text/event-stream')
+    .buffer(true)
+    .parse((stream, done) => {
+      stream.once('data', () => pay(body.id, 'card-4').then())
+      stream.on('data', (chunk) => (events += chunk)).on('end', () => done(null, events))
+    })
+    .expect(200)
+  expect(events).toMatch(/^data: waiting\n\n.*data: completed\n\n$/s)
+})
+
 test('one report is written each night', async () => {
   const reports = orders.get(DataSource).getRepository(Report)
   await reports.clear()

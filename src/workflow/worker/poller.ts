@@ -129,6 +129,14 @@ export class Poller {
       .due
   }
 
+  /** Notes the priorities of the due runs, for a start that comes before the first poll. */
+  async findPriorities(share: Share, signal: AbortSignal): Promise<void> {
+    const claimable = this.#claims.claimable(this.#world.nowMs())
+    const { due } = await this.#store.findWork([], claimable, signal, [share.definition])
+    for (const { queue } of due) notePriority(share, share.sources.get(queue)?.priority)
+    share.isPolled = true
+  }
+
   /** Claims due runs for the free slots. Resolves with the delay before the next poll. */
   async poll(signal: AbortSignal): Promise<number> {
     if (this.canClaim && this.#writable.isDue) await this.#writable.run(this.#store.database.table, signal)
@@ -158,7 +166,10 @@ export class Poller {
     const dueQueues = new Set(found.filter(({ dueMs }) => dueMs <= nowMs).map(({ queue }) => queue))
 
     const hasClaimed = await this.#claimShares([...dueQueues], signal)
-    for (const share of polled) share.polledPriority = Number.NEGATIVE_INFINITY
+    for (const share of polled) {
+      share.polledPriority = Number.NEGATIVE_INFINITY
+      share.isPolled = true
+    }
 
     // The next poll finds the times of the following runs. If the rows were locked instead, it must not come at once.
     if (hasClaimed && this.#backlog.size === 0) return 0

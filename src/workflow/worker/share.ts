@@ -1,4 +1,4 @@
-import { PRIORITY_MAX, type Run } from '../core/index.ts'
+import type { Run } from '../core/index.ts'
 import { ordinaryQueuesOf, PRIORITIES, priorityQueueOf, queueOf } from '../store/queues.ts'
 import type { ClaimSource } from '../store/run-store.ts'
 import type { Definition } from './running-function.ts'
@@ -24,6 +24,8 @@ export interface Share {
   /** The highest priority of the runs that have become due since the last poll began, and of those that this poll has yet to claim. */
   notedPriority: number
   polledPriority: number
+  /** False until the worker has looked for its due runs. */
+  isPolled: boolean
 }
 
 export function shareOf(definition: Definition): Share {
@@ -55,8 +57,8 @@ export function shareOf(definition: Definition): Share {
     reserved: 0,
     admittedPriority: 0,
     notedPriority: Number.NEGATIVE_INFINITY,
-    // Before the first poll, a run of any priority may be waiting.
-    polledPriority: PRIORITY_MAX,
+    polledPriority: 0,
+    isPolled: false,
   }
 }
 

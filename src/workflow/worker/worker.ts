@@ -187,14 +187,20 @@ export class Worker {
     const { priority, delayedUntilMs } = run.record
     const mayBegin =
       share && !isLimited(share) && !isOutranked(share, priority) && delayedUntilMs === undefined
-    if (!hasSlot || !this.poller.canClaim || !mayBegin) {
+    const enqueue = async (): Promise<boolean> => {
       const isNew = await this.#store[insert](run, signal)
       if (isNew) this.noteDue(run)
       return isNew
     }
+    if (!hasSlot || !this.poller.canClaim || !mayBegin) return enqueue()
 
     const claimed = { ...run, seq: undefined, owner: randomUUID(), dueMs: run.dueMs + this.#options.leaseMs }
     return this.#slots.reserve(share, 1, async () => {
+      if (!share.isPolled) {
+        await this.poller.findPriorities(share, signal)
+        if (isOutranked(share, priority)) return enqueue()
+      }
+
       const batched = insert === 'insert' ? await this.#tools.writer.insert(claimed) : undefined
       const isNew = batched ?? (await this.#store[insert](claimed, signal))
       if (isNew) this.#slots.execute(share, claimed)

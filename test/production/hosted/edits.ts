@@ -90,7 +90,7 @@ export const DELIVERY_MIGRATION =
 /** The event `order.paid` gets a quantity. The publisher's schema requires it, and the consumer's has the default 0. */
 export const ADD_FIELD: readonly Edit[] = [
   ['contract', 'readonly orderId: string', '$&; readonly quantity?: number'],
-  ['orders/payments.service', '{ id }: Order', '{ id, quantity }: Order'],
+  ['orders/payments.service', '{ id }: PaymentInput', '{ id, quantity }: PaymentInput'],
   ['orders/payments.service', 'orderId: id', '$&, quantity'],
   ['orders/orders.module', '@Module', `import * as v from 'valibot'\n$&`],
   [

@@ -23,5 +23,5 @@ function asHttpException(error: FenbuError): HttpException | undefined {
   if (error.code === 'WORKFLOW_SIGNAL_REUSED') return new ConflictException('this order has another payment')
   // A run is deleted a week after its end.
   if (error.code === 'WORKFLOW_TOO_LATE' || error.code === 'WORKFLOW_NOT_FOUND')
-    return new GoneException('the payment is refused, because the time to pay for this order is over')
+    return new GoneException('the time to pay for this order is over')
 }

@@ -9,8 +9,10 @@ import {
   Param,
   ParseUUIDPipe,
   Post,
+  Res,
 } from '@nestjs/common'
 import { IsInt, isUUID, Matches, Min } from 'class-validator'
+import type { Response } from 'express'
 import { InjectService } from 'fenbu/nestjs'
 import type { Client } from 'fenbu/rpc'
 import { DataSource } from 'typeorm'
@@ -59,6 +61,28 @@ export class OrdersController {
   ): Promise<void> {
     const order = await this.find(customer, id)
     await this.payments.accept(order.id, paymentId)
+  }
+
+  /** For a browser's `EventSource`, which reconnects by itself after a deploy. It is closed by the page after the last state. */
+  @Get(':id/payment')
+  async watch(
+    @Customer() customer: string,
+    @Param('id', ParseUUIDPipe) id: string,
+    @Res() response: Response,
+  ): Promise<void> {
+    const left = new AbortController()
+    response.once('close', () => left.abort())
+    const order = await this.find(customer, id)
+
+    try {
+      for await (const state of this.payments.watch(order.id, left.signal)) {
+        if (!response.headersSent) response.type('text/event-stream')
+        response.write(`data: ${state}\n\n`)
+      }
+    } catch (error) {
+      if (!response.headersSent && !left.signal.aborted) throw error
+    }
+    response.end()
   }
 
   @Get(':id')
