@@ -1,13 +1,12 @@
 export { isFenbuError } from '../platform/base/index.ts'
-export {
-  type DefineWorkflowOptions,
-  defineWorkflow,
-  type SignalSchemas,
-  type WorkflowContract,
-  type WorkflowInputOf,
-  type WorkflowReturnOf,
+export type {
+  SignalSchemas,
+  WorkflowContract,
+  WorkflowInputOf,
+  WorkflowReturnOf,
 } from './contract.ts'
 export type { WorkflowErrorCode } from './core/index.ts'
+export { type DefineWorkflowOptions, defineWorkflow } from './define-workflow.ts'
 export type {
   ActionCall,
   AttemptOptions,

@@ -17,6 +17,15 @@ const PER_KEY = ['test/workflow/per-key.test.ts']
 
 export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
+    id: 'workflow claims ignore priorities',
+    file: `${WORKER}/poller.ts`,
+    find: 'priorityOf(share, b) - priorityOf(share, a)',
+    replace: 'priorityOf(share, a) - priorityOf(share, b)',
+    why: 'An urgent run would wait behind the backlog.',
+    tests: ['test/workflow/priorities.test.ts'],
+    title: 'a higher priority begins first',
+  },
+  {
     id: 'workflow batch on PostgreSQL checks no stamp',
     file: `${STORE}/batches.ts`,
     find: ` and stamp = \${expected}`,

@@ -127,6 +127,20 @@ it('runs of format 3 keep their places and their order, and the row of the rate 
   expect(await waits()).toEqual([undefined, 'perSecond', undefined])
 })
 
+it('stored runs keep their priorities and their delays', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db, { concurrency: 1 })
+  await workflows.advance(Date.parse('2090-01-01') - Date.now())
+  db.exec(readFileSync(new URL('fixtures/priorities-1.sql', import.meta.url), 'utf8'))
+
+  const begun = []
+  workflows.define('job', (flow) => void begun.push(flow.id))
+  await workflows.advance(MINUTE_MS)
+  expect(begun).toEqual(['high', 'default', 'low'])
+  await workflows.advance(HOUR_MS)
+  expect(begun.slice(3)).toEqual(['delayed'])
+})
+
 it('runs of format 4 keep their deadlines, their onAbort and their order', async () => {
   const db = memoryDatabase()
   const workflows = await open(db)

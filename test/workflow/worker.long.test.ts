@@ -404,7 +404,7 @@ it('a write keeps its place in a busy pool for almost half of the lease', async 
 })
 
 it('the statements of an idle process do not depend on the waiting runs, and all results share one poll', async () => {
-  useVirtualTimers()
+  useVirtualTime()
   const db = memoryDatabase()
   const prepare = vi.spyOn(db, 'prepare')
   await using workflows = await openWorkflows(db)

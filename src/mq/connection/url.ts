@@ -1,5 +1,9 @@
-import { FENBU_PORT_DEFAULT, invalidOption, withoutCredentials } from '../../platform/base/index.ts'
-import { jobQueueHint } from '../../platform/base/internal.ts'
+import {
+  FENBU_PORT_DEFAULT,
+  invalidOption,
+  jobQueueHint,
+  withoutCredentials,
+} from '../../platform/base/index.ts'
 import { type Address, formatAddress, parseAddress } from '../../platform/host/index.ts'
 import { parseUrlParameters, type UrlParameters } from './url-parameters.ts'
 

@@ -139,3 +139,10 @@ export function unlessCode<Value>(
 export function withReloadAdvice(message: string): string {
   return `${message}. If a development server reloads your module, run this setup once and keep its results on globalThis`
 }
+
+/** An error that was rebuilt from a workflow's journal. It has lost its definition, which therefore recognises it by its code. */
+export class RestoredError extends FenbuError {
+  static {
+    recogniseAcrossCopies(RestoredError, 'RestoredError')
+  }
+}

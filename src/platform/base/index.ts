@@ -32,6 +32,7 @@ export {
   isFenbuError,
   type Outcome,
   propertyOf,
+  RestoredError,
   shownError,
   unlessCode,
   withReloadAdvice,
@@ -86,7 +87,6 @@ export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
 export { escapeControls, printable, printableLines } from './printable.ts'
 export { quoting, quotingIssues, withoutQuotedValues } from './quoted-values.ts'
-export { RestoredError } from './restored-error.ts'
 export { HIDDEN, hideSecrets, isSecretName, withoutLoggedSecrets } from './secrets.ts'
 export { Semaphore } from './semaphore.ts'
 export {
@@ -109,6 +109,7 @@ export {
 export { stringifyJson } from './stringify-json.ts'
 export {
   isUrlObject,
+  jobQueueHint,
   normalizeUrl,
   type UrlObject,
   unescapedPasswordProblem,

@@ -1,5 +1,4 @@
-import { shown, withoutCredentials } from '../base/index.ts'
-import { jobQueueHint } from '../base/internal.ts'
+import { jobQueueHint, shown, withoutCredentials } from '../base/index.ts'
 import type { EngineRole } from './engine.ts'
 import { engineError } from './errors.ts'
 

@@ -50,6 +50,10 @@ export const reasons = {
     'transaction Transaction.use(database)',
     'workflow openWorkflows(client)',
     'workflow StartOptions.tx',
+    'workflow DefineWorkflowOptions.*',
+    'workflow WorkflowContract.*',
+    'workflow Workflows.define(contract)',
+    'workflow Workflows.handle(contract)',
   ],
   'it is another way into the encoder of a row': [
     'dubbo *',
@@ -66,6 +70,8 @@ export const reasons = {
     'transaction StepFunctions.*',
     'workflow ActionCall.progress(value)',
     'workflow Flow.continueWith(input)',
+    'workflow FlowOf.waitFor(name)',
+    'workflow WorkflowOf.signal*',
   ],
   'only its digest is stored': [
     'transaction Inbox.idempotent(message)',

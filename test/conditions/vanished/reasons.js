@@ -7,6 +7,7 @@ export const reasons = {
     ...of('lock', 'callFence fenceMetadata Lease.isHeld Lease.remainingMs'),
     ...of('registry', 'Registry.onInstanceFailure Registry.status'),
     ...of('session', 'Sessions.handleOf'),
+    ...of('workflow', 'defineWorkflow'),
     ...of(
       'transaction',
       'currentStep declarePoolReserve kafka* Outbox.metrics outsideTransaction Transactions.metrics',
@@ -41,5 +42,6 @@ export const reasons = {
     ...of('transaction', 'Transactions.flush Transactions.open Transactions.stopRecovery'),
     ...of('workflow', 'ActionCall.progress Flow.all Flow.clearDeadline Flow.continueWith Workflows.close'),
     ...of('workflow', 'Workflow.startAll WorkflowRuns.result WorkflowRuns.status'),
+    ...of('workflow', 'WorkflowRuns.counts WorkflowRuns.list WorkflowRuns.watch'),
   ],
 }

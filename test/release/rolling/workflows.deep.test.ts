@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { sharedPostgres } from '../../interop/shared-engines.ts'
@@ -146,6 +147,31 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
       expect((await sync.status('a2')).endedAt < (await sync.status('a3')).endedAt).toBe(true)
     },
   )
+
+  it('a released worker keeps a delay, and executes a run with a priority after the statement for a rollback', async () => {
+    const { client, query } = await openShop('driver', dialect)
+    const earlier = await workflowsOf('released', client)
+    const starter = (await workflowsOf('current', client)).handle('job')
+    await starter.start('delayed', 1, { delayMs: HOUR_MS })
+    for (const id of ['urgent', 'signalled']) await starter.start(id, 1, { priority: 1 })
+    const job = earlier.define('job', () => {})
+    const states = () =>
+      Promise.all(['delayed', 'urgent', 'signalled'].map(async (id) => (await job.status(id)).state))
+
+    await job.signal('signalled', 'go', true)
+    await earlier.advance(1_000)
+    expect(await states()).toEqual(['waiting', 'queued', 'completed'])
+    expect((await starter.status('signalled')).priority).toBe(1)
+
+    const [rollback] = /update fenbu_workflow[^;]+/.exec(readFileSync('docs/operating/upgrading.md', 'utf8'))
+    await query(
+      dialect === 'sqlite'
+        ? rollback.replace(/concat\(.*?\)/, `format || ' ' || version || ' ' || name`)
+        : rollback,
+    )
+    await earlier.advance(HOUR_MS)
+    expect(await states()).toEqual(['completed', 'completed', 'completed'])
+  })
 
   it('a released process neither executes nor changes a run with a deadline, and its own runs get onAbort', async () => {
     const { client } = await openShop('driver', dialect)

@@ -49,6 +49,19 @@ describe.each(['postgres', 'mysql', 'sqlite'])('fenbu workflow on %s', (dialect)
       expect((await run(...args)).exitCode).toBe(EXIT.USAGE)
   })
 
+  it('shows the delay, the priority and the deadline of a run', async () => {
+    const { url, fulfil } = await openRuns(dialect)
+    const [at, deadline] = ['2090-01-01T00:00:00.000Z', '2091-01-01T00:00:00.000Z']
+    await fulfil.start('later', undefined, { at: new Date(at), deadline: new Date(deadline), priority: -3 })
+    const { run } = commandsOn(url)
+    expect((await run('list')).stdout).toMatch(
+      new RegExp(`later .* waiting \\(delayed\\) +-3 .* ${at} +${deadline}`),
+    )
+    expect((await run('show', 'later')).stdout).toMatch(
+      new RegExp(`priority +-3\n.*delayed +until ${at}\n.*deadline +${deadline}`, 's'),
+    )
+  })
+
   it('retries all stuck runs of a workflow', async () => {
     const { run, ids } = commandsOn((await openRuns(dialect)).url)
     expect(await run('retry', '--workflow', 'fulfil', '--state', 'stuck', '--yes')).toMatchObject(

@@ -47,6 +47,11 @@ it.each(['postgres', 'mysql', 'sqlite'])(
       expect(items).toMatchObject([{ attention: id, input: { isCut: true, hasHidden: true } }])
       expect(JSON.stringify(items)).not.toMatch(/hunter2|:pw/)
     }
+    const [at, deadline] = [new Date('2090-01-01'), new Date('2091-01-01')]
+    await runs.fulfil.start('later', undefined, { at, deadline, priority: 4 })
+    expect((await view('run', { id: 'later' })).items).toMatchObject([
+      { isDelayed: true, priority: 4, delayedUntilMs: at.getTime(), deadlineMs: deadline.getTime() },
+    ])
     for (const id of ['unknown', '', '\0', 'x'.repeat(801)])
       expect(await view('run', { id })).toEqual({ items: [] })
     expect(await view('run', { id: 'stuck', database: 'other' })).toMatchObject({ code: 'INSPECT_NOT_FOUND' })

@@ -1,6 +1,6 @@
 import { sql } from 'kysely'
 import { openPool, openWorkflows, SQL_SERVERS } from '../../setups/sql.js'
-import { blockingWork, onEach, optionsOf, TIMEOUT_MS } from '../setups.js'
+import { ABORTS, blockingWork, onEach, optionsOf, TIMEOUT_MS } from '../setups.js'
 
 const ONCE = { timeoutMs: TIMEOUT_MS, retry: { attempts: 1, exhausted: 'fail' } }
 
@@ -17,6 +17,18 @@ export const rows = {
         unblock,
         isLeft: () => runs.result('one'),
       }
+    },
+  },
+  watch: {
+    covers: ['workflow WatchOptions.signal'],
+    conditions: ABORTS,
+    async open() {
+      const { run, blocked, unblock } = blockingWork()
+      const runs = await (await openWorkflows()).start((flow) => flow.step('work', run))
+      async function call({ signal }) {
+        for await (const _ of runs.watch('one', { signal }));
+      }
+      return { call, blocked, unblock, isLeft: () => runs.result('one') }
     },
   },
   'scheduled job': {

@@ -12,13 +12,17 @@ async function ended(run, engine) {
   const opened = await openWorkflows(engine)
   const runs = await opened.start(run)
   await until('failure', async () => ['failed', 'stuck'].includes((await runs.status('one')).state))
-  return { ...opened, status: await runs.status('one') }
+  return { ...opened, runs, status: await runs.status('one') }
 }
 
 export const rows = {
   'problem of a stuck run': {
     covers: ['workflow RunStatus.problem'],
     read: async (fail) => (await ended(charging(fail, 'stuck'))).status.problem,
+  },
+  'problem of a stuck run in a list': {
+    covers: ['workflow RunSummary.problem'],
+    read: async (fail) => (await (await ended(charging(fail, 'stuck'))).runs.list()).runs[0].problem,
   },
   'problem of a TypeError in the function': {
     async read(fail) {

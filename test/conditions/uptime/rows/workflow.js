@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { defineWorkflow } from 'fenbu/workflow'
+import { z } from 'zod'
 import { forEach } from '../../cell.js'
 import { openWorkflows, SQL_SERVERS } from '../../setups/sql.js'
 import { onEach } from '../engines.js'
@@ -64,6 +66,27 @@ export const rows = {
         const ids = [`${key}a`, `${key}b`]
         await runs.startAll(ids.map((id) => [id, key]))
         await Promise.all(ids.map((id) => runs.result(id)))
+      }
+      return { run }
+    },
+  },
+  'delayed runs with a contract and a priority, which are watched, listed and counted': {
+    covers: [
+      'workflow FlowOf.waitFor',
+      'workflow WorkflowOf.signal',
+      ...members('workflow WorkflowRuns', 'counts list watch'),
+    ],
+    needs: ['postgres'],
+    async open() {
+      const { workflows } = await openWorkflows('postgres')
+      const runs = workflows.define(defineWorkflow('order', { signals: { paid: z.string() } }), (flow) =>
+        flow.waitFor('paid'),
+      )
+      async function run(id, signal) {
+        await runs.start(id, undefined, { delayMs: 1, priority: 1 })
+        await runs.watch(id, { signal }).next()
+        for await (const _ of runs.watch(id, { signal })) await runs.signal(id, 'paid', id)
+        await Promise.all([runs.list({ limit: 1 }), runs.counts()])
       }
       return { run }
     },

@@ -141,7 +141,12 @@ export const rows = onEngines({
     run: caller(INSERT, undefined, (order) => order.start('lost')),
   },
   signal: {
-    covers: ['workflow WorkflowRuns.signal', 'workflow Flow.waitFor'],
+    covers: [
+      'workflow WorkflowRuns.signal',
+      'workflow Flow.waitFor',
+      'workflow WorkflowOf.signal',
+      'workflow FlowOf.waitFor',
+    ],
     run: caller(WRITE, 'waiting', (order) => order.signal('lost', 'paid', 1, { key: 'once' })),
   },
   cancel: {
