@@ -10,7 +10,7 @@ export {
   runningCall,
 } from './call-context.ts'
 export type { CallSummary } from './core/index.ts'
-export { issueText, rpcError, STATISTICS_SERVICE } from './core/shared.ts'
+export { rpcError, STATISTICS_SERVICE } from './core/shared.ts'
 export { withCertificates } from './provider-tls.ts'
 export type { RecentStatistics } from './server/built-in/statistics.ts'
 export { allValues } from './server/schema/observable-stream.ts'
@@ -24,4 +24,3 @@ export {
 } from './step-calls.ts'
 export { codecNamed, UNTAGGED_MESSAGEPACK } from './transport/codecs.ts'
 export { destroyNodeStream, iteratorOf } from './transport/stream-kinds.ts'
-export { validate } from './validation.ts'

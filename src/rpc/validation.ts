@@ -1,6 +1,13 @@
 import { isThenable } from '../platform/base/index.ts'
-import type { Issue, SchemaIssue, SchemaResult, StandardSchema } from './core/index.ts'
-import { boundedIssue, CallbackSchema, ISSUES_MAX } from './core/shared.ts'
+import {
+  boundedIssue,
+  CallbackSchema,
+  ISSUES_MAX,
+  type Issue,
+  type SchemaIssue,
+  type SchemaResult,
+  type StandardSchema,
+} from './core/index.ts'
 
 /** The result of validation: the schema's output value, or the issues. */
 export type Validation<Value> =

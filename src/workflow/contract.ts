@@ -1,13 +1,15 @@
 // The contract of a workflow, which its starters and its workers share, and the validation of values against it.
 import {
+  boundedIssue,
   type InputOf,
+  ISSUES_MAX,
   isStandardSchema,
+  issueText,
   type OutputOf,
   quotingIssues,
   type StandardSchema,
   shown,
 } from '../platform/base/index.ts'
-import { issueText, validate } from '../rpc/internal.ts'
 import { workflowError } from './core/index.ts'
 
 /** The schema of each signal's value, by the name of the signal. */
@@ -40,11 +42,12 @@ export function isContract(value: unknown): value is WorkflowContract {
 
 /** @internal Resolves with the schema's output. Rejects with `WORKFLOW_VALUE_INVALID`, or with what the schema throws. */
 export async function validated(what: string, schema: StandardSchema, value: unknown): Promise<unknown> {
-  const validation = await validate(schema, value)
+  const validation = await schema['~standard'].validate(value)
   if (validation.issues === undefined) return validation.value
 
-  const text = `${what} does not match its schema: ${validation.issues.map(issueText).join('; ')}`
-  throw quotingIssues(workflowError('WORKFLOW_VALUE_INVALID', text), validation.issues)
+  const issues = validation.issues.slice(0, ISSUES_MAX).map((issue) => boundedIssue(issue))
+  const text = `${what} does not match its schema: ${issues.map(issueText).join('; ')}`
+  throw quotingIssues(workflowError('WORKFLOW_VALUE_INVALID', text), issues)
 }
 
 /** @internal Throws `WORKFLOW_VALUE_INVALID`. */

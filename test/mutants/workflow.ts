@@ -379,7 +379,7 @@ export const WORKFLOW_MUTANTS: readonly Mutant[] = [
   {
     id: 'workflow result trusts an absence on a standby',
     file: 'src/workflow/results.ts',
-    find: '(await this.#store.read(key, signal)) === undefined',
+    find: '(await this.#store.read(awaited, signal)) === undefined',
     replace: 'true',
     why: 'During a failover, result would report a committed run as missing.',
     ...STANDBY,

@@ -52,6 +52,24 @@ describe('at shutdown, an HTTP request', () => {
     return answer
   }
 
+  it('that streams a watch delays no drain, and ends with it', async () => {
+    const { client } = await openShop('typeorm', 'postgres')
+    const { nest, pay } = await boot(client, { drainTimeoutMs: 3_600_000 })
+    nest.use(async (_request, response) => {
+      response.set('connection', 'close')
+      try {
+        for await (const { state } of pay.watch(1)) response.write(`${state} `)
+      } catch (error) {
+        response.end(error.code)
+      }
+    })
+    await nest.listen(0, '127.0.0.1')
+    await pay.start(1)
+    const stream = await fetch(await nest.getUrl(), { headers: { accept: 'text/event-stream' } })
+    await nest.close()
+    expect(await stream.text()).toMatch(/ WORKFLOW_CLOSED$/)
+  })
+
   it('that is in flight starts, signals and awaits a run in the only process', async () => {
     const { client } = await openShop('typeorm', 'postgres')
     const booted = await boot(client, { drainTimeoutMs: 60_000 })

@@ -130,7 +130,7 @@ it('runs of format 3 keep their places and their order, and the row of the rate 
 it('stored runs keep their priorities and their delays', async () => {
   const db = memoryDatabase()
   const workflows = await open(db, { concurrency: 1 })
-  await workflows.advance(Date.parse('2090-01-01') - Date.now())
+  await workflows.advance(Date.parse('2090-01-01') + MINUTE_MS - Date.now())
   db.exec(readFileSync(new URL('fixtures/priorities-1.sql', import.meta.url), 'utf8'))
 
   const begun = []

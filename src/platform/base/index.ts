@@ -99,8 +99,12 @@ export {
 } from './sql-lexer.ts'
 export { splitStatements } from './sql-statements.ts'
 export {
+  boundedIssue,
   type InputOf,
+  ISSUES_MAX,
+  type Issue,
   isStandardSchema,
+  issueText,
   type OutputOf,
   type SchemaIssue,
   type SchemaResult,

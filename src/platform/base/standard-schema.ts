@@ -36,3 +36,38 @@ export function isStandardSchema(value: unknown): value is StandardSchema {
   const { version, validate } = standard as { readonly version?: unknown; readonly validate?: unknown }
   return version === 1 && typeof validate === 'function'
 }
+
+/** Maximum number of issues in one error. */
+export const ISSUES_MAX = 16
+
+/** Maximum number of segments in a path. */
+const PATH_LENGTH_MAX = 16
+
+/** Maximum length of a message or a path segment. */
+const ISSUE_TEXT_CHARS_MAX = 200
+
+/** One validation issue. */
+export interface Issue {
+  /** Path to the invalid value: the argument index, then keys. */
+  readonly path: readonly (string | number)[]
+  readonly message: string
+}
+
+/** Truncates a schema library's issue to the limits, and converts symbols in its path to strings. */
+export function boundedIssue({ message, path = [] }: SchemaIssue, before: readonly number[] = []): Issue {
+  const steps = path.map((step) => (typeof step === 'object' ? step.key : step)).map(boundedStep)
+  return {
+    path: [...before, ...steps].slice(0, PATH_LENGTH_MAX),
+    message: String(message).slice(0, ISSUE_TEXT_CHARS_MAX),
+  }
+}
+
+/** Formats an issue, such as `[0].items[3].name: Expected string`. */
+export function issueText({ path, message }: Issue): string {
+  const place = path.map((step) => (typeof step === 'number' ? `[${step}]` : `.${step}`)).join('')
+  return place === '' ? message : `${place}: ${message}`
+}
+
+function boundedStep(key: PropertyKey): string | number {
+  return typeof key === 'number' ? key : String(key).slice(0, ISSUE_TEXT_CHARS_MAX)
+}

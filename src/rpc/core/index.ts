@@ -5,6 +5,7 @@ export type {
   SchemaResult,
   StandardSchema,
 } from '../../platform/base/index.ts'
+export { boundedIssue, ISSUES_MAX, type Issue, issueText } from '../../platform/base/index.ts'
 export {
   argumentsWith,
   CALLBACK_BYTES_MAX,
@@ -72,14 +73,7 @@ export {
   type ErrorDefinition,
   type ErrorOf,
 } from './schema/error-definition.ts'
-export {
-  boundedIssue,
-  InputInvalid,
-  type InputIssues,
-  ISSUES_MAX,
-  type Issue,
-  issueText,
-} from './schema/input-invalid.ts'
+export { InputInvalid, type InputIssues } from './schema/input-invalid.ts'
 export type {
   ErrorsOf,
   ImplementationOf,

@@ -55,7 +55,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('fenbu workflow on %s', (dialect)
     await fulfil.start('later', undefined, { at: new Date(at), deadline: new Date(deadline), priority: -3 })
     const { run } = commandsOn(url)
     expect((await run('list')).stdout).toMatch(
-      new RegExp(`later .* waiting \\(delayed\\) +-3 .* ${at} +${deadline}`),
+      new RegExp(`later\t.*\twaiting \\(delayed\\)\t.*\t${at}\t-\t-3\t${deadline}`),
     )
     expect((await run('show', 'later')).stdout).toMatch(
       new RegExp(`priority +-3\n.*delayed +until ${at}\n.*deadline +${deadline}`, 's'),
@@ -93,7 +93,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('fenbu workflow on %s', (dialect)
     expect(await ids('--state', 'completed')).toEqual(['unread', 'completed'])
     expect(await ids('--state', 'queued')).toEqual(['overdue'])
     expect((await run('list')).stdout).toMatch(
-      /^stuck\tfulfil\t1\tstuck\tpaid\t.*\tWORKFLOW_COMPENSATION_FAILED$/m,
+      /^stuck\tfulfil\t1\tstuck\tpaid\t.*\tWORKFLOW_COMPENSATION_FAILED\t0\t-$/m,
     )
 
     const { stdout } = await run('show', 'stuck')

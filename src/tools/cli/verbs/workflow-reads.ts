@@ -18,12 +18,12 @@ const RUN_COLUMNS = [
   'WORKFLOW',
   'VERSION',
   'STATE',
-  'PRIORITY',
   'LAST OPERATION',
   'STARTED',
   'DUE',
-  'DEADLINE',
   'PROBLEM',
+  'PRIORITY',
+  'DEADLINE',
 ]
 const OPERATION_COLUMNS = [
   '#',
@@ -159,10 +159,12 @@ function runRow(run: RunSummary): readonly string[] {
     name,
     version,
     state,
-    priority,
     operation,
-    ...[run.startedAt, run.dueAt, run.deadline].map(timeOf),
+    timeOf(run.startedAt),
+    timeOf(run.dueAt),
     problem,
+    priority,
+    timeOf(run.deadline),
   ].map(String)
 }
 
