@@ -46,6 +46,7 @@ export function startsOf<Input, Client>(
   /** A delayed run takes its position among the runs of its key at its due time. Those of this handle keep their order if that is equal. */
   function delayedSeq(dueMs: number): number {
     const seq = dueMs < lastDelayed.dueMs ? dueMs * 1_000 : Math.max(dueMs * 1_000, lastDelayed.nextSeq)
+    clock.hasDelayedRuns = true
     lastDelayed = { dueMs, nextSeq: seq + 1 }
     return seq
   }

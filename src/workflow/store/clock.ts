@@ -5,18 +5,27 @@ import type { Clock } from '../../platform/base/index.ts'
  * since then. So the wall clocks of workers never matter, and a write needs no further round trip.
  */
 export class DatabaseClock {
-  /** The most by which a test has moved this clock ahead of the database's. It never decreases. */
-  leadMs = 0
+  /** True once this process has started a delayed run. */
+  hasDelayedRuns = false
   readonly #clock: Pick<Clock, 'monotonicMs'>
   /** The database's time minus the monotonic time. */
   #offsetMs = Number.NEGATIVE_INFINITY
   #skippedMs = 0
+  #leadMs = 0
   #pausedAtMs: number | undefined
   /** A correction of the offset must not undo a part of the time that a test has skipped. */
   #resumedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock
+  }
+
+  /**
+   * For `fenbu/testing`: the most by which this clock has been ahead of the database's. A new run adds it to its `seq`, so that it follows
+   * the delayed runs that have become due in the skipped time. Without those, the starts of all processes keep the database's order.
+   */
+  get leadMs(): number {
+    return this.hasDelayedRuns ? this.#leadMs : 0
   }
 
   nowMs(): number {
@@ -36,7 +45,7 @@ export class DatabaseClock {
   /** For `fenbu/testing`: sets the time, which then stands still until `resume`. */
   pauseAt(timeMs: number): void {
     this.#pausedAtMs = timeMs
-    this.leadMs = Math.max(this.leadMs, timeMs - this.#runningMs() + this.#skippedMs)
+    this.#leadMs = Math.max(this.#leadMs, timeMs - this.#runningMs() + this.#skippedMs)
   }
 
   resume(): void {

@@ -231,8 +231,6 @@ let nextLocalSeq = 0
 export function nextSeqSql({ dialect, clock }: Target, count: number): string {
   const nowUs =
     { postgres: STATEMENT_US, mysql: MYSQL_NOW_US, sqlite: undefined }[dialect] ?? nextLocalSeqs(count)
-
-  // In a test that has skipped time, a new run must still follow the delayed ones that have become due.
   return clock.leadMs > 0 ? `${nowUs} + ${clock.leadMs * 1_000}` : nowUs
 }
 
