@@ -1,4 +1,4 @@
-import type { InputOf, OutputOf, StandardSchema } from '../platform/base/index.ts'
+import type { OutputOf, StandardSchema } from '../platform/base/index.ts'
 import type { TransactionOf } from '../platform/orm/internal.ts'
 import type { StepCall } from '../transaction/index.ts'
 import type { SignalSchemas, WorkflowContract } from './contract.ts'
@@ -67,7 +67,11 @@ export interface Flow<Client = unknown, Input = unknown> {
 
 /** The flow of a workflow with a contract, which gives `waitFor` and `continueWith` their types. */
 export interface FlowOf<Contract extends WorkflowContract, Client = unknown>
-  extends Omit<Flow<Client, InputOf<Contract['input']>>, 'waitFor'> {
+  extends Omit<Flow<Client>, 'waitFor' | 'continueWith'> {
+  /** Begins the function again with this state, which has the type that the function gets. It is stored without passing the schema. */
+  continueWith(state: OutputOf<Contract['input']>): Promise<never>
+  /** For another version, `input` is what a start of that version takes, and passes the schema of its contract. */
+  continueWith(input: unknown, options: Required<ContinueOptions>): Promise<never>
   /** Waits for the next signal of this name, which may have arrived earlier, and returns the output of its schema. */
   waitFor<Name extends keyof Contract['signals'] & string>(
     name: Name,

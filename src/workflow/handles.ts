@@ -9,6 +9,7 @@ import {
 import { signalSchemaOf, validated, type WorkflowContract } from './contract.ts'
 import { cancelled, type Run, type RunKey, signalled, workflowError } from './core/index.ts'
 import { checkName, idOf, signalKeyOf } from './options.ts'
+import { givenDigestOf, isSameValue } from './repeats.ts'
 import { summaryOf } from './run-report.ts'
 import type { Runtime } from './runtime.ts'
 import { startsOf } from './starts.ts'
@@ -16,7 +17,7 @@ import { RUN_STATES, type RunStatus, statusOf } from './status.ts'
 import { request } from './store/database.ts'
 import { countByState, pageOfRows } from './store/listing.ts'
 import { storedTickSettings, triggerTick } from './trigger.ts'
-import { encode, isEqual } from './values.ts'
+import { encode } from './values.ts'
 import { watchRun } from './watch.ts'
 import { checkNotInTransaction } from './worker/transactions.ts'
 import type { RunId, ScheduledJob, Workflow, WorkflowRuns } from './workflows.ts'
@@ -67,7 +68,12 @@ export function runsOf<Result>(
       const key = checkedKey(where, id)
       const what = `${where}: the signal ${shown(signal)}`
       const output = contract ? await validated(what, signalSchemaOf(where, contract, signal), value) : value
-      const change = sending(where, signal, output, options.key)
+      if (contract && output === undefined) {
+        const text = `${what} is undefined after its schema, which its wait would take for a timeout: declare it with a value, such as z.literal(true), and pass that`
+        throw workflowError('WORKFLOW_VALUE_INVALID', text)
+      }
+
+      const change = sending(where, signal, output, options.key, givenDigestOf(value, output))
       noteChange(await request(where, (deadline) => store.changeInTurn(key, change, deadline)))
     },
 
@@ -159,7 +165,13 @@ export function triggerOf(
 }
 
 /** Checks a signal, and returns the change that adds it to a run. */
-export function sending(where: string, name: string, given: unknown, givenKey: unknown): Change {
+export function sending(
+  where: string,
+  name: string,
+  given: unknown,
+  givenKey: unknown,
+  digest?: string,
+): Change {
   checkName(where, name)
   const key = signalKeyOf(where, givenKey)
   if (given === undefined) {
@@ -168,5 +180,5 @@ export function sending(where: string, name: string, given: unknown, givenKey: u
   }
 
   const value = encode(`the signal ${shown(name)}`, given)
-  return (run, sentMs) => signalled(run, { name, key, value, sentMs }, isEqual)
+  return (run, sentMs) => signalled(run, { name, key, value, digest, sentMs }, isSameValue)
 }

@@ -5,18 +5,19 @@ import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
 import { validated, type WorkflowContract } from './contract.ts'
 import { type Run, runLabel, started, workflowError } from './core/index.ts'
 import { deadlineOf, delayedUntilOf, idOf, priorityOf } from './options.ts'
+import { givenDigestOf, isSameValue } from './repeats.ts'
 import type { Runtime } from './runtime.ts'
 import { type Query, request } from './store/database.ts'
 import { RUN_SQL } from './store/dialects.ts'
 import { insertBatch, insertWithin, reserveSeqs } from './store/starts.ts'
 import { batchesOf, insertOf } from './store/table.ts'
-import { encode, isEqual } from './values.ts'
+import { encode } from './values.ts'
 import { checkNotInTransaction } from './worker/transactions.ts'
 import type { StartOptions, Workflow } from './workflows.ts'
 
 const PAIRS = 'an array or another iterable of pairs [id, input]'
 
-type Pair = readonly [id: unknown, input: unknown]
+type Pair = readonly [id: unknown, input: unknown, inputDigest?: string | undefined]
 
 /** A batch of new runs with its insert. */
 interface Prepared {
@@ -34,13 +35,9 @@ export function startsOf<Input, Client>(
   const { startedMax } = RUN_SQL[database.dialect]
   let lastDelayed = { dueMs: 0, nextSeq: 0 }
 
-  function validatedInput(
-    where: string,
-    { input }: WorkflowContract,
-    id: unknown,
-    value: unknown,
-  ): Promise<unknown> {
-    return validated(`the input of ${runLabel({ name, id: idOf(where, id) })}`, input, value)
+  async function validatedPair(where: string, { input }: WorkflowContract, [id, given]: Pair): Promise<Pair> {
+    const output = await validated(`the input of ${runLabel({ name, id: idOf(where, id) })}`, input, given)
+    return [id, output, givenDigestOf(given, output)]
   }
 
   /** A delayed run takes its position among the runs of its key at its due time. Those of this handle keep their order if that is equal. */
@@ -52,7 +49,7 @@ export function startsOf<Input, Client>(
   }
 
   /** Returns the function that creates the runs of one call, which all have the same time and trace. */
-  function runMaker(where: string, options: StartOptions<Client>): (id: unknown, value: unknown) => Run {
+  function runMaker(where: string, options: StartOptions<Client>): (pair: Pair) => Run {
     checkKnownOptions(where, options, ['tx', 'deadline', 'delayMs', 'at', 'priority'])
     const deadlineMs = deadlineOf(where, options.deadline)
     const onAbort = worker.onAbortOf({ name, version })
@@ -61,7 +58,7 @@ export function startsOf<Input, Client>(
     const nowMs = clock.nowMs()
     const delayedUntilMs = delayedUntilOf(where, options, nowMs)
     const priority = priorityOf(where, options.priority)
-    return (id, value) => {
+    return ([id, value, inputDigest]) => {
       const key = { name, id: idOf(where, id) }
       const input = encode(`the input of ${runLabel(key)}`, value)
       const run = started(
@@ -72,6 +69,7 @@ export function startsOf<Input, Client>(
           retentionMs,
           trace,
           input,
+          inputDigest,
           deadlineMs,
           onAbort,
           priority,
@@ -158,8 +156,8 @@ export function startsOf<Input, Client>(
   return {
     async start(id, value, options = {}) {
       const where = `${name}.start`
-      const input = contract ? await validatedInput(where, contract, id, value) : value
-      const run = runMaker(where, options)(id, input)
+      const pair: Pair = contract ? await validatedPair(where, contract, [id, value]) : [id, value]
+      const run = runMaker(where, options)(pair)
 
       let existing: Run | undefined
       if (options.tx === undefined) {
@@ -180,8 +178,7 @@ export function startsOf<Input, Client>(
       const where = `${name}.startAll`
       const given = pairsOf(where, pairs)
       const inputs: Pair[] = []
-      if (contract)
-        for (const [id, value] of given) inputs.push([id, await validatedInput(where, contract, id, value)])
+      if (contract) for (const pair of given) inputs.push(await validatedPair(where, contract, pair))
 
       const runs = runsById(where, contract ? inputs : given, runMaker(where, options))
       const reused: Run[] = []
@@ -215,11 +212,11 @@ function* pairsOf(where: string, pairs: Iterable<unknown>): Generator<Pair> {
 function runsById(
   where: string,
   pairs: Iterable<Pair>,
-  runOf: (id: unknown, value: unknown) => Run,
+  runOf: (pair: Pair) => Run,
 ): ReadonlyMap<string, Run> {
   const runs = new Map<string, Run>()
-  for (const [id, value] of pairs) {
-    const run = runOf(id, value)
+  for (const pair of pairs) {
+    const run = runOf(pair)
     const earlier = runs.get(run.id)
     if (earlier && !isRepeat(run, earlier)) {
       const text = `${where}: ${runLabel(run)} is given twice with different inputs, so no run was started: give each run its own id`
@@ -235,5 +232,6 @@ function byId(runs: readonly Run[]): readonly Run[] {
 }
 
 function isRepeat(run: Run, { record }: Run): boolean {
-  return isEqual(record.continued?.firstInput ?? record.input, run.record.input)
+  const stored = { value: record.continued?.firstInput ?? record.input, digest: record.inputDigest }
+  return isSameValue(stored, { value: run.record.input, digest: run.record.inputDigest })
 }

@@ -32,7 +32,7 @@ it('compiles with the fragments of the guide', () => {
 
 it('passes its Jest test', () => {
   const { status, stderr } = attempt('npm', ['test'], project)
-  expect(stderr).toMatch(/Tests: +9 passed/)
+  expect(stderr).toMatch(/Tests: +10 passed/)
   expect(stderr).not.toContain('did not exit')
   expect(status).toBe(0)
 })

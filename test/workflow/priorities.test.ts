@@ -1,6 +1,8 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { openWorkflows } from '../../src/workflow/index.ts'
+import { Admission } from '../../src/workflow/worker/admission.ts'
 import { itOrdersRuns } from './priorities.ts'
-import { codeOf, DAY_MS, HOUR_MS, MINUTE_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
+import { codeOf, DAY_MS, HOUR_MS, latch, MINUTE_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
 
 describe('on sqlite', () =>
   itOrdersRuns(() => {
@@ -83,6 +85,66 @@ it('a changed key function reaches the admitted runs of every priority', async (
   after.define('job', (flow) => flow.waitFor('end'), { perKey: { key: () => 'all', limit: 1 } })
   await after.advance(0)
   expect(db.prepare(`select id from fenbu_workflow where mutex like 'place %'`).all()).toHaveLength(1)
+})
+
+it.each([
+  [0, 10],
+  [-1, 0],
+])('the keys of an import with priority %i get their places after one with %i', async (priority, urgent) => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  const job = workflows.handle('job')
+  await job.startAll(
+    Array.from({ length: 300 }, (_, index) => [index, `key ${index}`]),
+    { priority },
+  )
+  await job.start('urgent', 'urgent', { priority: urgent })
+
+  // The second admission parks the urgent run, after the first has given 128 places.
+  db.exec(`create table placed (id text);
+    create trigger note after update of mutex on fenbu_workflow when new.mutex like 'place %' and old.mutex is null
+    begin insert into placed values (new.id); end`)
+  workflows.define('job', () => {}, { perKey: { key: (key) => key, limit: 1 } })
+  await workflows.advance(0)
+  const placed = db
+    .prepare('select id from placed order by rowid')
+    .all()
+    .map(({ id }) => id)
+  expect(placed).toHaveLength(301)
+  expect(placed.indexOf('urgent')).toBeLessThan(256)
+})
+
+it('the claims of admitted runs do not wait for the admission of an urgent one', async () => {
+  const workflows = await openWorkflows(memoryDatabase(), { concurrency: 1 })
+  const [blocking, gate, admission] = [latch(), latch(), latch()]
+  onTestFinished(() => {
+    admission.resolve()
+    return workflows.close()
+  })
+  const job = workflows.handle('job')
+  await job.startAll(['a', 'b', 'c'].map((id) => [id, id]))
+  workflows.define(
+    'job',
+    () => {
+      blocking.resolve()
+      return gate
+    },
+    { perKey: { key: (id) => id, limit: 1 } },
+  )
+  await blocking
+
+  const { admit } = Admission.prototype
+  const slowed = vi.spyOn(Admission.prototype, 'admit').mockImplementation(async function (signal) {
+    await admission
+    return admit.call(this, signal)
+  })
+  onTestFinished(() => slowed.mockRestore())
+  await job.start('urgent', 'urgent', { priority: 10 })
+  gate.resolve(true)
+  expect(await Promise.all([job.result('b'), job.result('c')])).toEqual([true, true])
+
+  admission.resolve()
+  expect(await job.result('urgent')).toBe(true)
 })
 
 it('the priority queues of workflows with similar names are separate', async () => {

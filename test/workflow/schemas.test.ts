@@ -101,10 +101,102 @@ it('each value is transformed once, although the function is replayed after ever
 
   await order.startAll([[1, 1]])
   await order.signal(1, 'paid', 10)
-  expect(await order.result(1)).toBe(8_890)
-  expect(calls).toEqual([1, 10, 100, 1_000, 2_222, 4_445])
+  expect(await order.result(1)).toBe(4_446)
+  expect(calls).toEqual([1, 10, 100, 1_000, 2_223])
   await order.start(1, 1)
   expect(await codeOf(order.start(1, 2))).toBe('WORKFLOW_ID_REUSED')
+})
+
+it('a continuation keeps its state within a version, and is a new input of another', async () => {
+  const workflows = await open()
+  const input = z.object({
+    cents: z.number().transform((yuan) => 100 * yuan),
+    at: z.string().transform((text) => new Date(text)),
+    round: z.number().default(0),
+  })
+  workflows.define(defineWorkflow('order', { input, version: 2 }), (_, state) => state)
+  const order = workflows.define(defineWorkflow('order', { input }), (flow, state) => {
+    if (state.round === 0) return flow.continueWith({ ...state, round: 1 })
+    if (state.round === 1) return flow.continueWith({ ...state, round: 2 }, { version: 1 })
+    return flow.continueWith({ cents: state.cents + 1, at: state.at.toJSON() }, { version: 2 })
+  })
+  await order.start(1, { cents: 1, at: '2030-01-01' })
+  await workflows.advance(0)
+  expect((await order.status(1)).result).toEqual({ cents: 10_100, at: new Date('2030-01-01'), round: 0 })
+})
+
+it('a repeat of the given value succeeds although the schema generates one, also after a continuation', async () => {
+  const workflows = await open()
+  const schema = z.object({
+    a: z.number(),
+    b: z.number(),
+    ref: z.string().default(() => crypto.randomUUID()),
+  })
+  const Order = defineWorkflow('order', { input: schema, signals: { paid: schema, end: schema } })
+  const order = workflows.define(Order, async (flow, state) => {
+    if (state.a === 0) return flow.waitFor('end')
+    await flow.waitFor('paid')
+    return flow.continueWith({ ...state, a: 0 })
+  })
+
+  for (const given of [
+    { a: 1, b: 2 },
+    { b: 2, a: 1 },
+  ]) {
+    await order.start(1, given)
+    await order.startAll([
+      [1, given],
+      [1, given],
+    ])
+    await order.signal(1, 'paid', given)
+    await order.signal(1, 'paid', given)
+    expect(await codeOf(order.start(1, { a: 1, b: 3 }))).toBe('WORKFLOW_ID_REUSED')
+    expect(await codeOf(order.signal(1, 'paid', { a: 1, b: 3 }))).toBe('WORKFLOW_SIGNAL_REUSED')
+    await workflows.advance(0)
+    expect((await order.status(1)).continuations).toBe(1)
+  }
+})
+
+it('a repeat succeeds after a deploy adds a default, and an unchanged value has no digest', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  const before = z.object({ b: z.number(), a: z.number() })
+  for (const schema of [before, before.extend({ currency: z.string().default('CNY') })]) {
+    const order = workflows.handle(defineWorkflow('order', { input: schema, signals: { paid: schema } }))
+    await order.start(1, { a: 1, b: 2 })
+    await order.signal(1, 'paid', { a: 1, b: 2 })
+    expect(await codeOf(order.start(1, { a: 2, b: 2 }))).toBe('WORKFLOW_ID_REUSED')
+  }
+  expect(db.prepare(`select record from fenbu_workflow where id = '1'`).get().record).not.toMatch(/digest/i)
+})
+
+it('two given values that are not plain data are compared by their outputs', async () => {
+  class Secret {
+    readonly #text: string
+    constructor(text: string) {
+      this.#text = text
+    }
+    read(): string {
+      return this.#text
+    }
+  }
+  const input = z.instanceof(Secret).transform((secret) => secret.read())
+  const order = (await open()).handle(defineWorkflow('order', { input }))
+  await order.start(1, new Secret('a'))
+  await order.start(1, new Secret('a'))
+  expect(await codeOf(order.start(1, new Secret('b')))).toBe('WORKFLOW_ID_REUSED')
+})
+
+it('a signal whose schema gives undefined is refused with a declaration that works', async () => {
+  const Order = defineWorkflow('order', { signals: { empty: z.void(), go: z.literal(true) } })
+  const order = (await open()).define(Order, (flow) => flow.waitFor('go'))
+  await order.start(1)
+  await expect(order.signal(1, 'empty', undefined)).rejects.toMatchObject({
+    code: INVALID,
+    message: expect.stringContaining('declare it with a value, such as z.literal(true)'),
+  })
+  await order.signal(1, 'go', true)
+  expect(await order.result(1)).toBe(true)
 })
 
 it('a stricter contract does not affect what is stored', async () => {
@@ -140,12 +232,6 @@ it.each([
     (flow) => flow.all('work', Strict, [1, 'secret']),
     INVALID,
     'input 1 of flow.all("work") does not match',
-  ],
-  [
-    'the input of a continuation',
-    (flow) => flow.continueWith('secret'),
-    INVALID,
-    'the input of flow.continueWith does not match',
   ],
   [
     'the input of another version',

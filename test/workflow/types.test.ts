@@ -88,7 +88,9 @@ it('a contract types the starter, the function and its children, before and afte
     await flow.call('wrong', Measure, 1)
     // @ts-expect-error The child takes a text.
     await flow.all('wrong', measure, [1])
-    // @ts-expect-error A continuation takes what a start takes.
+    await flow.continueWith({ other: 'input' }, { version: 2 })
+    // @ts-expect-error A continuation takes what the function gets, and not what a start takes.
+    await flow.continueWith('a')
     return flow.continueWith(1)
   }
   workflows.define(Order, run)

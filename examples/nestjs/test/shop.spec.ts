@@ -3,7 +3,7 @@ import { Agent } from 'node:http'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { INestApplication, INestApplicationContext } from '@nestjs/common'
 import { Test } from '@nestjs/testing'
-import type { App } from 'fenbu'
+import { type App, FenbuError } from 'fenbu'
 import { FENBU_APP, FENBU_OUTBOX, FENBU_WORKFLOWS } from 'fenbu/nestjs'
 import { startServer, type TestServer, type TestWorkflows, testWorkflows } from 'fenbu/testing'
 import type { Outbox } from 'fenbu/transaction'
@@ -15,6 +15,7 @@ import { DeliveryModule } from '../src/delivery/delivery.module'
 import { configure } from '../src/orders/configure'
 import { KeepAliveDrain } from '../src/orders/keep-alive-drain'
 import { OrdersModule } from '../src/orders/orders.module'
+import { PaymentsService } from '../src/orders/payments.service'
 import { Report } from '../src/orders/report.entity'
 import { Item } from '../src/stock/item.entity'
 import { StockModule } from '../src/stock/stock.module'
@@ -109,6 +110,19 @@ test('the customer sees the states of the payment as events', async () => {
     })
     .expect(200)
   expect(events).toMatch(/^data: waiting\n\n.*data: completed\n\n$/s)
+})
+
+test('only a missing order ends an EventSource, which reconnects after a shutdown', async () => {
+  await ada.get(`/orders/${randomUUID()}/payment`).expect(404)
+
+  const { body } = await order('keyboard').expect(201)
+  jest.spyOn(orders.get(PaymentsService), 'watch').mockImplementationOnce(() => {
+    throw new FenbuError('WORKFLOW_CLOSED', 'this process was closed', { outcome: 'not-executed' })
+  })
+  await ada
+    .get(`/orders/${body.id}/payment`)
+    .expect('content-type', /^text\/event-stream/)
+    .expect(200)
 })
 
 test('one report is written each night', async () => {

@@ -21,6 +21,7 @@ import {
   type Run,
   type RunKey,
   type RunRecord,
+  type SentValue,
   type Signal,
   stateOf,
   withEntry,
@@ -31,6 +32,7 @@ export type RunStart = Pick<Run, 'name' | 'id' | 'version'> &
     RunRecord,
     | 'uid'
     | 'input'
+    | 'inputDigest'
     | 'retentionMs'
     | 'trace'
     | 'overlap'
@@ -64,13 +66,13 @@ export function skipped(run: Run, nowMs: number): Run {
   return finished({ ...run, record: { ...run.record, outcome: { type: 'skipped' } } }, nowMs)
 }
 
-export function signalled(run: Run, signal: Signal, isEqual: (a: Encoded, b: Encoded) => boolean): Run {
+export function signalled(run: Run, signal: Signal, isSame: (a: SentValue, b: SentValue) => boolean): Run {
   const { journal, signals, outcome } = run.record
   const what = `the signal ${shown(signal.name)}`
 
   const earlier = knownSignals(run.record, signal.name).find(({ key }) => key === signal.key)
   if (earlier?.key !== undefined) return run
-  if (earlier?.value !== undefined && isEqual(earlier.value, signal.value)) return run
+  if (earlier?.value !== undefined && isSame({ ...earlier, value: earlier.value }, signal)) return run
   if (earlier) {
     const text = `${runLabel(run)} has accepted ${what} with another value: a run accepts one signal per name, unless each has its own key`
     throw workflowError('WORKFLOW_SIGNAL_REUSED', text)

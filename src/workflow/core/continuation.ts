@@ -22,7 +22,7 @@ function continuedWith(record: RunRecord, input: Encoded, uid: string): RunRecor
   const unread = new Set(unreadSignals(record))
   const read = record.signals
     .filter((signal) => !unread.has(signal))
-    .map(({ name, key, value }) => (key === undefined ? { name, value } : { name, key }))
+    .map(({ name, key, value, digest }) => (key === undefined ? { name, value, digest } : { name, key }))
 
   const { count, firstInput, signals } = record.continued ?? {
     count: 0,

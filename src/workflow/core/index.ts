@@ -67,6 +67,7 @@ export {
   type RunKey,
   type RunRecord,
   reportedFailureMs,
+  type SentValue,
   type StoredError,
   type StoredOutcome,
   stateOf,

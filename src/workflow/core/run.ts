@@ -66,6 +66,8 @@ export interface RunRecord {
   /** The expression and the time zone for which a tick was due. A triggered tick has none, and an older stored one may lack it. */
   readonly timetable?: string | undefined
   readonly input: Encoded
+  /** The digest of the starter's input, if a schema has changed that. */
+  readonly inputDigest?: string | undefined
   readonly journal: readonly Entry[]
   readonly signals: readonly Signal[]
   /** Once it is set, only a restart removes it. Compensations may still be owed until `endedMs` is set too. */
@@ -122,7 +124,14 @@ export interface Continued {
   readonly signals: readonly RememberedSignal[]
 }
 
-export type RememberedSignal = Pick<Signal, 'name' | 'key'> & { readonly value?: Encoded }
+export type RememberedSignal = Pick<Signal, 'name' | 'key'> & Partial<SentValue>
+
+/** An input or the value of a signal, as a repeat is compared with it. */
+export interface SentValue {
+  readonly value: Encoded
+  /** The digest of the caller's value, if a schema has changed that. */
+  readonly digest?: string | undefined
+}
 
 export type OperationKind = 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all' | 'clearDeadline'
 
@@ -176,10 +185,9 @@ export interface Children {
 /** The result or the error of a child. */
 export type StoredOutcome = Encoded | StoredError
 
-export interface Signal {
+export interface Signal extends SentValue {
   readonly name: string
   readonly key?: string | undefined
-  readonly value: Encoded
   readonly sentMs: number
 }
 

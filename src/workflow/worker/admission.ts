@@ -74,6 +74,8 @@ export class Admission {
   readonly #checked = new Set<KeyCheck>()
   /** The hashes of the keys that may have a free place and a waiting run. The sweep finds those that a crash has lost. */
   readonly #pending = new Set<string>()
+  /** By hash: the priority, unless it is 0, of the run for which a key has become pending. */
+  readonly #priorities = new Map<string, number>()
   readonly #sweep = new Interval()
   readonly #attendance = new Interval()
   #sweptHash = ''
@@ -172,7 +174,7 @@ export class Admission {
   /** Runs one admission. */
   async admit(signal: AbortSignal): Promise<Advance> {
     // A place that is freed during the transaction makes its key pending again.
-    const pending = [...this.#pending].slice(0, KEYS_MAX)
+    const pending = this.#byPriority([...this.#pending], String).slice(0, KEYS_MAX)
     for (const hash of pending) this.#pending.delete(hash)
 
     let left: readonly string[] = pending
@@ -182,7 +184,7 @@ export class Admission {
         this.#name,
         async (transaction) => {
           const intake = await this.#takeIn(transaction)
-          const hashes = [...new Set([...pending, ...intake.hashes])]
+          const hashes = this.#byPriority([...new Set([...pending, ...intake.hashes])], String)
           return { intake, ...(await this.#givePlaces(transaction, hashes, intake)) }
         },
         signal,
@@ -203,7 +205,15 @@ export class Admission {
       return { hasChanged, delayMs: hasMore || this.hasFreedPlaces ? 0 : Number.POSITIVE_INFINITY }
     } finally {
       for (const hash of left) this.#pending.add(hash)
+      for (const hash of this.#priorities.keys()) if (!this.#pending.has(hash)) this.#priorities.delete(hash)
     }
+  }
+
+  /** An admission serves only some keys, so those with a higher priority come first. Equal ones keep their order. */
+  #byPriority<Item>(items: readonly Item[], hashOf: (item: Item) => string): readonly Item[] {
+    if (this.#priorities.size === 0) return items
+    const priorityOf = (item: Item): number => this.#priorities.get(hashOf(item)) ?? 0
+    return items.toSorted((a, b) => priorityOf(b) - priorityOf(a))
   }
 
   /** The definition whose `limit` applies to all versions. */
@@ -303,6 +313,10 @@ export class Admission {
           break
         }
         moves.set(group, [[], { queue, priority_rank: rank, ...keyColumnsOf(this.#name, key) }])
+        if (key !== undefined && run?.record.priority) {
+          const hash = keyHashOf(this.#name, key)
+          if (!this.#pending.has(hash)) this.#priorities.set(hash, run.record.priority)
+        }
       }
       const [rows = released] = moves.get(group) ?? []
       rows.push(row)
@@ -356,7 +370,10 @@ export class Admission {
 
     // One more than a transaction takes shows that the key needs a further one.
     const counts = new Map([...free].map(([hash, places]) => [hash, Math.min(places.length, ROWS_MAX + 1)]))
-    const waiters = await firstWaiters(database, query, this.#name, counts)
+    const waiters = this.#byPriority(
+      await firstWaiters(database, query, this.#name, counts),
+      ({ hash }) => hash,
+    )
     const chosen = waiters
       .filter(({ seq, hash }) => seq <= knownSeq && !missedHashes.has(hash))
       .slice(0, ROWS_MAX)

@@ -273,21 +273,11 @@ export class Poller {
   ): Promise<{ readonly claimed: number; readonly left: readonly ClaimSource[] }> {
     const left: ClaimSource[] = []
     let claimed = 0
-
-    // The highest priority of the due runs that are not admitted yet.
-    let unadmitted = Number.NEGATIVE_INFINITY
     for (const source of sources) {
-      const priority = priorityOf(share, source)
-      if (priority < unadmitted && this.#preparation.mustAwaitAdmission(share.definition))
-        return { claimed, left }
       if (this.canClaim && !this.#writable.problem)
         claimed += await this.#claims.claim(share, source, slots - claimed, signal)
-
       if (claimed >= slots) left.push(source)
-      else if (source.takes === 'admitted') unadmitted = Math.max(unadmitted, priority)
     }
-
-    this.#preparation.claimed(share.definition)
     return { claimed, left }
   }
 

@@ -27,8 +27,6 @@ export class Preparation {
   /** By workflow. */
   readonly #admissions = new Map<string, Admission>()
   readonly #earlierQueues = new Interval()
-  /** The definitions whose claims wait for an admission, or have just done so. */
-  readonly #awaited = new Map<Definition, 'waiting' | 'done'>()
   readonly #task: BackgroundTask
   /** The answer to the last poll. */
   #work: Work | undefined
@@ -66,20 +64,6 @@ export class Preparation {
     return this.#admissions.get(name)?.mayClaim(version) ?? true
   }
 
-  /** True if a claim should wait, because runs of a higher priority are not admitted yet. Call `claimed` after one that has not waited. */
-  mustAwaitAdmission(definition: Definition): boolean {
-    if (!this.#awaited.has(definition)) {
-      this.#awaited.set(definition, 'waiting')
-      this.#task.schedule(0)
-    }
-    return this.#awaited.get(definition) === 'waiting'
-  }
-
-  /** Claims and admissions alternate, so that a steady stream of urgent runs that are then parked cannot stop the claims. */
-  claimed(definition: Definition): void {
-    this.#awaited.delete(definition)
-  }
-
   /** Notes that a run has left the place that it had. */
   freed({ name, record: { place } }: Run): void {
     if (!place) return
@@ -111,7 +95,6 @@ export class Preparation {
     // The failure of one part must not hold up the others.
     const failures: unknown[] = []
     let delayMs = Number.POSITIVE_INFINITY
-    const awaiting = [...this.#awaited].filter(([, state]) => state === 'waiting')
     this.#advancing++
     for (const part of this.#partsOf(work)) {
       const advance = await part(signal).catch((error: unknown) => void failures.push(error))
@@ -119,10 +102,6 @@ export class Preparation {
       delayMs = Math.min(delayMs, advance?.delayMs ?? delayMs)
     }
     this.#advancing--
-
-    for (const [definition] of awaiting)
-      if (this.#awaited.has(definition)) this.#awaited.set(definition, 'done')
-    if (awaiting.length > 0) this.#onChanged()
 
     if (failures.length > 0) throw failures[0]
     return delayMs

@@ -5,6 +5,7 @@ import {
   Get,
   Headers,
   HttpCode,
+  Logger,
   NotFoundException,
   Param,
   ParseUUIDPipe,
@@ -13,6 +14,7 @@ import {
 } from '@nestjs/common'
 import { IsInt, isUUID, Matches, Min } from 'class-validator'
 import type { Response } from 'express'
+import { isFenbuError } from 'fenbu'
 import { InjectService } from 'fenbu/nestjs'
 import type { Client } from 'fenbu/rpc'
 import { DataSource } from 'typeorm'
@@ -72,15 +74,19 @@ export class OrdersController {
   ): Promise<void> {
     const left = new AbortController()
     response.once('close', () => left.abort())
-    const order = await this.find(customer, id)
 
     try {
+      const order = await this.find(customer, id)
       for await (const state of this.payments.watch(order.id, left.signal)) {
         if (!response.headersSent) response.type('text/event-stream')
         response.write(`data: ${state}\n\n`)
       }
     } catch (error) {
-      if (!response.headersSent && !left.signal.aborted) throw error
+      // Any status other than 200 closes an `EventSource` for good. After an empty stream it reconnects.
+      const isMissing = error instanceof NotFoundException || isFenbuError(error, 'WORKFLOW_NOT_FOUND')
+      if (isMissing && !response.headersSent) throw error
+      if (!left.signal.aborted && !isFenbuError(error, 'WORKFLOW_CLOSED')) Logger.error(error)
+      if (!response.headersSent) response.type('text/event-stream')
     }
     response.end()
   }
