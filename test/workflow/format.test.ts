@@ -1,5 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
+import { z } from 'zod'
+import { defineWorkflow } from '../../src/workflow/index.ts'
 import { defineAlbum } from './fixtures/album.mjs'
 import { orderWith } from './fixtures/order.mjs'
 import { definePurchase } from './fixtures/purchase.mjs'
@@ -139,6 +141,18 @@ it('stored runs keep their priorities and their delays', async () => {
   expect(begun).toEqual(['high', 'default', 'low'])
   await workflows.advance(HOUR_MS)
   expect(begun.slice(3)).toEqual(['delayed'])
+})
+
+it('the stored digests of an input and a signal still match their repeats', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  db.exec(readFileSync(new URL('fixtures/digests-1.sql', import.meta.url), 'utf8'))
+
+  const schema = z.object({ seat: z.string(), ref: z.number().default(Math.random) })
+  const order = workflows.handle(defineWorkflow('order', { input: schema, signals: { paid: schema } }))
+  await order.start(1, { seat: 'A7' })
+  await order.signal(1, 'paid', { seat: 'A7' })
+  expect(await codeOf(order.start(1, { seat: 'A8' }))).toBe('WORKFLOW_ID_REUSED')
 })
 
 it('runs of format 4 keep their deadlines, their onAbort and their order', async () => {

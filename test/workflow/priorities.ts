@@ -29,6 +29,19 @@ export function itOrdersRuns(openDatabase, aheadMax: number): void {
     return { workflows, job, begun, start, open, openProcess }
   }
 
+  /** Like `blockedWorker`, but the worker begins only at `open`. One admission then takes all runs, which a busy worker does not ensure. */
+  async function laterWorker(options) {
+    const workflows = await (await openDatabase())(ONE_AT_A_TIME)
+    const begun: string[] = []
+    const job = workflows.handle('job')
+    const start = (id, given = {}) => job.start(id, id, given)
+    function open(ms = 0) {
+      workflows.define('job', (flow, id) => flow.step('note', () => void begun.push(id)), options)
+      return workflows.advance(ms)
+    }
+    return { job, begun, start, open }
+  }
+
   it.each([
     ['no limit', {}],
     ['concurrency', { concurrency: 1 }],
@@ -36,7 +49,8 @@ export function itOrdersRuns(openDatabase, aheadMax: number): void {
     ['perKey', { perKey }],
     ['both limits', { perKey, perSecond: 100 }],
   ])('with %s, a higher priority begins first, and equal ones keep their order', async (_, options) => {
-    const { job, begun, start, open } = await blockedWorker(options)
+    const isAdmitted = 'perKey' in options || 'perSecond' in options
+    const { job, begun, start, open } = await (isAdmitted ? laterWorker : blockedWorker)(options)
     await start('a', { priority: -10 })
     await start('b')
     await job.startAll(
@@ -54,7 +68,7 @@ export function itOrdersRuns(openDatabase, aheadMax: number): void {
   })
 
   it('with perKey, a priority chooses among the first runs of the keys, and overtakes none of its own key', async () => {
-    const { begun, start, open } = await blockedWorker({ perKey })
+    const { begun, start, open } = await laterWorker({ perKey })
     await start('a1')
     await start('a2', { priority: 10 })
     await start('b1', { priority: 5 })

@@ -117,7 +117,7 @@ test('only a missing order ends an EventSource, which reconnects after a shutdow
 
   const { body } = await order('keyboard').expect(201)
   jest.spyOn(orders.get(PaymentsService), 'watch').mockImplementationOnce(() => {
-    throw new FenbuError('WORKFLOW_CLOSED', 'this process was closed', { outcome: 'not-executed' })
+    throw new FenbuError('WORKFLOW_CLOSED', 'not-executed', 'this process was closed')
   })
   await ada
     .get(`/orders/${body.id}/payment`)
