@@ -70,7 +70,7 @@ export interface FlowOf<Contract extends WorkflowContract, Client = unknown>
   extends Omit<Flow<Client>, 'waitFor' | 'continueWith'> {
   /** Begins the function again with this state, which has the type that the function gets. It is stored without passing the schema. */
   continueWith(state: OutputOf<Contract['input']>): Promise<never>
-  /** For another version, `input` is what a start of that version takes, and passes the schema of its contract. */
+  /** With a version, `input` is what a start of that version takes, and passes the schema of its contract. */
   continueWith(input: unknown, options: Required<ContinueOptions>): Promise<never>
   /** Waits for the next signal of this name, which may have arrived earlier, and returns the output of its schema. */
   waitFor<Name extends keyof Contract['signals'] & string>(

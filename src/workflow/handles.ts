@@ -9,7 +9,7 @@ import {
 import { signalSchemaOf, validated, type WorkflowContract } from './contract.ts'
 import { cancelled, type Run, type RunKey, signalled, workflowError } from './core/index.ts'
 import { checkName, idOf, signalKeyOf } from './options.ts'
-import { givenDigestOf, isSameValue } from './repeats.ts'
+import { digestOf, isSameValue } from './repeats.ts'
 import { summaryOf } from './run-report.ts'
 import type { Runtime } from './runtime.ts'
 import { startsOf } from './starts.ts'
@@ -67,13 +67,14 @@ export function runsOf<Result>(
       checkKnownOptions(where, options, ['key'])
       const key = checkedKey(where, id)
       const what = `${where}: the signal ${shown(signal)}`
+      const digest = contract && digestOf(value)
       const output = contract ? await validated(what, signalSchemaOf(where, contract, signal), value) : value
       if (contract && output === undefined) {
         const text = `${what} is undefined after its schema, which its wait would take for a timeout: declare it with a value, such as z.literal(true), and pass that`
         throw workflowError('WORKFLOW_VALUE_INVALID', text)
       }
 
-      const change = sending(where, signal, output, options.key, givenDigestOf(value, output))
+      const change = sending(where, signal, output, options.key, digest)
       noteChange(await request(where, (deadline) => store.changeInTurn(key, change, deadline)))
     },
 

@@ -5,7 +5,7 @@ import { checkKnownOptions, invalidOption } from '../platform/base/index.ts'
 import { validated, type WorkflowContract } from './contract.ts'
 import { type Run, runLabel, started, workflowError } from './core/index.ts'
 import { deadlineOf, delayedUntilOf, idOf, priorityOf } from './options.ts'
-import { givenDigestOf, isSameValue } from './repeats.ts'
+import { digestOf, isSameValue } from './repeats.ts'
 import type { Runtime } from './runtime.ts'
 import { type Query, request } from './store/database.ts'
 import { RUN_SQL } from './store/dialects.ts'
@@ -36,8 +36,9 @@ export function startsOf<Input, Client>(
   let lastDelayed = { dueMs: 0, nextSeq: 0 }
 
   async function validatedPair(where: string, { input }: WorkflowContract, [id, given]: Pair): Promise<Pair> {
+    const digest = digestOf(given)
     const output = await validated(`the input of ${runLabel({ name, id: idOf(where, id) })}`, input, given)
-    return [id, output, givenDigestOf(given, output)]
+    return [id, output, digest]
   }
 
   /** A delayed run takes its position among the runs of its key at its due time. Those of this handle keep their order if that is equal. */

@@ -114,6 +114,26 @@ it.each([
   expect(placed.indexOf('urgent')).toBeLessThan(256)
 })
 
+it('a key that an urgent run has left passes its place on before the keys of a lower priority', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  const job = workflows.handle('job')
+  for (const id of ['first', 'second']) await job.start(id, 'urgent', { priority: 10 })
+  await job.startAll(
+    Array.from({ length: 1_000 }, (_, index) => [index, `key ${index}`]),
+    { priority: 1 },
+  )
+
+  db.exec(`create table placed (id text);
+    create trigger note after update of mutex on fenbu_workflow when new.mutex like 'place %' and old.mutex is null
+    begin insert into placed values (new.id); end`)
+  workflows.define('job', () => {}, { perKey: { key: (key) => key, limit: 1 } })
+  await workflows.advance(0)
+  const placed = db.prepare('select id from placed order by rowid').all()
+  expect(placed).toHaveLength(1_002)
+  expect(placed.findIndex(({ id }) => id === 'second')).toBeLessThan(512)
+})
+
 it('the claims of admitted runs do not wait for the admission of an urgent one', async () => {
   const workflows = await openWorkflows(memoryDatabase(), { concurrency: 1 })
   const [blocking, gate, admission] = [latch(), latch(), latch()]

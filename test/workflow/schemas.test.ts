@@ -107,7 +107,7 @@ it('each value is transformed once, although the function is replayed after ever
   expect(await codeOf(order.start(1, 2))).toBe('WORKFLOW_ID_REUSED')
 })
 
-it('a continuation keeps its state within a version, and is a new input of another', async () => {
+it('a continuation keeps its state, and with a version is a new input of that one', async () => {
   const workflows = await open()
   const input = z.object({
     cents: z.number().transform((yuan) => 100 * yuan),
@@ -117,12 +117,13 @@ it('a continuation keeps its state within a version, and is a new input of anoth
   workflows.define(defineWorkflow('order', { input, version: 2 }), (_, state) => state)
   const order = workflows.define(defineWorkflow('order', { input }), (flow, state) => {
     if (state.round === 0) return flow.continueWith({ ...state, round: 1 })
-    if (state.round === 1) return flow.continueWith({ ...state, round: 2 }, { version: 1 })
+    if (state.round === 1)
+      return flow.continueWith({ cents: 2, at: state.at.toJSON(), round: 2 }, { version: 1 })
     return flow.continueWith({ cents: state.cents + 1, at: state.at.toJSON() }, { version: 2 })
   })
   await order.start(1, { cents: 1, at: '2030-01-01' })
   await workflows.advance(0)
-  expect((await order.status(1)).result).toEqual({ cents: 10_100, at: new Date('2030-01-01'), round: 0 })
+  expect((await order.status(1)).result).toEqual({ cents: 20_100, at: new Date('2030-01-01'), round: 0 })
 })
 
 it('a repeat of the given value succeeds although the schema generates one, also after a continuation', async () => {
@@ -157,9 +158,8 @@ it('a repeat of the given value succeeds although the schema generates one, also
   }
 })
 
-it('a repeat succeeds after a deploy adds a default, and an unchanged value has no digest', async () => {
-  const db = memoryDatabase()
-  const workflows = await open(db)
+it('a repeat succeeds after a deploy adds a default', async () => {
+  const workflows = await open()
   const before = z.object({ b: z.number(), a: z.number() })
   for (const schema of [before, before.extend({ currency: z.string().default('CNY') })]) {
     const order = workflows.handle(defineWorkflow('order', { input: schema, signals: { paid: schema } }))
@@ -167,7 +167,28 @@ it('a repeat succeeds after a deploy adds a default, and an unchanged value has 
     await order.signal(1, 'paid', { a: 1, b: 2 })
     expect(await codeOf(order.start(1, { a: 2, b: 2 }))).toBe('WORKFLOW_ID_REUSED')
   }
-  expect(db.prepare(`select record from fenbu_workflow where id = '1'`).get().record).not.toMatch(/digest/i)
+})
+
+it('a repeat is compared with the value as it was given, also if that has an undefined member', async () => {
+  const input = z.object({ amount: z.number(), ref: z.string().default(() => crypto.randomUUID()) })
+  const order = (await open()).handle(defineWorkflow('order', { input }))
+  const given = { amount: 1, coupon: undefined }
+  const starting = order.start(1, given)
+  given.amount = 2
+  await starting
+
+  await order.start(1, { amount: 1, coupon: undefined })
+  expect(await codeOf(order.start(1, given))).toBe('WORKFLOW_ID_REUSED')
+})
+
+it('the output of an instance is not compared with a value that was given earlier', async () => {
+  class Euro {
+    amount = 5
+  }
+  const amount = z.union([z.number(), z.instanceof(Euro).transform((euro) => euro.amount)])
+  const order = (await open()).handle(defineWorkflow('order', { input: amount.transform((n) => 100 * n) }))
+  await order.start(1, 500)
+  expect(await codeOf(order.start(1, new Euro()))).toBe('WORKFLOW_ID_REUSED')
 })
 
 it('two given values that are not plain data are compared by their outputs', async () => {

@@ -66,7 +66,7 @@ export interface RunRecord {
   /** The expression and the time zone for which a tick was due. A triggered tick has none, and an older stored one may lack it. */
   readonly timetable?: string | undefined
   readonly input: Encoded
-  /** The digest of the starter's input, if a schema has changed that. */
+  /** The digest of the starter's input, before the schema of a contract. */
   readonly inputDigest?: string | undefined
   readonly journal: readonly Entry[]
   readonly signals: readonly Signal[]
@@ -129,7 +129,7 @@ export type RememberedSignal = Pick<Signal, 'name' | 'key'> & Partial<SentValue>
 /** An input or the value of a signal, as a repeat is compared with it. */
 export interface SentValue {
   readonly value: Encoded
-  /** The digest of the caller's value, if a schema has changed that. */
+  /** The digest of the caller's value, before the schema of a contract. */
   readonly digest?: string | undefined
 }
 

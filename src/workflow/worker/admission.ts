@@ -118,9 +118,12 @@ export class Admission {
     return true
   }
 
-  /** Notes that a run has left a place of this key. */
-  freed(key: string): void {
-    if (this.#keyChecks.size > 0) this.#pending.add(keyHashOf(this.#name, key))
+  /** Notes that a run with this priority has left a place of this key. */
+  freed(key: string, priority: number | undefined): void {
+    if (this.#keyChecks.size === 0) return
+    const hash = keyHashOf(this.#name, key)
+    this.#pending.add(hash)
+    if (priority) this.#priorities.set(hash, priority)
   }
 
   /** True if `advance` has work apart from new runs. `filled` has the queues in which a poll has found runs. */

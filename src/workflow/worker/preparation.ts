@@ -65,9 +65,9 @@ export class Preparation {
   }
 
   /** Notes that a run has left the place that it had. */
-  freed({ name, record: { place } }: Run): void {
+  freed({ name, record: { place, priority } }: Run): void {
     if (!place) return
-    this.#admissions.get(name)?.freed(place.key)
+    this.#admissions.get(name)?.freed(place.key, priority)
     this.#task.schedule(0)
   }
 

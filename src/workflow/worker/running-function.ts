@@ -276,8 +276,8 @@ export class RunningFunction {
         this.#request(
           () => continuationOf(this.#run, input, options),
           (operation) => {
-            // Within a version, the state is the schema's output, which a second pass would transform again.
-            if (operation.version === this.#run.version) return undefined
+            // Without a version, the state is the schema's output, which a second pass would transform again.
+            if (options.version === undefined) return undefined
             const contract = this.#definition.contractOf?.(operation.version)
             return contract && validatedContinuation(contract, operation, input)
           },
