@@ -32,6 +32,7 @@ export {
   isFenbuError,
   type Outcome,
   propertyOf,
+  RestoredError,
   shownError,
   unlessCode,
   withReloadAdvice,
@@ -98,8 +99,12 @@ export {
 } from './sql-lexer.ts'
 export { splitStatements } from './sql-statements.ts'
 export {
+  boundedIssue,
   type InputOf,
+  ISSUES_MAX,
+  type Issue,
   isStandardSchema,
+  issueText,
   type OutputOf,
   type SchemaIssue,
   type SchemaResult,
@@ -108,6 +113,7 @@ export {
 export { stringifyJson } from './stringify-json.ts'
 export {
   isUrlObject,
+  jobQueueHint,
   normalizeUrl,
   type UrlObject,
   unescapedPasswordProblem,

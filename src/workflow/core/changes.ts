@@ -21,15 +21,29 @@ import {
   type Run,
   type RunKey,
   type RunRecord,
+  type SentValue,
   type Signal,
   stateOf,
   withEntry,
 } from './run.ts'
 
 export type RunStart = Pick<Run, 'name' | 'id' | 'version'> &
-  Pick<RunRecord, 'uid' | 'input' | 'retentionMs' | 'trace' | 'overlap' | 'parent' | 'deadlineMs' | 'onAbort'>
+  Pick<
+    RunRecord,
+    | 'uid'
+    | 'input'
+    | 'inputDigest'
+    | 'retentionMs'
+    | 'trace'
+    | 'overlap'
+    | 'parent'
+    | 'deadlineMs'
+    | 'onAbort'
+    | 'priority'
+    | 'delayedUntilMs'
+  >
 
-/** Creates the row of a run that is due now. */
+/** Creates the row of a new run. */
 export function started({ name, id, version, ...given }: RunStart, nowMs: number): Run {
   // On Node 20, properties after a spread take longer than all the rest of a start.
   const record = Object.assign(given, { revision: 0, startedMs: nowMs, journal: [], signals: [] })
@@ -37,7 +51,7 @@ export function started({ name, id, version, ...given }: RunStart, nowMs: number
     name,
     id,
     version,
-    dueMs: nowMs,
+    dueMs: given.delayedUntilMs ?? nowMs,
     owner: undefined,
     stamp: given.uid,
     takeovers: 0,
@@ -52,13 +66,13 @@ export function skipped(run: Run, nowMs: number): Run {
   return finished({ ...run, record: { ...run.record, outcome: { type: 'skipped' } } }, nowMs)
 }
 
-export function signalled(run: Run, signal: Signal, isEqual: (a: Encoded, b: Encoded) => boolean): Run {
+export function signalled(run: Run, signal: Signal, isSame: (a: SentValue, b: SentValue) => boolean): Run {
   const { journal, signals, outcome } = run.record
   const what = `the signal ${shown(signal.name)}`
 
   const earlier = knownSignals(run.record, signal.name).find(({ key }) => key === signal.key)
   if (earlier?.key !== undefined) return run
-  if (earlier?.value !== undefined && isEqual(earlier.value, signal.value)) return run
+  if (earlier?.value !== undefined && isSame({ ...earlier, value: earlier.value }, signal)) return run
   if (earlier) {
     const text = `${runLabel(run)} has accepted ${what} with another value: a run accepts one signal per name, unless each has its own key`
     throw workflowError('WORKFLOW_SIGNAL_REUSED', text)

@@ -10,6 +10,8 @@ export const OVERDUE_MS = 60_000
 export const FAILURE_REPORT_MS = 3_600_000
 /** Most ancestors that a child checks, so that its row does not grow with the depth of a recursion. */
 const ANCESTORS_MAX = 32
+/** The highest priority, and the negative of the lowest. Each has a queue of its own. */
+export const PRIORITY_MAX = 10
 
 /** The fields of a run that waits neither for its admission nor for a limit. */
 export const NOT_WAITING: Pick<Run, 'seq' | 'waitsFor' | 'key'> = {
@@ -37,7 +39,7 @@ export interface Run extends RunKey {
   readonly stamp: string
   /** Number of claims after an expired lease since the run last made progress. */
   readonly takeovers: number
-  /** Orders a run from its start until its first claim, or while it waits for a limit. With 0, its insert assigns the number. */
+  /** Orders a run from its start until its first claim, or while it waits for a limit. With 0, its insert assigns the number. That of a delayed run follows from its due time. */
   readonly seq?: number | undefined
   /** Set from the admission of a run whose definition has a limit until its claim. */
   readonly waitsFor?: 'perKey' | 'perSecond' | 'worker' | undefined
@@ -53,6 +55,10 @@ export interface RunRecord {
   readonly revision: number
   readonly startedMs: number
   readonly retentionMs: number
+  /** Absent for the default, 0. */
+  readonly priority?: number | undefined
+  /** The first due time of a run whose start was delayed. */
+  readonly delayedUntilMs?: number | undefined
   /** The trace context of the starter. */
   readonly trace?: Readonly<Record<string, string>> | undefined
   /** Set if a schedule has started the run: its option `overlap`. */
@@ -60,6 +66,8 @@ export interface RunRecord {
   /** The expression and the time zone for which a tick was due. A triggered tick has none, and an older stored one may lack it. */
   readonly timetable?: string | undefined
   readonly input: Encoded
+  /** The digest of the starter's input, before the schema of a contract. */
+  readonly inputDigest?: string | undefined
   readonly journal: readonly Entry[]
   readonly signals: readonly Signal[]
   /** Once it is set, only a restart removes it. Compensations may still be owed until `endedMs` is set too. */
@@ -116,7 +124,14 @@ export interface Continued {
   readonly signals: readonly RememberedSignal[]
 }
 
-export type RememberedSignal = Pick<Signal, 'name' | 'key'> & { readonly value?: Encoded }
+export type RememberedSignal = Pick<Signal, 'name' | 'key'> & Partial<SentValue>
+
+/** An input or the value of a signal, as a repeat is compared with it. */
+export interface SentValue {
+  readonly value: Encoded
+  /** The digest of the caller's value, before the schema of a contract. */
+  readonly digest?: string | undefined
+}
 
 export type OperationKind = 'step' | 'transaction' | 'sleep' | 'wait' | 'call' | 'all' | 'clearDeadline'
 
@@ -170,10 +185,9 @@ export interface Children {
 /** The result or the error of a child. */
 export type StoredOutcome = Encoded | StoredError
 
-export interface Signal {
+export interface Signal extends SentValue {
   readonly name: string
   readonly key?: string | undefined
-  readonly value: Encoded
   readonly sentMs: number
 }
 
@@ -244,6 +258,11 @@ function hasUsedDeadline({ deadlineMs, journal }: RunRecord): boolean {
 function needsFormat2({ parent, continued, journal, signals }: RunRecord): boolean {
   const hasChildren = journal.some(({ children }) => children !== undefined)
   return Boolean(parent || continued) || hasChildren || signals.some(({ key }) => key !== undefined)
+}
+
+/** The time at which the run was first due. */
+export function firstDueMsOf({ delayedUntilMs, startedMs }: RunRecord): number {
+  return delayedUntilMs ?? startedMs
 }
 
 /** True if the run waits for a limit, and not for a worker. */

@@ -1,11 +1,11 @@
 import { backoffMs } from '../../platform/base/index.ts'
 import { freePlaces, nextLimitOf, placed, type Run } from '../core/index.ts'
-import { AdmissionTransaction, hasUnadmitted, readPage } from '../store/admission.ts'
+import { AdmissionTransaction, hasUnadmitted, readUnadmitted } from '../store/admission.ts'
 import { lockRows, replaceLocked } from '../store/bulk-changes.ts'
 import type { WorkflowDatabase } from '../store/database.ts'
 import { attend } from '../store/limit-rows.ts'
 import { awaitedKeysAfter, firstWaiters, KEYS_MAX, takenPlaces } from '../store/places.ts'
-import { ordinaryQueuesOf, queueOf } from '../store/queues.ts'
+import { ordinaryQueuesOf, priorityQueuesOf, queueOf } from '../store/queues.ts'
 import {
   type ColumnValues,
   keyColumnsOf,
@@ -13,6 +13,7 @@ import {
   keyOf,
   ROWS_MAX,
   type RunRow,
+  rankOf,
   readableRunOf,
 } from '../store/table.ts'
 import { Interval } from './interval.ts'
@@ -66,11 +67,15 @@ export class Admission {
   readonly #name: string
   /** By version, the latest first. */
   #definitions: ReadonlyMap<number, Definition> = new Map()
+  /** The queues in which their runs wait for the admission. */
+  readonly #queues: string[] = []
   readonly #keyChecks = new Map<Definition, KeyCheck>()
   /** The checks that have read their first page, or had no waiting run to read. */
   readonly #checked = new Set<KeyCheck>()
   /** The hashes of the keys that may have a free place and a waiting run. The sweep finds those that a crash has lost. */
   readonly #pending = new Set<string>()
+  /** By hash: the priority, unless it is 0, of the run for which a key has become pending. */
+  readonly #priorities = new Map<string, number>()
   readonly #sweep = new Interval()
   readonly #attendance = new Interval()
   #sweptHash = ''
@@ -94,6 +99,7 @@ export class Admission {
   define(definition: Definition): void {
     const all = [...this.#definitions.values(), definition].sort((a, b) => b.version - a.version)
     this.#definitions = new Map(all.map((each) => [each.version, each]))
+    this.#queues.push(...ordinaryQueuesOf(definition), ...priorityQueuesOf(definition))
     if (definition.perKey)
       this.#keyChecks.set(definition, new KeyCheck(this.#database, definition, definition.perKey))
   }
@@ -112,9 +118,12 @@ export class Admission {
     return true
   }
 
-  /** Notes that a run has left a place of this key. */
-  freed(key: string): void {
-    if (this.#keyChecks.size > 0) this.#pending.add(keyHashOf(this.#name, key))
+  /** Notes that a run with this priority has left a place of this key. */
+  freed(key: string, priority: number | undefined): void {
+    if (this.#keyChecks.size === 0) return
+    const hash = keyHashOf(this.#name, key)
+    this.#pending.add(hash)
+    if (priority) this.#priorities.set(hash, priority)
   }
 
   /** True if `advance` has work apart from new runs. `filled` has the queues in which a poll has found runs. */
@@ -156,9 +165,9 @@ export class Admission {
     if (this.isCorrecting) return { hasChanged, delayMs: 0 }
     if (this.#isSweepDue(filled)) await this.#sweepPage(signal)
 
-    const queues = this.#queues
-    const mayHaveNew = hasChanged || queues.some((queue) => due.has(queue))
-    if (!this.hasFreedPlaces && !(mayHaveNew && (await hasUnadmitted(this.#database, queues, signal))))
+    // A key check may have returned runs to any of the queues.
+    const queues = this.#queues.filter((queue) => hasChanged || due.has(queue))
+    if (!this.hasFreedPlaces && !(await hasUnadmitted(this.#database, queues, signal)))
       return { hasChanged, delayMs: Number.POSITIVE_INFINITY }
 
     const admitted = await this.admit(signal)
@@ -168,7 +177,7 @@ export class Admission {
   /** Runs one admission. */
   async admit(signal: AbortSignal): Promise<Advance> {
     // A place that is freed during the transaction makes its key pending again.
-    const pending = [...this.#pending].slice(0, KEYS_MAX)
+    const pending = this.#byPriority([...this.#pending], String).slice(0, KEYS_MAX)
     for (const hash of pending) this.#pending.delete(hash)
 
     let left: readonly string[] = pending
@@ -178,7 +187,7 @@ export class Admission {
         this.#name,
         async (transaction) => {
           const intake = await this.#takeIn(transaction)
-          const hashes = [...new Set([...pending, ...intake.hashes])]
+          const hashes = this.#byPriority([...new Set([...pending, ...intake.hashes])], String)
           return { intake, ...(await this.#givePlaces(transaction, hashes, intake)) }
         },
         signal,
@@ -199,11 +208,15 @@ export class Admission {
       return { hasChanged, delayMs: hasMore || this.hasFreedPlaces ? 0 : Number.POSITIVE_INFINITY }
     } finally {
       for (const hash of left) this.#pending.add(hash)
+      for (const hash of this.#priorities.keys()) if (!this.#pending.has(hash)) this.#priorities.delete(hash)
     }
   }
 
-  get #queues(): readonly string[] {
-    return [...this.#definitions.values()].flatMap(ordinaryQueuesOf)
+  /** An admission serves only some keys, so those with a higher priority come first. Equal ones keep their order. */
+  #byPriority<Item>(items: readonly Item[], hashOf: (item: Item) => string): readonly Item[] {
+    if (this.#priorities.size === 0) return items
+    const priorityOf = (item: Item): number => this.#priorities.get(hashOf(item)) ?? 0
+    return items.toSorted((a, b) => priorityOf(b) - priorityOf(a))
   }
 
   /** The definition whose `limit` applies to all versions. */
@@ -265,12 +278,12 @@ export class Admission {
 
   /** Moves the first new runs to the queue of the limit that they must pass. */
   async #takeIn(transaction: AdmissionTransaction): Promise<Intake> {
-    const queues = this.#queues
-    let page = await readPage(this.#database, transaction.query, queues, this.#batchSize)
+    const versions = [...this.#definitions.values()]
+    let page = await readUnadmitted(this.#database, transaction.query, versions, this.#batchSize)
 
     const unnumbered = page.rows.filter(({ seq }) => Number(seq) === 0)
     if (unnumbered.length > 0) {
-      await transaction.number(queues, unnumbered)
+      await transaction.number(queuesOf(unnumbered), unnumbered)
       if (page.hasMore && unnumbered.length === page.rows.length)
         return {
           count: unnumbered.length,
@@ -279,27 +292,43 @@ export class Admission {
           missedHashes: new Set(),
           hashes: [],
         }
-      page = await readPage(this.#database, transaction.query, queues, this.#batchSize, { seq: 0 })
+      page = await readUnadmitted(this.#database, transaction.query, versions, this.#batchSize, true)
     }
 
+    const nowMs = this.#database.clock.nowMs()
     const moves = new Map<string, readonly [RunRow[], ColumnValues]>()
     const released: RunRow[] = []
     const taken: RunRow[] = []
+    let hasMore = page.hasMore
     for (const row of page.rows) {
-      const { queue, key } = this.#destinationOf(row) ?? {}
-      const group = `${queue}\0${key}`
+      // A delayed run joins its key when it is due. The runs after the last such one are later still.
+      const run = readableRunOf(row)
+      if (run && run.dueMs === run.record.delayedUntilMs && run.dueMs > nowMs) {
+        if (row === page.rows.at(-1)) hasMore = false
+        continue
+      }
+
+      const { queue, key, rank = 0 } = this.#destinationOf(run) ?? {}
+      const group = `${queue}\0${rank}\0${key}`
       if (queue !== undefined && !moves.has(group)) {
-        if (moves.size === BATCH_KEYS_MAX) break
-        moves.set(group, [[], { queue, ...keyColumnsOf(this.#name, key) }])
+        if (moves.size === BATCH_KEYS_MAX) {
+          hasMore = true
+          break
+        }
+        moves.set(group, [[], { queue, priority_rank: rank, ...keyColumnsOf(this.#name, key) }])
+        if (key !== undefined && run?.record.priority) {
+          const hash = keyHashOf(this.#name, key)
+          if (!this.#pending.has(hash)) this.#priorities.set(hash, run.record.priority)
+        }
       }
       const [rows = released] = moves.get(group) ?? []
       rows.push(row)
       taken.push(row)
     }
 
+    const queues = queuesOf(taken)
     await transaction.release(queues, released)
     const missed = await transaction.move(queues, [...moves.values()])
-    const hasMore = page.hasMore || taken.length < page.rows.length
     const incomplete = [...moves.values()].filter(([rows]) => rows.some(({ id }) => missed.has(id)))
     return {
       count: taken.length - missed.size,
@@ -311,8 +340,9 @@ export class Admission {
   }
 
   /** Undefined if a worker may claim the run. A claim reports a damaged run, and makes one without a key stuck. */
-  #destinationOf(row: RunRow): { readonly queue: string; readonly key?: string } | undefined {
-    const run = readableRunOf(row)
+  #destinationOf(
+    run: Run | undefined,
+  ): { readonly queue: string; readonly key?: string; readonly rank?: number } | undefined {
     const definition = run && this.#definitions.get(run.version)
     if (run?.seq === undefined || definition === undefined) return undefined
 
@@ -320,7 +350,7 @@ export class Admission {
     if (run.record.revision > 0 && run.dueMs > this.#database.clock.nowMs()) return undefined
 
     const limit = nextLimitOf(run.record, definition)
-    if (limit === 'perSecond') return { queue: queueOf(run, 'admitted') }
+    if (limit === 'perSecond') return { queue: queueOf(run, 'admitted'), rank: rankOf(run) }
     const key = limit && definition.perKey && keyOfRun(run, definition.perKey)
     return typeof key === 'string' ? { queue: queueOf(run, 'keyed'), key } : undefined
   }
@@ -343,7 +373,10 @@ export class Admission {
 
     // One more than a transaction takes shows that the key needs a further one.
     const counts = new Map([...free].map(([hash, places]) => [hash, Math.min(places.length, ROWS_MAX + 1)]))
-    const waiters = await firstWaiters(database, query, this.#name, counts)
+    const waiters = this.#byPriority(
+      await firstWaiters(database, query, this.#name, counts),
+      ({ hash }) => hash,
+    )
     const chosen = waiters
       .filter(({ seq, hash }) => seq <= knownSeq && !missedHashes.has(hash))
       .slice(0, ROWS_MAX)
@@ -382,4 +415,8 @@ export class Admission {
     await replaceLocked(database, query, runs)
     return { given: runs, unfilled: [...unfilled] }
   }
+}
+
+function queuesOf(rows: readonly RunRow[]): readonly string[] {
+  return [...new Set(rows.map(({ queue }) => String(queue)))]
 }

@@ -5,12 +5,16 @@ import {
   Get,
   Headers,
   HttpCode,
+  Logger,
   NotFoundException,
   Param,
   ParseUUIDPipe,
   Post,
+  Res,
 } from '@nestjs/common'
 import { IsInt, isUUID, Matches, Min } from 'class-validator'
+import type { Response } from 'express'
+import { isFenbuError } from 'fenbu'
 import { InjectService } from 'fenbu/nestjs'
 import type { Client } from 'fenbu/rpc'
 import { DataSource } from 'typeorm'
@@ -59,6 +63,32 @@ export class OrdersController {
   ): Promise<void> {
     const order = await this.find(customer, id)
     await this.payments.accept(order.id, paymentId)
+  }
+
+  /** For a browser's `EventSource`, which reconnects by itself after a deploy. It is closed by the page after the last state. */
+  @Get(':id/payment')
+  async watch(
+    @Customer() customer: string,
+    @Param('id', ParseUUIDPipe) id: string,
+    @Res() response: Response,
+  ): Promise<void> {
+    const left = new AbortController()
+    response.once('close', () => left.abort())
+
+    try {
+      const order = await this.find(customer, id)
+      for await (const state of this.payments.watch(order.id, left.signal)) {
+        if (!response.headersSent) response.type('text/event-stream')
+        response.write(`data: ${state}\n\n`)
+      }
+    } catch (error) {
+      // Any status other than 200 closes an `EventSource` for good. After an empty stream it reconnects.
+      const isMissing = error instanceof NotFoundException || isFenbuError(error, 'WORKFLOW_NOT_FOUND')
+      if (isMissing && !response.headersSent) throw error
+      if (!left.signal.aborted && !isFenbuError(error, 'WORKFLOW_CLOSED')) Logger.error(error)
+      if (!response.headersSent) response.type('text/event-stream')
+    }
+    response.end()
   }
 
   @Get(':id')
