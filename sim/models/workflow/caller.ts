@@ -82,9 +82,9 @@ function change(caller: Process, id: string, type: ChangeType, key: string): voi
 function changedBy(type: ChangeType, key: string, run: Run, nowMs: number): Run {
   switch (type) {
     case 'signal':
-      return signalled(run, { name: SIGNAL, value: run.id, sentMs: nowMs }, Object.is)
+      return signalled(run, { name: SIGNAL, value: run.id, sentMs: nowMs }, isSame)
     case 'event':
-      return signalled(run, { name: EVENT, key, value: key, sentMs: nowMs }, Object.is)
+      return signalled(run, { name: EVENT, key, value: key, sentMs: nowMs }, isSame)
     case 'cancel':
       return cancelled(run, nowMs)
     case 'retry':
@@ -100,4 +100,8 @@ function changedBy(type: ChangeType, key: string, run: Run, nowMs: number): Run 
     default:
       return unreachable(type)
   }
+}
+
+function isSame(a: { readonly value: string }, b: { readonly value: string }): boolean {
+  return a.value === b.value
 }
