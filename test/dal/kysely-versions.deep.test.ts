@@ -22,10 +22,8 @@ it('works with Kysely 0.29', { timeout: 600_000 }, () => {
     hookTimeout: 240_000,
     maxWorkers: 1,
   }
-  writeFileSync(
-    config,
-    `export default ${JSON.stringify({ root: resolve('.'), resolve: { alias: { kysely: entry } }, test })}`,
-  )
+  const alias = { 'kysely/helpers/postgres': `${kysely}/helpers/postgres.js`, kysely: entry }
+  writeFileSync(config, `export default ${JSON.stringify({ root: resolve('.'), resolve: { alias }, test })}`)
   const { status, stdout, stderr } = spawnSync('npx', ['vitest', 'run', '--config', config], {
     encoding: 'utf8',
   })
