@@ -2,7 +2,7 @@
 import { sql } from 'kysely'
 import Database from 'libsql'
 import { describe, expect, it } from 'vitest'
-import { rebalance } from '../../src/dal/internal.ts'
+import { rebalance, unguard } from '../../src/dal/internal.ts'
 import { databases, failure } from './databases.ts'
 import { runSql } from './rebalance.ts'
 import { count } from './sharding.ts'
@@ -149,6 +149,7 @@ export function rebalanceDefinitions(engine) {
         const old = await made.plain(after.sources.ds0).selectFrom('facts_0').selectAll().executeTakeFirst()
         expect(old).toMatchObject({ plain: `a😀?\\'`, mood: '😁b' })
         await rebalance(after)
+        await unguard(after)
         await third.insertInto('facts_0').values({ id: -1 }).execute()
         expect(await third.selectFrom('facts_0').selectAll().where('id', '=', -1).execute()).toEqual([
           { ...old, id: -1 },

@@ -53,6 +53,13 @@ export class RawTransactionWatch {
   /** If the connection is lost, the text decides, so that work which has committed does not fail. */
   async #isOpen(session: Session): Promise<boolean> {
     if (!session.hasOpenTransaction) return false
+
+    // MariaDB keeps a prepared transaction attached to its connection, and no other one can end it until that is closed.
+    if (/^\s*xa\s+prepare\b/i.test(this.#lastSql) && !this.#failure) {
+      session.isLost = true
+      return false
+    }
+
     const answer = session.isLost ? undefined : await session.hasOpenTransaction().catch(() => undefined)
     if (answer !== undefined) return answer
 
