@@ -126,8 +126,11 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
       }
       const ids = ['a1', 'a2', 'b1']
       const before = await worker(first)
-      await before.sync.startAll(ids.map((id) => [id, id[0]]))
-      await before.workflows.advance(1)
+      // A released worker on MySQL takes the runs of one batch in any order.
+      for (const id of ids) {
+        await before.sync.start(id, id[0])
+        await before.workflows.advance(1)
+      }
       await before.workflows.close()
 
       const { workflows, sync } = await worker('current')
