@@ -42,7 +42,7 @@ async function advance(runtime: Runtime, ms: number): Promise<void> {
   const { store, monitor } = runtime
 
   // The clock stands still between the due times, so the speed of the machine does not decide what becomes due.
-  const startMs = store.clock.nowMs()
+  const startMs = Math.max(store.clock.nowMs(), store.clock.latestMs)
   try {
     for (let nowMs = startMs; nowMs <= startMs + ms; nowMs = await runWhatIsDue(runtime, startMs + ms))
       store.clock.pauseAt(nowMs)

@@ -15,7 +15,7 @@ const RELEASING =
 const NO_HANDLES = [
   // The method ends something other than the object: a call, a stored session, a saga step, a run of a workflow.
   ...['Session', 'SessionStore', 'StepFunctions'],
-  ...['Workflow', 'ScheduledJob', 'testWorkflows().handle()'],
+  ...['Workflow', 'WorkflowOf', 'ScheduledJob', 'testWorkflows().handle()'],
   // Parts that their owner releases.
   ...['Connection', 'FileWriter', 'Semaphore', 'Registration', 'SqliteWriter', 'Timer'],
 ]

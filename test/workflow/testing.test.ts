@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { nodeClock } from '../../src/platform/engines/index.ts'
 import { testWorkflows } from '../../src/testing/index.ts'
 import { openInbox } from '../../src/transaction/index.ts'
 import { DatabaseClock } from '../../src/workflow/store/clock.ts'
@@ -64,4 +65,17 @@ it('testWorkflows runs each tick of the skipped time and none from before, also 
     await workflows.advance(2 * HOUR_MS)
     expect(ticks).toBe(expected)
   }
+})
+
+it("advance executes a started run although the estimate of the database's time has since been corrected backwards", async () => {
+  await using workflows = await testWorkflows(memoryDatabase())
+  const reads = vi.spyOn(DatabaseClock.prototype, 'nowMs')
+  onTestFinished(() => reads.mockRestore())
+  await workflows.handle('job').start(1)
+  const clock = reads.mock.contexts.at(-1)
+  clock.observe(clock.nowMs() - HOUR_MS, nodeClock.monotonicMs())
+
+  const job = workflows.define('job', () => {})
+  await workflows.advance(0)
+  expect((await job.status(1)).state).toBe('completed')
 })

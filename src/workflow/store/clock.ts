@@ -7,6 +7,8 @@ import type { Clock } from '../../platform/base/index.ts'
 export class DatabaseClock {
   /** True once this process has started a delayed run. */
   hasDelayedRuns = false
+  /** For `fenbu/testing`: the latest result of `nowMs`. A correction of the offset can leave the clock a millisecond before it. */
+  latestMs: number = Number.NEGATIVE_INFINITY
   readonly #clock: Pick<Clock, 'monotonicMs'>
   /** The database's time minus the monotonic time. */
   #offsetMs = Number.NEGATIVE_INFINITY
@@ -29,7 +31,9 @@ export class DatabaseClock {
   }
 
   nowMs(): number {
-    return this.#pausedAtMs ?? Math.max(this.#runningMs(), this.#resumedAtMs)
+    const nowMs = this.#pausedAtMs ?? Math.max(this.#runningMs(), this.#resumedAtMs)
+    this.latestMs = Math.max(this.latestMs, nowMs)
+    return nowMs
   }
 
   /** Takes the time that a statement has returned, and returns it as `nowMs` would have. `sentMs` is monotonic. */

@@ -70,6 +70,8 @@ export const reasons = {
     'transaction StepFunctions.*',
     'workflow ActionCall.progress(value)',
     'workflow Flow.continueWith(input)',
+    'workflow FlowOf.continueWith(input)',
+    'workflow FlowOf.continueWith(state)',
     'workflow FlowOf.waitFor(name)',
     'workflow WorkflowOf.signal*',
   ],

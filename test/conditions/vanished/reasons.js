@@ -40,7 +40,10 @@ export const reasons = {
     ...of('transaction', 'Inbox.close Outbox.close Outbox.flush Transactions.[* Transactions.close'),
     ...of('transaction', 'Inbox.keyed Outbox.publishAll'),
     ...of('transaction', 'Transactions.flush Transactions.open Transactions.stopRecovery'),
-    ...of('workflow', 'ActionCall.progress Flow.all Flow.clearDeadline Flow.continueWith Workflows.close'),
+    ...of(
+      'workflow',
+      'ActionCall.progress Flow.all Flow.clearDeadline Flow.continueWith FlowOf.continueWith Workflows.close',
+    ),
     ...of('workflow', 'Workflow.startAll WorkflowRuns.result WorkflowRuns.status'),
     ...of('workflow', 'WorkflowRuns.counts WorkflowRuns.list WorkflowRuns.watch'),
   ],

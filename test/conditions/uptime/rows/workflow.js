@@ -32,7 +32,11 @@ export const rows = {
     }),
   ),
   'children, continuations and cancellations': {
-    covers: [...members('workflow Flow', 'all call continueWith sleep'), 'workflow WorkflowRuns.cancel'],
+    covers: [
+      ...members('workflow Flow', 'all call continueWith sleep'),
+      'workflow FlowOf.continueWith',
+      'workflow WorkflowRuns.cancel',
+    ],
     needs: ['postgres'],
     async open() {
       const { workflows } = await openWorkflows('postgres')
