@@ -54,7 +54,7 @@ describe('a client that keeps resuming its session', () => {
   const TIMEOUT_MS = 10_000
   const proofOf = (secret) => ({ type: 0, scheme: 'digest', credentials: new TextEncoder().encode(secret) })
 
-  /** Reconnects every third of the timeout, and returns the number of handshakes that were granted. */
+  /** Reconnects every third of the timeout, and returns the number of granted handshakes and a reader of the session count. */
   async function resume(times, secretAt) {
     const time = new ManualTime()
     const engine = await startEmbedded({
@@ -76,18 +76,25 @@ describe('a client that keeps resuming its session', () => {
       client.end()
     }
 
-    const monitor = await RawClient.open(engine.port)
-    monitor.write(new TextEncoder().encode('mntr'))
-    const sessions = Number(/zk_global_sessions\t(\d+)/.exec(Buffer.from(await monitor.rest()).toString())[1])
+    async function sessions() {
+      const monitor = await RawClient.open(engine.port)
+      monitor.write(new TextEncoder().encode('mntr'))
+      return Number(/zk_global_sessions\t(\d+)/.exec(Buffer.from(await monitor.rest()).toString())[1])
+    }
     return { granted, sessions }
   }
 
   it.each(['alice:former', undefined])('loses it after two timeouts with the password %s', async (secret) => {
-    expect(await resume(9, () => secret)).toEqual({ granted: 4, sessions: 0 })
+    const { granted, sessions } = await resume(9, () => secret)
+    expect(granted).toBe(4)
+    // The expiry is an entry of the log, which a refused handshake does not wait for. The server's clock stands still.
+    await expect.poll(sessions).toBe(0)
   })
 
   it('keeps it if it authenticates within each timeout', async () => {
     const secretAt = (at) => (at % 3 === 2 ? 'alice:secret' : undefined)
-    expect(await resume(9, secretAt)).toEqual({ granted: 9, sessions: 1 })
+    const { granted, sessions } = await resume(9, secretAt)
+    expect(granted).toBe(9)
+    expect(await sessions()).toBe(1)
   })
 })
