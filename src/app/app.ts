@@ -8,7 +8,8 @@ import type { AsyncClosable } from '../platform/base/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
 import type { Certificates, MetricSource, ProviderCertificates, RpcClient, RpcServer } from '../rpc/index.ts'
 import type { SessionData, Sessions, SessionsOptions } from '../session/index.ts'
-import type { Transactions } from '../transaction/index.ts'
+import type { Inbox, InboxOptions, Outbox, OutboxOptions, Transactions } from '../transaction/index.ts'
+import type { Workflows, WorkflowsOptions } from '../workflow/index.ts'
 import type { ShutdownOptions } from './drain-time.ts'
 import type { AppHealth, HealthOptions } from './health.ts'
 import type { CloseOnSignalOptions } from './signal-shutdown.ts'
@@ -19,7 +20,7 @@ import type { AppStatus } from './status.ts'
  * does no I/O. `Exclusive` is the type that `lock` returns: a `Lease` without a fencing token if the engine has none.
  */
 export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosable {
-  /** Makes a service callable and registers it. The first call opens the RPC server. */
+  /** Makes a service callable and registers it. The first call opens the RPC server, unless `provide.http` has made `connect` open it. */
   readonly provide: RpcServer['provide']
   /** Returns a typed proxy that calls a service on any of its instances. */
   readonly service: RpcClient['service']
@@ -56,6 +57,21 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   /** Runs a function as one atomic transaction; with an idempotency key, at most once. */
   readonly transaction: Transactions['run']
   /**
+   * Opens durable workflows and schedules on the client of an ORM or driver, as `openWorkflows` does. The application reports their
+   * metrics and problems. At shutdown it ends their watches, lets their steps finish after its calls and messages, and closes them.
+   */
+  readonly workflows: <Client extends object>(
+    client: Client,
+    options?: WorkflowsOptions,
+  ) => Promise<Workflows<Client>>
+  /**
+   * Opens a transactional outbox on the client of an ORM or driver, as `openOutbox` does. The application reports its metrics and
+   * problems. At shutdown it flushes and closes the outbox after all work that can publish.
+   */
+  readonly outbox: <Client extends object>(client: Client, options: OutboxOptions) => Promise<Outbox<Client>>
+  /** Opens an inbox on the client of an ORM or driver, as `openInbox` does. It closes with the application. */
+  readonly inbox: <Client extends object>(client: Client, options?: InboxOptions) => Promise<Inbox<Client>>
+  /**
    * The client of CP and AP data sets. Throws `APP_NOT_CONNECTED` if connect() was given no fenbu server and no etcd. It
    * closes with the application.
    */
@@ -82,11 +98,11 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   readonly mq: MqClient
   readonly status: AppStatus
   /**
-   * Returns the metrics of calls, ids, messages and transactions in the Prometheus text format 0.0.4, for processes that serve
+   * Returns the metrics of calls, ids, messages, transactions, workflows and outboxes in the Prometheus text format 0.0.4, for processes that serve
    * `/metrics` themselves. With `provide.http`, the HTTP endpoint serves the same text.
    */
   metrics(): string
-  /** Adds a source, such as `outbox.metrics`, to those metrics. Returns a function that removes it. */
+  /** Adds a source, such as one of the application's own, to those metrics. Returns a function that removes it. */
   addMetrics(source: MetricSource): () => void
   /** Returns liveness and readiness for the probes of an orchestrator. Does no I/O. */
   health(options?: HealthOptions): AppHealth
@@ -102,18 +118,18 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   closeOnSignal(options?: CloseOnSignalOptions): void
   /**
    * The first two steps of `close`: stops intake and waits for the work in flight. Outgoing calls, calls to the
-   * application's own services, publishing, locks, leaders and transactions keep working until `close`. Idempotent.
+   * application's own services, publishing, locks, leaders, transactions and workflows keep working until `close`. Idempotent.
    */
   drain(options?: ShutdownOptions): Promise<void>
   /**
-   * The step between the drain and the closing of the clients: ends the terms of leaders and waits for their work.
+   * The step between the drain and the closing of the clients: stops workflows, leaders and outboxes, and waits for their work.
    *
    * @internal
    */
-  resignLeaders(): Promise<void>
+  finishBackgroundWork(): Promise<void>
   /**
    * Shuts down in three steps. Intake stops: consumers, calls from other processes, saga recovery and outbox polling.
-   * Handlers and transactions finish within the drain time. Then the terms of leaders end, and when their work has
+   * Handlers and transactions finish within the drain time. Then workflows, leaders and outboxes stop, and when their work has
    * finished, registrations, sessions and connections close. Until then, every client works. Idempotent.
    */
   close(options?: ShutdownOptions): Promise<void>

@@ -6,7 +6,7 @@ import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Locks } from '../lock/index.ts'
 import type { BrokerEngine } from '../mq/engine/index.ts'
 import type { MqClient, Queue, QueueOptions, Topic, TopicOptions } from '../mq/index.ts'
-import { checkFunction, checkKnownOptions } from '../platform/base/index.ts'
+import { checkFunction, checkKnownOptions, type Timer } from '../platform/base/index.ts'
 import { checkClientTls, checkServerTls, formatAddress } from '../platform/host/index.ts'
 import { METRIC_SOURCE, warn } from '../platform/telemetry/index.ts'
 import type { OpenedRegistry } from '../registry/index.ts'
@@ -22,6 +22,7 @@ import { runningCall, withCertificates } from '../rpc/internal.ts'
 import type { Transactions } from '../transaction/index.ts'
 import type { App, AppCertificates } from './app.ts'
 import { Closings, closeAll } from './close-all.ts'
+import { DatabaseWork } from './database-work.ts'
 import { DrainTime, drainTimeOption, type ShutdownOptions } from './drain-time.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
@@ -44,7 +45,7 @@ import {
 } from './status.ts'
 import type { AppTransactions } from './transactions.ts'
 
-/** Time for each step after the drain (leaders, events, last answers and confirms) when the drain time is used up, in ms. */
+/** Time for each step after the drain (workflows, leaders, events, last answers and confirms) when the drain time is used up, in ms. */
 const LAST_STEPS_MS = 1_000
 
 /** The engines that connect() opened. */
@@ -79,6 +80,11 @@ export class ConnectedApp implements App {
   readonly broadcast: RpcClient['broadcast']
   readonly queue: MqClient['queue']
   readonly topic: MqClient['topic']
+  readonly workflows: App['workflows']
+  readonly outbox: App['outbox']
+  readonly inbox: App['inbox']
+  /** `fenbu/nestjs` opens its workflows here too, and resumes them when Nest has started. */
+  readonly databaseWork: DatabaseWork
   readonly #addedMetrics = new Set<MetricSource>()
   readonly #parts: AppParts
   /** Scoped to the current RPC call: a handler's requests share its deadline and are cancelled with it. */
@@ -94,6 +100,8 @@ export class ConnectedApp implements App {
   #openServer: RpcServer | undefined
   #drainTime: DrainTime | undefined
   #draining: Promise<void> | undefined
+  #workersTimer: Timer | undefined
+  #hasProvided = false
   #closing: Promise<void> | undefined
   #signals: SignalShutdown | undefined
 
@@ -119,7 +127,10 @@ export class ConnectedApp implements App {
     this.broadcast = this.#client.broadcast.bind(this.#client)
     this.invoke = this.#client.invoke.bind(this.#client) as RpcClient['invoke']
     this.provide = (async (...given: Parameters<RpcServer['provide']>) => {
-      const provided = await (await this.#provider()).provide(...given)
+      const server = await this.#provider()
+      if (!this.#hasProvided && !parts.hasRegistry) warnOfMissingRegistry(server)
+      this.#hasProvided = true
+      const provided = await server.provide(...given)
       if (provided.registration && this.#proxied.has(provided.service) && !this.#draining)
         await untilListed(this.registry, provided.registration.instance)
       return provided
@@ -134,6 +145,15 @@ export class ConnectedApp implements App {
         options === undefined && parts.transactions?.topics.find((topic) => topic.name === name)
       return declared ? (declared as Topic<Event>) : this.mq.topic(name, options)
     }
+
+    this.databaseWork = new DatabaseWork(parts.options)
+    this.workflows = async (client, options) => {
+      const { workflows, resume } = await this.databaseWork.workflows('app.workflows', client, options)
+      resume()
+      return workflows
+    }
+    this.outbox = (client, options) => this.databaseWork.outbox('app.outbox', client, options)
+    this.inbox = (client, options) => this.databaseWork.inbox('app.inbox', client, options)
   }
 
   get coordination(): CoordinationClient {
@@ -249,6 +269,7 @@ export class ConnectedApp implements App {
         ...notesOnLimits(this.#parts.limitStore),
         ...notesOnMq(mq),
         ...(this.#parts.transactions?.client.problems ?? []).map((problem) => `transactions: ${problem}`),
+        ...this.databaseWork.notes,
       ],
     }
   }
@@ -265,8 +286,12 @@ export class ConnectedApp implements App {
   }
 
   health(options?: HealthOptions): AppHealth {
-    const isStopping = this.#draining !== undefined || this.#signals?.hasBegun === true
-    return healthOf(this.status, { isStopping, isAlive: this.#parts.embedded.notes.length === 0 }, options)
+    return healthOf(this.status, this.#processHealth, options)
+  }
+
+  /** Opens the server if `provide.http` is set, so that a process without services has its probes and metrics too. */
+  async openHttpPort(): Promise<void> {
+    if (this.#provideOptions.http) await this.#provider()
   }
 
   closeOnSignal(options?: CloseOnSignalOptions): void {
@@ -277,17 +302,27 @@ export class ConnectedApp implements App {
 
   drain(options?: ShutdownOptions): Promise<void> {
     const time = this.#timeOf('drain', options)
-    this.#draining ??= drainWork(this.#parts, this.#openedServer(), time)
+    this.#draining ??= drainWork(this.#parts, this.databaseWork, this.#openedServer(), time)
+
+    // Work that uses up the drain time must not leave the last claimed steps without any. `finishBackgroundWork` reports a failure.
+    this.#workersTimer ??= time.afterHalf(() => void closeAll([() => this.#drainWorkers()]))
     return this.#draining
   }
 
-  async resignLeaders(): Promise<void> {
+  async finishBackgroundWork(): Promise<void> {
     const { locks, transactions } = this.#parts
-    const time = this.#timeOf('drain', undefined)
-    const timeoutMs = time.extendedBy(LAST_STEPS_MS).leftMs
-    await locks?.resignLeaders({ timeoutMs, willClose: this.#closing !== undefined })
-    // Transactions may have begun since the drain, as in a leader or an HTTP request.
-    await time.extendedBy(LAST_STEPS_MS).waitFor(transactions?.client.flush())
+    const lastStep = (): DrainTime => this.#timeOf('drain', undefined).extendedBy(LAST_STEPS_MS)
+    this.#workersTimer?.cancel()
+
+    const failures = await closeAll([
+      // Steps may use locks, transactions, outboxes and the application's own services.
+      () => this.#drainWorkers(),
+      async () =>
+        locks?.resignLeaders({ timeoutMs: lastStep().leftMs, willClose: this.#closing !== undefined }),
+      // Transactions may have begun since the drain, as in a step, a leader or an HTTP request.
+      () => Promise.all([lastStep().waitFor(transactions?.client.flush()), this.databaseWork.closeRelays()]),
+    ])
+    if (failures.length > 0) throw failures[0]
   }
 
   close(options?: ShutdownOptions): Promise<void> {
@@ -311,6 +346,16 @@ export class ConnectedApp implements App {
     return this.close()
   }
 
+  get #processHealth(): Pick<AppHealth, 'live' | 'ready'> & { readonly isStopping: boolean } {
+    const isStopping = this.#draining !== undefined || this.#signals?.hasBegun === true
+    const live = this.#parts.embedded.notes.length === 0
+    return { live, ready: live && !isStopping, isStopping }
+  }
+
+  #drainWorkers(): Promise<void> {
+    return this.databaseWork.drainWorkers(this.#timeOf('drain', undefined).extendedBy(LAST_STEPS_MS).leftMs)
+  }
+
   /** Metric sources that exist with or without an RPC server. */
   get #metricSources(): readonly MetricSource[] {
     const { mq, transactions } = this.#parts
@@ -319,7 +364,11 @@ export class ConnectedApp implements App {
       () => idMetrics(this.#idSources?.status ?? []),
       ...(mq ? [() => mqMetrics(mq.client.status)] : []),
       ...(transactions ? [transactions.client.metrics] : []),
-      () => [...this.#addedMetrics].flatMap((source) => [...METRIC_SOURCE.value(source, source())]),
+      this.databaseWork.metrics,
+      () =>
+        [...this.#addedMetrics]
+          .filter((source) => !this.databaseWork.measures(source))
+          .flatMap((source) => [...METRIC_SOURCE.value(source, source())]),
     ]
   }
 
@@ -344,7 +393,7 @@ export class ConnectedApp implements App {
         metrics: [...this.#metricSources, ...(metrics || [])],
         registry: this.registry,
       })
-      if (!this.#parts.hasRegistry) warnOfMissingRegistry(this.#openServer)
+      this.#openServer.probeWith(() => this.#processHealth)
       return this.#openServer
     } catch (error) {
       // Allow another attempt: a port that is in use now may be free later.
@@ -371,12 +420,13 @@ export class ConnectedApp implements App {
 
   /** Closes nothing that the application's work may use before that work has ended or exceeded the drain time. */
   async #close(time: DrainTime): Promise<void> {
-    const drainFailures = await closeAll([() => this.drain(), () => this.resignLeaders()])
+    const drainFailures = await closeAll([() => this.drain(), () => this.finishBackgroundWork()])
 
     const lastSteps = time.extendedBy(LAST_STEPS_MS)
     const callFailures = await closeAll([
       // With `ownWork`, calls in flight can still call the application's other services.
       async () => this.#openServer?.drain({ timeoutMs: lastSteps.leftMs, ownWork: Promise.resolve() }),
+      () => this.databaseWork.close(),
     ])
     const closeFailures = await this.#closeClients(lastSteps)
     const serverFailures = await closeAll([() => this.#parts.embedded.close()])

@@ -1,5 +1,5 @@
-import { TIMER_MS_MAX, wholeNumberOption, withTimeout } from '../platform/base/index.ts'
-import { nodeClock, nodeTimers } from '../platform/host/index.ts'
+import { TIMER_MS_MAX, type Timer, wholeNumberOption, withTimeout } from '../platform/base/index.ts'
+import { nodeClock, nodeTimers, nodeUnrefTimers } from '../platform/host/index.ts'
 
 /** Options of `app.drain` and `app.close`. */
 export interface ShutdownOptions {
@@ -22,6 +22,12 @@ export class DrainTime {
     if (this.#timeoutMs === undefined) return undefined
     const dueMs = this.#startMs + this.#timeoutMs
     return Math.max(0, Math.ceil(dueMs - nodeClock.monotonicMs()))
+  }
+
+  /** Calls `action` when half of the time that is left has passed. Without a drain time it never does. */
+  afterHalf(action: () => void): Timer | undefined {
+    const { leftMs } = this
+    return leftMs === undefined ? undefined : nodeUnrefTimers.after(Math.ceil(leftMs / 2), action)
   }
 
   /** A time that lasts `extraMs` longer than what is left of this one. */

@@ -23,7 +23,7 @@ export interface AppHealth {
 /** Throws `OPTION_…`, also if a required engine was not given to `connect`. */
 export function healthOf(
   status: AppStatus,
-  { isAlive, isStopping }: { readonly isAlive: boolean; readonly isStopping: boolean },
+  { live, ready, isStopping }: Pick<AppHealth, 'live' | 'ready'> & { readonly isStopping: boolean },
   options: HealthOptions = {},
 ): AppHealth {
   checkKnownOptions('health', options, ['requires'])
@@ -39,8 +39,8 @@ export function healthOf(
   const isUp = (engine: (typeof ENGINES)[number]): boolean =>
     engine === 'mq' ? status.mq?.problem === undefined : status[engine]?.state === 'connected'
   return {
-    live: isAlive,
-    ready: isAlive && !isStopping && requires.every(isUp),
+    live,
+    ready: ready && requires.every(isUp),
     notes: isStopping ? ['the application is shutting down'] : status.notes,
   }
 }

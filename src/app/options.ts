@@ -42,7 +42,7 @@ export interface ConnectOptions {
    * Calls between services use `provide.tls` and `consume.tls` instead.
    */
   readonly tls?: TlsOptions | TargetTls
-  /** Options of the RPC server, which the first `provide` opens. Default: a free port on 127.0.0.1. */
+  /** Options of the RPC server, which the first `provide` opens, or `connect` if they have `http`. Default: a free port on 127.0.0.1. */
   readonly provide?: Omit<RpcServerOptions, 'registry'>
   /** Options of the RPC client. */
   readonly consume?: Omit<RpcClientOptions, 'registry'>
@@ -71,7 +71,7 @@ export interface ConnectOptions {
   /** The decision log and the databases of `app.transaction`. The databases stay open when the application closes. */
   readonly transactions?: AppTransactionsOptions
   /**
-   * Whether missing SQL tables of the registry, transactions, locks, ids and sessions are created. Default true. If false,
+   * Whether missing SQL tables of the registry, transactions, locks, ids, sessions, workflows, outboxes and inboxes are created. Default true. If false,
    * they are reported with `ENGINE_TABLE_MISSING`; `fenbu schema` creates them.
    */
   readonly createTables?: boolean

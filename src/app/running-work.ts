@@ -2,6 +2,7 @@ import type { BrokerEngine } from '../mq/engine/index.ts'
 import { withTimeout } from '../platform/base/index.ts'
 import { nodeTimers } from '../platform/host/index.ts'
 import type { RpcServer } from '../rpc/index.ts'
+import type { DatabaseWork } from './database-work.ts'
 import type { DrainTime } from './drain-time.ts'
 import type { ResolvedConnectOptions } from './options.ts'
 import type { AppTransactions } from './transactions.ts'
@@ -18,10 +19,11 @@ interface Workers {
 
 /**
  * Stops every source of new work at once, and waits for the work in flight. Closes nothing that this work may use: the
- * server still accepts the application's own calls. Leaders keep their terms, because this work may be waiting for `lead`.
+ * server still accepts the application's own calls. Leaders and workflows continue, because this work may be waiting for their results.
  */
 export async function drainWork(
   { mq, transactions, options }: Workers,
+  databaseWork: DatabaseWork,
   opening: Promise<RpcServer | undefined>,
   time: DrainTime,
 ): Promise<void> {
@@ -35,6 +37,10 @@ export async function drainWork(
   // With a custom `consume.server`, own calls may use a socket and would be refused like any other.
   if (options.consume.server !== undefined) await ownWork
   const calls = opening.then((server) => server?.finishCalls(time.leftMs, ownWork))
+
+  // A call or a message handler may watch a run until it reaches some state, whereas a stream forwards its watch for ever.
+  const onlyStreams = opening.then((server) => server?.onlyStreams())
+  void Promise.allSettled([ownWork, onlyStreams]).then(() => databaseWork.endWatches())
   await Promise.all([ownWork, calls])
 
   // The application may close its databases after the drain, and the events of its transactions wait in them.

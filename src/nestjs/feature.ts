@@ -194,12 +194,8 @@ function outboxProvider(
   return {
     provide: FENBU_OUTBOX,
     inject: [Lifecycle, clientDependency(client), ...topicTokens],
-    useFactory: async (lifecycle: Lifecycle, orm: object, ...topics: OutboxDestination[]) => {
-      const { openOutbox } = await import('../transaction/index.ts')
-      const outbox = await openOutbox(orm, { service: lifecycle.service, ...options, topics })
-      lifecycle.addOutboxMetrics(orm, options.schema, outbox.metrics)
-      return lifecycle.closeAfterDrain(outbox)
-    },
+    useFactory: (lifecycle: Lifecycle, orm: object, ...topics: OutboxDestination[]) =>
+      lifecycle.databaseWork.outbox('FenbuModule.forFeature: outbox', orm, { ...options, topics }),
   }
 }
 
@@ -207,9 +203,7 @@ function inboxProvider({ client, ...options }: NonNullable<FenbuFeatureOptions['
   return {
     provide: FENBU_INBOX,
     inject: [Lifecycle, clientDependency(client)],
-    useFactory: async (lifecycle: Lifecycle, orm: object) => {
-      const { openInbox } = await import('../transaction/index.ts')
-      return lifecycle.closeAfterDrain(await openInbox(orm, options))
-    },
+    useFactory: (lifecycle: Lifecycle, orm: object) =>
+      lifecycle.databaseWork.inbox('FenbuModule.forFeature: inbox', orm, options),
   }
 }

@@ -6,8 +6,9 @@ import type {
 } from '@nestjs/common'
 import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
 import type { App } from '../app/index.ts'
+import { type ConnectedApp, DatabaseWork } from '../app/internal.ts'
 import type { MessageHandler, Queue, Topic } from '../mq/index.ts'
-import { type AsyncClosable, optionError } from '../platform/base/index.ts'
+import { optionError } from '../platform/base/index.ts'
 import { identityOf, isSameObject } from '../platform/frameworks/index.ts'
 import { type Declaration, declarationsOf, servedBy } from './decorators.ts'
 import { DIRECT_HANDLERS, type Handlers, serviceImplementation } from './handlers.ts'
@@ -29,7 +30,6 @@ interface Consumer {
 
 /** The options of the root module that concern the life cycle. */
 interface LifecycleOptions {
-  readonly name?: string | undefined
   readonly serve?: boolean | undefined
   readonly pipeline?: boolean | undefined
 }
@@ -38,9 +38,11 @@ interface LifecycleOptions {
 export class Lifecycle
   implements OnApplicationBootstrap, OnModuleDestroy, BeforeApplicationShutdown, OnApplicationShutdown
 {
-  /** The name of the application, which is the default `service` of its outboxes. */
-  readonly service: string | undefined
+  /** Opens the outboxes and inboxes of `forFeature`. */
+  readonly databaseWork: DatabaseWork
   readonly #app: App
+  /** The same application, unless a test has overridden `FENBU_APP`. */
+  readonly #connected: ConnectedApp | undefined
   readonly #discovery: DiscoveryService
   readonly #config: ApplicationConfig
   readonly #pipeline: Pipeline | undefined
@@ -49,22 +51,21 @@ export class Lifecycle
   readonly #serves: boolean
   /** False if the application has not said whether its enhancers apply to calls and messages. */
   readonly #hasPipelineOption: boolean
-  readonly #databaseUsers: AsyncClosable[] = []
-  /** The tables whose metrics the application has. */
-  readonly #outboxTables: (readonly [client: object, schema: string | undefined])[] = []
   #hasBootstrapped = false
   #stopping: Promise<void> | undefined
 
   constructor(
     app: App,
+    connected: ConnectedApp | undefined,
     discovery: DiscoveryService,
     config: ApplicationConfig,
     pipeline: Pipeline | undefined,
     workflows: WorkflowLifecycle | undefined,
-    { serve = true, name, pipeline: pipelineOption }: LifecycleOptions,
+    { serve = true, pipeline: pipelineOption }: LifecycleOptions,
   ) {
-    this.service = name
+    this.databaseWork = connected?.databaseWork ?? new DatabaseWork({})
     this.#app = app
+    this.#connected = connected
     this.#discovery = discovery
     this.#config = config
     this.#pipeline = pipeline
@@ -76,26 +77,7 @@ export class Lifecycle
     // A test may have replaced the workflows or the application with a partial substitute.
     const metrics = workflows?.workflows.metrics
     if (metrics) app.addMetrics?.(metrics)
-  }
-
-  /**
-   * Closes an outbox or inbox after the drain, before the application's providers close their databases. HTTP requests
-   * outlive that, and can still use it in their transactions.
-   */
-  closeAfterDrain<User extends AsyncClosable>(user: User): User {
-    this.#databaseUsers.push(user)
-    return user
-  }
-
-  /** Outboxes on the same tables measure the same events, which must be counted once. */
-  addOutboxMetrics(
-    client: object,
-    schema: string | undefined,
-    source: Parameters<App['addMetrics']>[0],
-  ): void {
-    if (this.#outboxTables.some((each) => isSameObject(each[0], client) && each[1] === schema)) return
-    this.#outboxTables.push([client, schema])
-    this.#app.addMetrics(source)
+    if (connected === undefined) app.addMetrics?.(this.databaseWork.metrics)
   }
 
   /** Closes the application because a provider could not be created. The failure of a lazily loaded module leaves it running. */
@@ -129,6 +111,7 @@ export class Lifecycle
 
       this.#workflows?.trackRequests()
       if (this.#serves) await this.#serve(wrappers)
+      await this.#connected?.openHttpPort()
     } catch (error) {
       await this.closeAfterFailedStart()
       throw error
@@ -163,11 +146,11 @@ export class Lifecycle
   async #finishWork(): Promise<void> {
     const drained = Promise.allSettled([this.#app.drain()])
     await Promise.all([drained, this.#pipeline?.waitForMethods(drained), this.#workflows?.waitForRequests()])
-    // Calls, messages and requests may await a run. Its steps may use transactions, the outbox and the application's own services.
-    await Promise.allSettled([this.#workflows?.drain()])
-    // A test's substitute for the application has only the public methods.
-    await Promise.allSettled([this.#app.resignLeaders?.()])
-    await Promise.allSettled(this.#databaseUsers.map((user) => user.close()))
+    await Promise.allSettled([this.#workflows?.closeIfOverridden()])
+
+    // A test's substitute for the application has only the public methods, and does not own the outboxes.
+    await Promise.allSettled([this.#app.finishBackgroundWork?.()])
+    await Promise.allSettled([this.databaseWork.closeRelays()])
   }
 
   /** Nest destroys global modules last. By then a provider may have closed the database that a handler is using. */

@@ -6,12 +6,12 @@ import {
   HttpAdapterHost,
   ModulesContainer,
 } from '@nestjs/core'
-import { type App, type ConnectOptions, type ConnectTargets, connect } from '../app/index.ts'
-import { NO_ENGINES, targetsOfEnvironment } from '../app/internal.ts'
+import type { App, ConnectOptions, ConnectTargets } from '../app/index.ts'
+import { type ConnectedApp, connectEngines, NO_ENGINES, targetsOfEnvironment } from '../app/internal.ts'
 import { checkFunction, checkKnownOptions, checkOptions, invalidOption } from '../platform/base/index.ts'
 import { isSameObject } from '../platform/frameworks/index.ts'
 import type { Workflows } from '../workflow/index.ts'
-import type { PausedWorkflows } from '../workflow/internal.ts'
+import type { ManagedWorkflows } from '../workflow/internal.ts'
 import { failDroppedReplies } from './dropped-replies.ts'
 import { type FenbuFeatureOptions, featureProviders } from './feature.ts'
 import { FenbuHealthIndicator } from './health-indicator.ts'
@@ -61,7 +61,9 @@ export interface FenbuModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'>
 class RootState {
   options: FenbuModuleOptions = { pipeline: false }
   pipeline: Pipeline | undefined
-  workflows: PausedWorkflows | undefined
+  /** Undefined if a test has overridden `FENBU_APP`. */
+  app: ConnectedApp | undefined
+  workflows: ManagedWorkflows | undefined
 }
 
 let features = 0
@@ -153,17 +155,21 @@ async function connectRoot(
 
   // Workflows need only their database.
   const targets = url === undefined && workflows ? targetsOfEnvironment(process.env, NO_ENGINES) : url
-  const app = await connect(targets, { ...more, logger, ...(provide && { provide }) })
+  const app = await connectEngines(targets, { ...more, logger, ...(provide && { provide }) })
   root.options = options
   root.pipeline = pipeline
-  return app as App
+  root.app = app
+  return app
 }
 
-async function workflowsOf(root: RootState, app: App): Promise<object> {
-  const { workflows, createTables } = root.options
-  if (workflows === undefined) return NO_WORKFLOWS
+async function workflowsOf(root: RootState): Promise<object> {
+  const {
+    app,
+    options: { workflows },
+  } = root
+  if (app === undefined || workflows === undefined) return NO_WORKFLOWS
   try {
-    root.workflows = await provideWorkflows(workflows, createTables)
+    root.workflows = await provideWorkflows(app.databaseWork, workflows)
     return root.workflows.workflows
   } catch (error) {
     // Nest runs no shutdown hook after a failed start.
@@ -198,7 +204,7 @@ function lifecycleProvider(): FactoryProvider {
       const ofWorkflows = isSameObject(NO_WORKFLOWS, workflows)
         ? undefined
         : new WorkflowLifecycle(workflows, root.workflows, http, options.drainTimeoutMs)
-      return new Lifecycle(app, discovery, config, pipeline, ofWorkflows, options)
+      return new Lifecycle(app, root.app, discovery, config, pipeline, ofWorkflows, options)
     },
   }
 }

@@ -25,6 +25,8 @@ export interface CurrentCall {
   readonly peer: string
   /** Aborts when the caller cancels, the connection is lost, or the deadline passes. */
   readonly signal: AbortSignal
+  /** Aborts like `signal`, and also when the server begins to drain. An endless stream ends at it, and so does not delay a shutdown. */
+  readonly drainSignal: AbortSignal
   /** The caller's deadline, in ms on the clock of `performance.now()`. */
   readonly deadline: number
   /** Returns the time left until the deadline, in ms, at least 0. */

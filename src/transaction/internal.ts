@@ -10,6 +10,8 @@ export {
   markRepaired,
   rollBackUnknown,
 } from './coordinator/in-doubt.ts'
+export { openNamedInbox } from './local/inbox.ts'
+export { openNamedOutbox } from './local/outbox.ts'
 export { parseDestination } from './outbox/destination.ts'
 export { type WaitingEvent, WaitingEvents } from './outbox/waiting-events.ts'
 export { databaseOf } from './resource/databases.ts'

@@ -1,6 +1,6 @@
 export { type RunKey, runLabel, WORKFLOW_ERRORS, workflowError } from './core/index.ts'
+export { type ManagedWorkflows, openManaged } from './managed.ts'
 export { WorkflowOperator } from './operator.ts'
-export { openPaused, type PausedWorkflows } from './paused.ts'
 export type { RepairReport, RunAction, RunReport, RunSummary } from './run-report.ts'
 export { withDeadline } from './store/database.ts'
 export type { RunFilter, VersionCount } from './store/listing.ts'

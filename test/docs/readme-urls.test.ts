@@ -1,7 +1,7 @@
 // Compares the README's table of URLs with the engines that `connect` selects for each URL alone.
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { resolveTargets } from '../../src/app/internal.ts'
+import { resolveTargets } from '../../src/app/shared.ts'
 
 /** The English and the Chinese name of each capability, and whether the targets of `connect` include it. */
 const CAPABILITIES = [

@@ -1,7 +1,8 @@
 import type { InjectionToken, OptionalFactoryDependency } from '@nestjs/common'
+import type { DatabaseWork } from '../../app/internal.ts'
 import { invalidOption, isUrlObject, optionError } from '../../platform/base/index.ts'
 import type { Workflows, WorkflowsOptions } from '../../workflow/index.ts'
-import type { PausedWorkflows } from '../../workflow/internal.ts'
+import type { ManagedWorkflows } from '../../workflow/internal.ts'
 
 /** The options of `openWorkflows`, and the client of the database. */
 export interface FenbuWorkflowsOptions extends WorkflowsOptions {
@@ -22,11 +23,11 @@ export const NO_WORKFLOWS: Pick<Workflows, 'define' | 'schedule' | 'handle'> = {
   },
 }
 
-/** Opens the value of `FENBU_WORKFLOWS`, which executes nothing yet. `createTables` is the option of the root module. */
+/** Opens the value of `FENBU_WORKFLOWS`, which executes nothing yet. */
 export async function provideWorkflows(
+  databaseWork: DatabaseWork,
   options: FenbuWorkflowsOptions,
-  createTables: boolean = true,
-): Promise<PausedWorkflows> {
+): Promise<ManagedWorkflows> {
   if (!options?.client)
     throw invalidOption('FenbuModule', 'workflows', options, 'an object such as { client: DataSource }')
   const { client, ...more } = options
@@ -36,8 +37,7 @@ export async function provideWorkflows(
       'FenbuModule.forRootAsync: workflows.client is an injection token; list the token in inject, and return the client that the factory receives',
     )
 
-  const { openPaused } = await import('../../workflow/internal.ts')
-  return await openPaused('FenbuModule: workflows', client, { createTables, ...more })
+  return await databaseWork.workflows('FenbuModule: workflows', client, more)
 }
 
 /** The client of Knex is a function too, but only a class has a read-only `prototype`. */

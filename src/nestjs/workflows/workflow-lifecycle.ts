@@ -3,13 +3,13 @@ import type { HttpAdapterHost } from '@nestjs/core'
 import { type Timer, withTimeout } from '../../platform/base/index.ts'
 import { nodeTimers } from '../../platform/host/index.ts'
 import type { Workflows } from '../../workflow/index.ts'
-import type { PausedWorkflows } from '../../workflow/internal.ts'
+import type { ManagedWorkflows } from '../../workflow/internal.ts'
 
 /** Default drain time of HTTP requests, in ms. It equals that of RPC calls. */
 const REQUESTS_MS = 10_000
 
 /**
- * Starts and stops the workflows of an application. `Lifecycle` calls the methods in their order here.
+ * Fits the workflows of an application to Nest's HTTP server. `Lifecycle` calls the methods in their order here.
  *
  * Steps must end before Nest destroys the providers, but Nest closes its HTTP server only after that, and waits for every
  * request. So the worker first serves the requests in flight, which may await a run that no other process would execute.
@@ -17,7 +17,7 @@ const REQUESTS_MS = 10_000
 export class WorkflowLifecycle {
   readonly workflows: Workflows
   /** Undefined if a test has overridden the provider. */
-  readonly #controls: PausedWorkflows | undefined
+  readonly #controls: ManagedWorkflows | undefined
   readonly #http: HttpAdapterHost
   readonly #drainTimeoutMs: number
   /** Each resolves when the response to a request in flight has ended, or its connection has closed. */
@@ -26,7 +26,7 @@ export class WorkflowLifecycle {
 
   constructor(
     workflows: Workflows,
-    controls: PausedWorkflows | undefined,
+    controls: ManagedWorkflows | undefined,
     http: HttpAdapterHost,
     drainTimeoutMs: number = REQUESTS_MS,
   ) {
@@ -39,10 +39,7 @@ export class WorkflowLifecycle {
   trackRequests(): void {
     // An application context has no adapter.
     const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
-    server?.on('request', (request, response) => {
-      // The stream of a `watch` ends only with the drain, so the drain must not wait for it.
-      if (request.headers.accept !== 'text/event-stream') this.#track(response)
-    })
+    server?.on('request', (_request, response) => this.#track(response))
   }
 
   /** Starts the worker and the schedules. */
@@ -55,9 +52,9 @@ export class WorkflowLifecycle {
     await withTimeout<unknown>(nodeTimers, this.#drainTimeoutMs, Promise.all(this.#responses), () => {})
   }
 
-  /** Stops the worker, the schedules and the watches. Later requests get their results from other processes. */
-  drain(): Promise<void> {
-    return this.#controls?.drain() ?? this.close()
+  /** The application drains its own workflows, but does not know those of a test. */
+  async closeIfOverridden(): Promise<void> {
+    if (this.#controls === undefined) await this.close()
   }
 
   /** Without this limit, a request that awaits an unfinished run would keep Nest's HTTP server open for ever. */

@@ -11,7 +11,6 @@ export {
   warnOfHook,
   warnOfUnfinishedWork,
   warnUnlessLogging,
-  watchDrain,
 } from './log.ts'
 export { loggable } from './loggable.ts'
 export { type Logger, useDefaultLogger, useLogger } from './logger.ts'

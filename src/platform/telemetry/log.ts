@@ -6,8 +6,6 @@ import {
   membersOf,
   printableLines,
   shortened,
-  type Timer,
-  type Timers,
   withoutLoggedSecrets,
   withoutQuotedValues,
 } from '../base/index.ts'
@@ -174,17 +172,4 @@ export function warnOfUnfinishedWork(problem: string, type: WarningType = 'Fenbu
 export function warnOfDrainTimeout(work: string, limitMs: number, remedy?: string): void {
   const advice = remedy === undefined ? '' : `. After ${limitMs} ms, ${remedy}`
   if (limitMs > 0) warnOfUnfinishedWork(`${work} has not ended while a closing waited for it${advice}`)
-}
-
-/** Reports `work` if it is running after `limitMs`. Cancel the timer at the end of the wait. */
-export function watchDrain(
-  timers: Timers,
-  work: string,
-  isRunning: () => boolean,
-  limitMs: number,
-  remedy?: string,
-): Timer {
-  return timers.after(limitMs, () => {
-    if (isRunning()) warnOfDrainTimeout(work, limitMs, remedy)
-  })
 }

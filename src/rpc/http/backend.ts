@@ -53,6 +53,21 @@ export interface RequestCredentials {
   readonly certificate: PeerCertificate | undefined
 }
 
+/** The answers to the probes of an orchestrator. */
+export interface ProcessHealth {
+  readonly live: boolean
+  readonly ready: boolean
+}
+
+/** The state of the process behind the HTTP endpoint. */
+export interface Lifecycle {
+  /** False until the first service is provided. */
+  readonly hasProvided: boolean
+  health(): ProcessHealth
+  /** Resolves when the service is provided, when the server drains, or after `timeoutMs`. */
+  awaitService(service: string, timeoutMs: number): Promise<void>
+}
+
 /** The provider behind the HTTP endpoint. */
 export interface Backend {
   /** True if every request must be authenticated. */

@@ -5,7 +5,7 @@ import {
   type PeerCertificate,
   type TlsOptions,
 } from '../../platform/host/index.ts'
-import type { Backend } from './backend.ts'
+import type { Backend, Lifecycle } from './backend.ts'
 import { checkContentType } from './body.ts'
 import { BodyBudget } from './body-budget.ts'
 import { readCallHead } from './call-head.ts'
@@ -27,11 +27,18 @@ export interface SharedLimits extends ResponseLimits {
 export class HttpEndpoint {
   readonly #options: ResolvedHttpOptions
   readonly #backend: Backend
+  readonly #lifecycle: Lifecycle
   readonly #limits: ExchangeLimits
   readonly #bodies: BodyBudget
   #listener: HttpListener | undefined
 
-  private constructor(options: ResolvedHttpOptions, backend: Backend, shared: SharedLimits) {
+  private constructor(
+    options: ResolvedHttpOptions,
+    backend: Backend,
+    lifecycle: Lifecycle,
+    shared: SharedLimits,
+  ) {
+    this.#lifecycle = lifecycle
     this.#options = options
     this.#backend = backend
     this.#bodies = new BodyBudget(options.maxBodyBytesTotal)
@@ -44,10 +51,15 @@ export class HttpEndpoint {
   }
 
   /** Throws OPTION_*, HOST_EXPOSED, HOST_TLS_INVALID, HOST_ADDRESS_IN_USE and HOST_LISTEN_FAILED. */
-  static async open(given: HttpOptions, backend: Backend, shared: SharedLimits): Promise<HttpEndpoint> {
+  static async open(
+    given: HttpOptions,
+    backend: Backend,
+    lifecycle: Lifecycle,
+    shared: SharedLimits,
+  ): Promise<HttpEndpoint> {
     const options = resolveHttpOptions(given)
     const { host, port, tls, insecure, maxConnections, keepAliveMs } = options
-    const endpoint = new HttpEndpoint(options, backend, shared)
+    const endpoint = new HttpEndpoint(options, backend, lifecycle, shared)
     endpoint.#listener = await HttpListener.open(
       {
         host,
@@ -74,6 +86,11 @@ export class HttpEndpoint {
 
   setTls(tls: TlsOptions): void {
     this.#listener!.setTls(tls)
+  }
+
+  /** Closes the port, so that a proxy uses another instance. Open connections end after their next response. */
+  stopAccepting(): void {
+    void this.#listener!.stopAccepting()
   }
 
   close(drainTimeoutMs: number): Promise<void> {
@@ -132,18 +149,29 @@ export class HttpEndpoint {
   ): Promise<void> {
     const head = readCallHead(request, url, principal, this.#options.timeoutMs)
     checkContentType(request)
+
+    // The port opens before the first `provide`, and a proxy would pass a refusal on to its user.
+    if (!this.#lifecycle.hasProvided) {
+      await this.#lifecycle.awaitService(head.service, head.timeoutMs)
+      if (request.socket.destroyed) return
+    }
     await new Exchange(request, response, this.#limits).run(this.#backend, head, this.#bodies)
   }
 
   /** `/health/live` is the liveness probe. `/health` and `/health/ready` are the readiness probe. */
   #health({ pathname }: URL, response: ServerResponse): void {
-    const { draining } = this.#backend
-    const { responseLimits } = this.#limits
-    const state = draining ? 'draining' : 'serving'
-    if (pathname === '/health/live')
-      answerJson(response, 200, JSON.stringify({ status: 'live' }), responseLimits)
-    else if (pathname === '/health' || pathname === '/health/ready')
-      answerJson(response, draining ? 503 : 200, JSON.stringify({ status: state }), responseLimits)
+    const { live, ready } = this.#lifecycle.health()
+    const report = (isUp: boolean, up: string): void => {
+      const down = live ? 'draining' : 'failed'
+      answerJson(
+        response,
+        isUp ? 200 : 503,
+        JSON.stringify({ status: isUp ? up : down }),
+        this.#limits.responseLimits,
+      )
+    }
+    if (pathname === '/health/live') report(live, 'live')
+    else if (pathname === '/health' || pathname === '/health/ready') report(ready, 'serving')
     else throw requestInvalid(404, `${pathname}: there are /health, /health/ready and /health/live`)
   }
 

@@ -3,7 +3,9 @@ export type {
   Backend,
   CallAnswer,
   CallHead,
+  Lifecycle,
   OpenedCall,
+  ProcessHealth,
   RequestCredentials,
 } from './backend.ts'
 export { BodyBudget } from './body-budget.ts'

@@ -28,6 +28,7 @@ import {
   type PrincipalOf,
 } from './auth/authentication.ts'
 import { checkFunctions } from './call/caller-function.ts'
+import { streamCut } from './call/cancellation.ts'
 import { failureOf } from './call/failure.ts'
 import type { Invoker } from './call/invoker.ts'
 import { type CallOwner, ServerCall } from './call/server-call.ts'
@@ -44,8 +45,14 @@ export class HttpBackend implements Backend {
 
   readonly #authenticate: Authenticate | undefined
   readonly #principalOf: PrincipalOf
+  readonly #servesInDrain: boolean
 
-  constructor({ world, invoker, services, metrics, authenticate, principalOf }: ProviderState) {
+  /** With `servesInDrain`, a drain refuses no call, because the endpoint stops accepting connections instead. */
+  constructor(
+    { world, invoker, services, metrics, authenticate, principalOf }: ProviderState,
+    servesInDrain: boolean,
+  ) {
+    this.#servesInDrain = servesInDrain
     this.#world = world
     this.#invoker = invoker
     this.#services = services
@@ -77,7 +84,7 @@ export class HttpBackend implements Backend {
 
   open(head: CallHead, answer: CallAnswer): OpenedCall {
     try {
-      this.#invoker.admit()
+      this.#invoker.admit(this.#servesInDrain)
       const provided = findMethod(this.#services, head)
       if (provided === undefined) throw unknownMethod(this.#services, head)
       checkFunctions(provided, false)
@@ -184,6 +191,11 @@ class HttpCall implements CallOwner, OpenedCall {
     )
     this.abandon(error)
     this.#answer.failure(failureOf(error))
+  }
+
+  cut(call: ServerCall): void {
+    this.abandon(streamCut(call))
+    this.#answer.failure(failureOf(streamCut(call)))
   }
 
   starting(): void {}

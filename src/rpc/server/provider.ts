@@ -17,7 +17,7 @@ import {
   type ProvidedService,
   ServiceTable,
 } from '../core/index.ts'
-import { type Backend, HttpEndpoint, type HttpOptions } from '../http/index.ts'
+import { type Backend, HttpEndpoint, type HttpOptions, type ProcessHealth } from '../http/index.ts'
 import { codecIds } from '../transport/codecs.ts'
 import type { ResolvedCompressionOptions } from '../transport/compression-options.ts'
 import { type MemoryUsage, totalUsage } from '../transport/memory-usage.ts'
@@ -117,7 +117,7 @@ export class Provider {
     }
     for (const source of [this.metrics, ...(options.metrics ?? [])]) this.#state.metrics.add(source)
     const { services } = this.#state
-    this.#serving = new ServingState(services)
+    this.#serving = new ServingState(services, world.timers)
     for (const builtIn of builtInServices(services, this.#serving, options.reflection ?? true, world.clock))
       services.add(builtIn)
     this.service = {
@@ -135,12 +135,12 @@ export class Provider {
 
   /** The services, for an endpoint that speaks another protocol. */
   backend(): Backend {
-    return new HttpBackend(this.#state)
+    return new HttpBackend(this.#state, false)
   }
 
   /** Opens the HTTP-JSON endpoint for the same services. */
   async openHttp(options: HttpOptions): Promise<HttpEndpoint> {
-    this.#http = await HttpEndpoint.open(options, this.backend(), {
+    this.#http = await HttpEndpoint.open(options, new HttpBackend(this.#state, true), this.#serving, {
       ...this.#state.limits,
       outgoing: this.#state.messages.outgoing,
       unrefTimers: this.#state.world.unrefTimers,
@@ -182,6 +182,7 @@ export class Provider {
     )
     this.#governance.provided(provided, options)
     this.#state.services.add(provided)
+    this.#serving.hasProvided = true
     this.#serving.changed()
     return provided
   }
@@ -212,6 +213,32 @@ export class Provider {
     this.#state.drainMs = drainMs
     this.#state.isExempt = isExempt
     for (const connection of this.#state.connections) if (!connection.isExempt) connection.drain()
+  }
+
+  /** The methods that have a call in flight, as `service.method`. */
+  get busyMethods(): readonly string[] {
+    return this.#state.services
+      .all()
+      .flatMap(({ service, methods }) =>
+        [...methods.values()]
+          .filter(({ statistics }) => statistics.inFlight > 0)
+          .map(({ name }) => `${service}.${name}`),
+      )
+  }
+
+  /** Makes the probes of the HTTP endpoint follow the application that has opened the server. */
+  probeWith(health: () => ProcessHealth): void {
+    this.#serving.ownerHealth = health
+  }
+
+  /** Ends the open streams, whose readers get `RPC_DRAINING`. */
+  cutStreams(): void {
+    this.#state.invoker.cutStreams()
+  }
+
+  /** Resolves when every call in flight is an open stream. */
+  onlyStreams(): Promise<void> {
+    return this.#state.invoker.onlyStreams()
   }
 
   /** Resolves when no call is in flight. */

@@ -10,7 +10,7 @@ import {
   withTimeout,
 } from '../../platform/base/index.ts'
 import { type Address, IN_PROCESS, Listener, nodeTimers } from '../../platform/host/index.ts'
-import { log, type MetricSource, watchDrain } from '../../platform/telemetry/index.ts'
+import { log, type MetricSource, warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
 import type { Instance, WaitOptions } from '../../registry/index.ts'
 import {
   type AnyServiceDefinition,
@@ -19,7 +19,7 @@ import {
   rpcError,
   type ServiceDefinition,
 } from '../core/index.ts'
-import type { Backend, HttpEndpoint } from '../http/index.ts'
+import type { Backend, HttpEndpoint, ProcessHealth } from '../http/index.ts'
 import type { ConnectInProcess, LocalServer } from '../in-process.ts'
 import { type ProviderCertificates, withCertificates } from '../provider-tls.ts'
 import { rpcProtocol } from '../transport/protocol.ts'
@@ -107,6 +107,18 @@ export interface RpcServer extends LocalServer {
    * @internal
    */
   finishCalls(timeoutMs: number | undefined, ownWork: Promise<unknown>): Promise<void>
+  /**
+   * Resolves when a drain has stopped the intake, and every call in flight is an open stream. Supports one waiter.
+   *
+   * @internal
+   */
+  onlyStreams(): Promise<void>
+  /**
+   * Makes the probes of the HTTP endpoint follow the application that has opened the server.
+   *
+   * @internal
+   */
+  probeWith(health: () => ProcessHealth): void
   /** The same as `drain`; idempotent. */
   close(options?: Pick<DrainOptions, 'timeoutMs'>): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
@@ -183,6 +195,9 @@ class ListeningServer implements RpcServer {
   #announcingDrain: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #awaitsOwnWork = false
+  /** The monotonic time at which the drain has begun. */
+  #drainBegunMs: number | undefined
+  #hasWarnedOfCalls = false
 
   constructor(
     provider: Provider,
@@ -297,8 +312,19 @@ class ListeningServer implements RpcServer {
   async finishCalls(givenMs: number | undefined, ownWork: Promise<unknown>): Promise<void> {
     const timeoutMs = givenMs ?? DRAIN_TIMEOUT_MS_DEFAULT
     const leftMs = await this.#serveOwnWork(ownWork, timeoutMs)
-    if (leftMs === 0 && this.inFlight > 0)
-      await this.drain({ timeoutMs: Math.min(timeoutMs, LAST_ANSWERS_MS) })
+    if (leftMs > 0) return
+
+    this.#endOverdueStreams(timeoutMs)
+    if (this.inFlight > 0) await this.drain({ timeoutMs: Math.min(timeoutMs, LAST_ANSWERS_MS) })
+  }
+
+  async onlyStreams(): Promise<void> {
+    await this.#announcingDrain
+    await this.#provider.onlyStreams()
+  }
+
+  probeWith(health: () => ProcessHealth): void {
+    this.#provider.probeWith(health)
   }
 
   close(options?: Pick<DrainOptions, 'timeoutMs'>): Promise<void> {
@@ -334,24 +360,34 @@ class ListeningServer implements RpcServer {
       this.#awaitsOwnWork = false
     }
 
-    const watch = watchDrain(
-      nodeTimers,
-      'a call to the RPC server',
-      () => this.inFlight > 0,
-      leftMs,
-      'the call fails: raise the timeoutMs of close() to let it finish',
-    )
+    // This timer precedes those of the listeners, so a stream's error is written before its connection is destroyed.
+    const overdue = nodeTimers.after(leftMs, () => this.#endOverdueStreams(leftMs))
     this.#provider.drain(leftMs)
     await Promise.all([this.#listener.close({ drainTimeoutMs: leftMs }), this.#http?.close(leftMs)])
-    watch.cancel()
+    overdue.cancel()
     await settledWithin(ANNOUNCE_MS_MAX, [
       ...services.map((handle) => handle.withdraw()),
       ...(this.#announcer?.announcing ?? []),
     ])
   }
 
+  /** Reports the calls that have outlasted the drain time, and ends the streams among them. A limit of 0 asks for no report. */
+  #endOverdueStreams(limitMs: number): void {
+    if (this.inFlight > 0 && limitMs > 0 && !this.#hasWarnedOfCalls) {
+      this.#hasWarnedOfCalls = true
+      const waitedMs = Math.round(nodeRpcWorld.clock.monotonicMs() - (this.#drainBegunMs ?? 0))
+      warnOfDrainTimeout(
+        `a call of ${this.#provider.busyMethods.join(', ') || 'a withdrawn service'}`,
+        waitedMs,
+        'the call is cut off: end a stream at the drainSignal of its call, or raise drainTimeoutMs of connect() or timeoutMs of close()',
+      )
+    }
+    this.#provider.cutStreams()
+  }
+
   /** Marks the services as draining, once. */
   #announceDrain(): Promise<void> {
+    this.#drainBegunMs ??= nodeRpcWorld.clock.monotonicMs()
     this.#stop.abort(closed())
     this.#provider.announceDrain()
     // The wait is limited, so that a registry outage cannot block shutdown. GOAWAY reaches consumers that miss the
@@ -374,6 +410,9 @@ class ListeningServer implements RpcServer {
 
     // Over sockets, own calls cannot be identified, so only the registry sends other callers away.
     this.#provider.drain(timeoutMs, ({ remoteHost }) => this.#needsSocket || remoteHost === IN_PROCESS)
+
+    // A proxy passes a 503 on to its user, but tries another instance if the port is closed. Without services, only probes arrive.
+    if (this.#services.size > 0) this.#http?.stopAccepting()
     await workDone
     return await withTimeout(nodeTimers, leftMs(), this.#provider.idle().then(leftMs), () => 0)
   }

@@ -108,7 +108,15 @@ export async function openInbox<Client extends object>(
   client: Client,
   options: InboxOptions = {},
 ): Promise<Inbox<Client>> {
-  const where = 'openInbox'
+  return await openNamedInbox('openInbox', client, options)
+}
+
+/** `where` names the caller's function in errors. */
+export async function openNamedInbox<Client extends object>(
+  where: string,
+  client: Client,
+  options: InboxOptions,
+): Promise<Inbox<Client>> {
   checkKnownOptions(where, options, LOCAL_OPTIONS)
   const database = await LocalDatabase.open(where, client, options, 'inbox')
   const barrier = new Barrier(database, NODE_WORLD, new TaskLog('inbox sweep'))

@@ -158,7 +158,15 @@ export async function openOutbox<Client extends object>(
   client: Client,
   options: OutboxOptions,
 ): Promise<Outbox<Client>> {
-  const where = 'openOutbox'
+  return await openNamedOutbox('openOutbox', client, options)
+}
+
+/** `where` names the caller's function in errors. */
+export async function openNamedOutbox<Client extends object>(
+  where: string,
+  client: Client,
+  options: OutboxOptions,
+): Promise<Outbox<Client>> {
   checkKnownOptions(where, options, [
     'topics',
     'pollMs',

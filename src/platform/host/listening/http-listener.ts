@@ -70,6 +70,7 @@ export class HttpListener {
   readonly #admission: Admission
   /** Sockets that have completed their TLS handshake. Their `bytesRead` excludes it. */
   readonly #secured = new Set<Socket>()
+  #stopping: Promise<void> | undefined
   #closing: Promise<void> | undefined
 
   private constructor(address: Address, server: ReturnType<typeof createServer>, admission: Admission) {
@@ -120,19 +121,29 @@ export class HttpListener {
     return this.#closing
   }
 
+  /** The first half of `close`: closes the port, and each connection once it is idle. Resolves when none is left. */
+  stopAccepting(): Promise<void> {
+    this.#stopping ??= this.#stop()
+    return this.#stopping
+  }
+
   async #close(drainTimeoutMs: number): Promise<void> {
+    const cut = nodeTimers.after(drainTimeoutMs, () => {
+      for (const socket of this.#admission.sockets) socket.destroy()
+    })
+    await this.stopAccepting()
+    cut.cancel()
+  }
+
+  async #stop(): Promise<void> {
     this.#admission.reserve.close()
     // The `close` of an HTTP server also calls `closeIdleConnections`; that of its base class only stops accepting.
     const closed = new Promise<boolean>((resolve) =>
       Server.prototype.close.call(this.#server, () => resolve(true)),
     )
     this.#closeKeptAlive()
-    const cut = nodeTimers.after(drainTimeoutMs, () => {
-      for (const socket of this.#admission.sockets) socket.destroy()
-    })
     // Connections become idle one after the other.
     while (!(await withTimeout(nodeTimers, 50, closed, () => false))) this.#closeIdle()
-    cut.cancel()
     // Stops Node's timer for the request timeouts.
     this.#server.close()
   }

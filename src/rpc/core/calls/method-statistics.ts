@@ -21,6 +21,8 @@ export interface CallStatistics {
 
 /** Call counts and durations of one method, by result code. */
 export class MethodStatistics {
+  /** Number of calls that have begun and not ended. */
+  inFlight = 0
   readonly #ok: CallStatistics = noCalls()
   readonly #byCode = new Map<string, CallStatistics>([[OK_CODE, this.#ok]])
 

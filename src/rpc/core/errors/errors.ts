@@ -154,8 +154,9 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   },
   RPC_DRAINING: {
     outcome: 'not-executed',
-    meaning: 'The server is shutting down and accepts no new calls.',
-    remedy: 'Call another instance. The fenbu client does this automatically.',
+    meaning:
+      'The server is shutting down and accepts no new calls. With the outcome `unknown`, it has ended a stream or a call that had begun.',
+    remedy: 'Call another instance. The fenbu client does this automatically for a call that has not begun.',
   },
   RPC_NO_SUCH_SERVICE: {
     outcome: 'not-executed',

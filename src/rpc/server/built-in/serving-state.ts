@@ -1,17 +1,35 @@
-import { onAbort } from '../../../platform/base/index.ts'
+import { onAbort, type Timers } from '../../../platform/base/index.ts'
 import type { ServiceTable } from '../../core/index.ts'
+import type { Lifecycle, ProcessHealth } from '../../http/index.ts'
 
 /** Health status of a server or one of its services. `unknown` means that the service is not provided. */
 export type ServingStatus = 'serving' | 'draining' | 'unknown'
 
-/** The state behind `fenbu.Health`. It notifies watchers of every change. */
-export class ServingState {
+/** The state behind `fenbu.Health` and the probes of the HTTP endpoint. It notifies watchers of every change. */
+export class ServingState implements Lifecycle {
+  hasProvided = false
+  /** The health of the application that has opened the server. */
+  ownerHealth: () => ProcessHealth = () => ({ live: true, ready: true })
   readonly #services: ServiceTable
+  readonly #timers: Timers
   readonly #watchers = new Set<() => void>()
   #draining = false
 
-  constructor(services: ServiceTable) {
+  constructor(services: ServiceTable, timers: Timers) {
     this.#services = services
+    this.#timers = timers
+  }
+
+  health(): ProcessHealth {
+    const { live, ready } = this.ownerHealth()
+    return { live, ready: ready && !this.#draining }
+  }
+
+  async awaitService(service: string, timeoutMs: number): Promise<void> {
+    const timedOut = new AbortController()
+    const timer = this.#timers.after(timeoutMs, () => timedOut.abort())
+    for await (const status of this.watch(service, timedOut.signal)) if (status !== 'unknown') break
+    timer.cancel()
   }
 
   /** Returns the status of a service in any group and version, or of the server if `service` is undefined. */

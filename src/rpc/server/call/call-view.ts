@@ -12,7 +12,16 @@ export class CallView implements CurrentCall {
     },
   }
 
+  static readonly #DRAIN_SIGNAL: PropertyDescriptor & ThisType<CallView> = {
+    enumerable: true,
+    configurable: true,
+    get() {
+      return this.#call.drainSignal
+    },
+  }
+
   declare readonly signal: AbortSignal
+  declare readonly drainSignal: AbortSignal
   readonly service: string
   readonly method: string
   readonly group: string
@@ -43,5 +52,6 @@ export class CallView implements CurrentCall {
     this.remainingMs = () => call.remainingMs()
     this.#call = call
     Object.defineProperty(this, 'signal', CallView.#SIGNAL)
+    Object.defineProperty(this, 'drainSignal', CallView.#DRAIN_SIGNAL)
   }
 }

@@ -19,3 +19,9 @@ export function cancellation({ service, method }: ServerCall, reason: number): F
       return rpcError('RPC_CANCELLED', `${name}: the caller cancelled the call`)
   }
 }
+
+/** Returns the error of a stream that has outlasted the drain time. It has begun, so it is not a refusal. */
+export function streamCut({ service, method }: ServerCall): FenbuError {
+  const message = `${service}.${method}: the server has stopped before the end of this stream`
+  return rpcError('RPC_DRAINING', message, { outcome: 'unknown' })
+}

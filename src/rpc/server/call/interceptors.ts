@@ -145,6 +145,9 @@ export function describeCall(call: ServerCall, args: readonly unknown[]): Incomi
     get signal() {
       return call.signal
     },
+    get drainSignal() {
+      return call.drainSignal
+    },
     get deadline() {
       return call.deadline
     },

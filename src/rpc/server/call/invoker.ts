@@ -11,7 +11,8 @@ import { deduplicatorOf } from '../deduplication/deduplicator.ts'
 import type { ResolvedServerLimits } from '../limits.ts'
 import type { ProviderGovernance } from '../provider-governance.ts'
 import { isAsyncIterable } from './async-iterable.ts'
-import { failureForCaller, type HandlerFailure } from './failure.ts'
+import { DrainSignals } from './drain-signals.ts'
+import { failureForCaller, failureOf, type HandlerFailure } from './failure.ts'
 import { handlerRunner } from './handler-runner.ts'
 import type { ProviderInterceptor } from './interceptors.ts'
 import type { ServerCall } from './server-call.ts'
@@ -31,11 +32,13 @@ export class Invoker {
   readonly #refusals = new Map<string, number>()
   readonly #governance: ProviderGovernance
   readonly #spans: ProviderSpans | undefined = providerSpans()
+  readonly #drainSignals = new DrainSignals()
+  readonly #streams = new Set<ServerCall>()
   #inFlight = 0
-  #streams = 0
   #argumentBytes = 0
   #draining = false
   #onIdle: (() => void) | undefined
+  #onOnlyStreams: (() => void) | undefined
 
   constructor(
     world: RpcWorld,
@@ -61,16 +64,34 @@ export class Invoker {
 
   /** Number of calls in flight that respond with a stream. */
   get streams(): number {
-    return this.#streams
+    return this.#streams.size
   }
 
   get draining(): boolean {
     return this.#draining
   }
 
-  /** Stops admitting calls. */
+  /** Stops admitting calls, and aborts the `drainSignal` of each call. */
   drain(): void {
     this.#draining = true
+    this.#drainSignals.begin()
+  }
+
+  /** Ends the open streams, whose readers get `RPC_DRAINING`. */
+  cutStreams(): void {
+    for (const call of [...this.#streams]) call.owner.cut(call)
+  }
+
+  /** Resolves when every call in flight is an open stream. Supports one waiter. */
+  onlyStreams(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onOnlyStreams = resolve
+      this.#checkOnlyStreams()
+    })
+  }
+
+  #checkOnlyStreams(): void {
+    if (this.#onOnlyStreams !== undefined && this.#inFlight === this.#streams.size) this.#onOnlyStreams()
   }
 
   /** Resolves when no call is in flight. Supports one waiter. */
@@ -118,6 +139,8 @@ export class Invoker {
       if (!isFenbuError(refusal) || !withhold(call, refusal)) throw refusal
     }
     this.#inFlight++
+    call.provided.statistics.inFlight++
+    call.joinDrainSignals(this.#drainSignals)
 
     if (this.#spans !== undefined) {
       const arrivedWallMs = this.#clock.wallMs() - (this.#clock.monotonicMs() - call.arrivedMs)
@@ -202,10 +225,13 @@ export class Invoker {
     call.released = true
     call.onReleased?.()
     if (--this.#inFlight === 0) this.#onIdle?.()
+    call.provided.statistics.inFlight--
+    call.leaveDrainSignals()
     if (call.source !== undefined) {
-      this.#streams--
+      this.#streams.delete(call)
       void call.source.close()
     }
+    this.#checkOnlyStreams()
     this.#argumentBytes -= call.argumentBytes
     this.#deadlines.remove(call)
     call.admission?.end(nowMs, hasTimedOut(call, nowMs))
@@ -215,6 +241,8 @@ export class Invoker {
 
   /** Converts a handler's error to its wire form, and reports it locally if it is hidden from the caller. */
   failureOf(call: ServerCall, error: unknown): RemoteFailure {
+    const drained = this.#drainSignals.reasonIn(error)
+    if (drained !== undefined) return failureOf(drained)
     return runInCall(call, () => failureForCaller(error, call.service, call.method, this.#report))
   }
 
@@ -288,7 +316,8 @@ export class Invoker {
     this.#governance.end(call, nowMs)
     call.openingMicros = call.elapsedMicros(nowMs)
     call.source = new OwnedStream(source, (action) => runInCall(call, action))
-    this.#streams++
+    this.#streams.add(call)
+    this.#checkOnlyStreams()
     call.owner.stream(call, call.source)
   }
 

@@ -25,6 +25,7 @@ import type { CallOverloadWarning } from '../../policy/overload-warnings.ts'
 import type { ProviderSpan } from '../../telemetry/index.ts'
 import type { OwnedStream } from '../../transport/owned-stream.ts'
 import { CallView } from './call-view.ts'
+import type { DrainListener, DrainSignals } from './drain-signals.ts'
 import { codeOf } from './failure.ts'
 
 /**
@@ -34,6 +35,8 @@ import { codeOf } from './failure.ts'
 export interface CallOwner {
   /** The deadline of the call has passed. */
   expire(call: ServerCall): void
+  /** Aborts an open stream, and sends `streamCut` to its reader at once. `abort` marks its reason as caused by the caller, so the reader gets a copy. */
+  cut(call: ServerCall): void
   /** The call is admitted and its handler runs next. */
   starting(call: ServerCall): void
   /** The handler has ended, or its stream was aborted. Returns true if the response is still wanted. */
@@ -49,7 +52,7 @@ export interface CallOwner {
 }
 
 /** The server-side state of one call, on either transport. The handler gets its `view` from `currentCall()`. */
-export class ServerCall implements AmbientCall, Deadline {
+export class ServerCall implements AmbientCall, Deadline, DrainListener {
   dueMs = 0
   slot = -1
   previous: Deadline | undefined
@@ -111,6 +114,8 @@ export class ServerCall implements AmbientCall, Deadline {
   #deadline: number
   #view: CallView | undefined
   #controller: AbortController | undefined
+  #drainController: AbortController | undefined
+  #drainSignals: DrainSignals | undefined
   #dependents: Set<DependentCall> | undefined
 
   constructor(
@@ -185,6 +190,28 @@ export class ServerCall implements AmbientCall, Deadline {
     return this.#controller.signal
   }
 
+  get drainSignal(): AbortSignal {
+    if (this.#drainController === undefined) {
+      this.#drainController = this.#makeController()
+      if (!this.released) this.#drainSignals?.add(this)
+    }
+    return this.#drainController.signal
+  }
+
+  notifyOfDrain(reason: FenbuError): void {
+    this.#drainController?.abort(reason)
+  }
+
+  /** The call has begun. A hook may have read its `drainSignal` already. */
+  joinDrainSignals(signals: DrainSignals): void {
+    this.#drainSignals = signals
+    if (this.#drainController !== undefined) signals.add(this)
+  }
+
+  leaveDrainSignals(): void {
+    if (this.#drainController !== undefined) this.#drainSignals?.delete(this)
+  }
+
   #makeController(): AbortController {
     const controller = new AbortController()
     // A handler may legitimately add more than ten listeners, and the signal ends with the call.
@@ -210,7 +237,7 @@ export class ServerCall implements AmbientCall, Deadline {
   /** Records an error of the handler or its stream. An aborted call keeps its abort reason. */
   failed(error: unknown): void {
     if (this.#abortReason !== undefined) return
-    this.code = codeOf(error)
+    this.code = this.#drainSignals?.reasonIn(error)?.code ?? codeOf(error)
     this.span?.failed(error)
   }
 
@@ -298,6 +325,7 @@ export class ServerCall implements AmbientCall, Deadline {
     this.#dependents = undefined
     for (const dependent of dependents) dependent.abort(reason)
     this.#controller?.abort(reason)
+    this.#drainController?.abort(reason)
   }
 
   /** Withholds an abort from the handler, whose result another caller may want. */

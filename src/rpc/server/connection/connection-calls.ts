@@ -25,7 +25,7 @@ import type { OwnedStream } from '../../transport/owned-stream.ts'
 import { StreamReader } from '../../transport/stream-reader.ts'
 import { StreamWriter } from '../../transport/stream-writer.ts'
 import { type CallbackCount, CallerFunctions, checkFunctions } from '../call/caller-function.ts'
-import { cancellation } from '../call/cancellation.ts'
+import { cancellation, streamCut } from '../call/cancellation.ts'
 import { failureOf, streamsUnsupported } from '../call/failure.ts'
 import type { Invoker } from '../call/invoker.ts'
 import type { CallOwner } from '../call/server-call.ts'
@@ -226,7 +226,13 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
 
     // The client's deadline for a stream may differ from the provider's, so a client that has not cancelled gets the error.
     const wanted = this.#calls.cancel(call.callId) !== undefined
-    this.#abort(call, error, wanted)
+    this.#abort(call, error, wanted ? error : undefined)
+  }
+
+  cut(call: ConnectionCall): void {
+    const wanted = this.#calls.cancel(call.callId) !== undefined
+    this.#abort(call, streamCut(call), wanted ? streamCut(call) : undefined)
+    this.#connection.flush()
   }
 
   /** The handler is about to run, so grant the upload its initial credit. */
@@ -478,13 +484,13 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#invoker.due(call, Math.min(call.deadline, call.stalledUntilMs ?? Number.POSITIVE_INFINITY))
   }
 
-  /** With `tellReader`, the reader of a response stream receives the reason. */
-  #abort(call: ConnectionCall, reason: FenbuError, tellReader = false): void {
+  /** The reader of a response stream receives `forReader`, if it is given. */
+  #abort(call: ConnectionCall, reason: FenbuError, forReader?: FenbuError): void {
     call.abort(reason)
     call.upload?.abort(reason)
     if (call.stream !== undefined) {
       call.stream.stop()
-      if (tellReader) this.#responses.error(call, 0, failureOf(reason))
+      if (forReader) this.#responses.error(call, 0, failureOf(forReader))
       this.#invoker.release(call)
     }
     if (call.running) return

@@ -1,4 +1,4 @@
-import { resolveTargets, targetsOfEnvironment } from '../../../app/internal.ts'
+import { resolveTargets, targetsOfEnvironment } from '../../../app/shared.ts'
 import { FENBU_PORT_DEFAULT, withoutCredentials } from '../../../platform/base/index.ts'
 import { isNacos } from '../../../platform/engines/index.ts'
 import { cliError } from '../errors.ts'

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { openPaused } from '../../src/workflow/internal.ts'
+import { openManaged } from '../../src/workflow/internal.ts'
 import { codeOf, latch, memoryDatabase, open } from './setup.ts'
 
 async function paused(db) {
-  const opened = await openPaused('the test', db, { pollMs: 5 })
+  const opened = await openManaged('the test', db, { pollMs: 5 })
   onTestFinished(() => opened.workflows.close())
   return opened
 }
