@@ -1,5 +1,5 @@
 import type { CoordinationClient } from '../coordination/internal.ts'
-import type { LimitStore } from '../governance/index.ts'
+import type { LimitStore, RateLimiter, RateLimiterOptions } from '../governance/index.ts'
 import type { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Lease, Locks } from '../lock/index.ts'
@@ -75,6 +75,11 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
    * `APP_NOT_CONNECTED` if the application has neither Redis nor a fenbu server for it.
    */
   readonly limitStore: LimitStore
+  /**
+   * Returns a fixed-window rate limit for each key, such as five logins of a user in 15 minutes, which all processes count
+   * together in `limitStore`. Throws `APP_NOT_CONNECTED` without that store, unless `shared` is false.
+   */
+  readonly limiter: (name: string, options: RateLimiterOptions) => RateLimiter
   /**
    * The message client, for what `queue` and `topic` do not cover. Throws `APP_NOT_CONNECTED` if connect() was given no
    * broker. It closes with the application.

@@ -27,6 +27,7 @@ import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
 import { type AppHealth, type HealthOptions, healthOf } from './health.ts'
 import { idMetrics } from './id-metrics.ts'
+import { appLimiter } from './limiters.ts'
 import { mqMetrics } from './mq-metrics.ts'
 import type { ResolvedConnectOptions } from './options.ts'
 import { untilListed } from './own-instance.ts'
@@ -79,6 +80,7 @@ export class ConnectedApp implements App {
   readonly broadcast: RpcClient['broadcast']
   readonly queue: MqClient['queue']
   readonly topic: MqClient['topic']
+  readonly limiter: App['limiter']
   readonly #addedMetrics = new Set<MetricSource>()
   readonly #parts: AppParts
   /** Scoped to the current RPC call: a handler's requests share its deadline and are cancelled with it. */
@@ -103,6 +105,7 @@ export class ConnectedApp implements App {
     this.#coordination = parts.coordination?.client.within(runningCall)
     this.registry = parts.registry
     this.#rules = parts.rules
+    this.limiter = appLimiter(parts.limitStore, parts.options.allowEviction)
     if (parts.options.consume.tls) checkClientTls(parts.options.consume.tls, 'consume.tls')
     this.#client = createRpcClient({
       ...(this.#rules && { rules: this.#rules }),

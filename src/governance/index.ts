@@ -48,3 +48,9 @@ export { type FileRulesOptions, rulesFromFile } from './rules/file-rules.ts'
 export type { RuleReadyOptions, RuleSource, RulesInForce } from './rules/rule-source.ts'
 export { rulesFromUrl, type UrlRulesOptions } from './rules/url-rules.ts'
 export { type LimitStore, type LimitStoreOptions, openLimitStore } from './shared-limits/limit-store.ts'
+export type {
+  RateLimiter,
+  RateLimiterCallOptions,
+  RateLimiterOptions,
+  RateLimitResult,
+} from './shared-limits/rate-limiter.ts'

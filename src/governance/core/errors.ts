@@ -20,6 +20,7 @@ export type GovernanceErrorCode =
   | 'GOVERNANCE_RULES_CHANGED'
   | 'GOVERNANCE_RULES_NOT_FOUND'
   | 'GOVERNANCE_RULES_UNREACHABLE'
+  | 'GOVERNANCE_STORE_UNAVAILABLE'
   | 'GOVERNANCE_CLOSED'
 
 /** Errors of admission control and of governance rules. */
@@ -46,9 +47,10 @@ export const GOVERNANCE_ERRORS: ErrorTable<GovernanceErrorCode> = {
   },
   GOVERNANCE_TIMEOUT: {
     outcome: 'unknown',
-    meaning: 'A governed function did not end in time; its signal was aborted.',
+    meaning:
+      'A governed function did not end in time, and its signal was aborted; or the store of a limiter did not answer in time.',
     remedy:
-      'If the outcome is not-executed, the call was still waiting for a rate limit or bulkhead. Otherwise find out why the function is slow.',
+      'If the outcome is not-executed, the call was still waiting for a rate limit or bulkhead. Otherwise find out why the function or the store is slow.',
   },
   GOVERNANCE_RULES_INVALID: {
     outcome: 'not-executed',
@@ -76,6 +78,12 @@ export const GOVERNANCE_ERRORS: ErrorTable<GovernanceErrorCode> = {
     meaning: 'The rule source did not answer, or cannot be read.',
     remedy:
       'Check that it is running, its path and its permissions; see the cause. The last good rules stay in force.',
+  },
+  GOVERNANCE_STORE_UNAVAILABLE: {
+    outcome: 'not-executed',
+    meaning: 'A limiter could not decide, because its store is down or has no room for another key.',
+    remedy:
+      'Refuse or admit the request, as your application requires, and check the store; see the cause. If the outcome is unknown, the call may have taken effect.',
   },
   GOVERNANCE_CLOSED: {
     outcome: 'not-executed',

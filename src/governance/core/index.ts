@@ -54,6 +54,7 @@ export {
 } from './errors.ts'
 export { Fields } from './fields.ts'
 export { AVOID_MS_MAX, AVOID_MS_MIN, Health } from './health.ts'
+export { FixedWindows, type WindowCount } from './limits/fixed-windows.ts'
 export { KeyedLimiter } from './limits/keyed-limiter.ts'
 export {
   COLD_FACTOR_DEFAULT,
@@ -74,7 +75,7 @@ export {
 } from './limits/limit-options.ts'
 export { type Admission, type Limiter, refusal, retryAfterMsOf } from './limits/limiter.ts'
 export { type Grant, PermitBatch } from './limits/permit-batch.ts'
-export type { SharedLimitOptions } from './limits/shared-limit-options.ts'
+export { isLimitName, LIMIT_NAMES, type SharedLimitOptions } from './limits/shared-limit-options.ts'
 export { TokenBucketLimiter } from './limits/token-bucket-limiter.ts'
 export {
   LATENCY_DECAY_MS,

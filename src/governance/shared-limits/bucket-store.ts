@@ -1,4 +1,5 @@
 import type { Grant } from '../core/index.ts'
+import type { WindowStore } from './window-store.ts'
 
 /** A request for permits from one bucket. A bucket that does not exist is full. */
 export interface PermitRequest {
@@ -13,6 +14,8 @@ export interface PermitRequest {
 
 /** Token buckets in an engine, refilled by the engine's clock. */
 export interface BucketStore {
+  /** The fixed windows in the same engine. `shardOf` and `probe` also take the name of a window. */
+  readonly windows: WindowStore
   ready(options: { readonly timeoutMs: number; readonly signal?: AbortSignal }): Promise<void>
   /** Names the part of the engine that holds the bucket. Absent if the engine fails as a whole. */
   shardOf?(bucket: string): string

@@ -5,8 +5,11 @@ import {
   checkKnownOptions,
   describeProblem,
   invalidOption,
+  isFenbuError,
   normalizeUrl,
+  type Outcome,
   optionError,
+  shownError,
   TIMER_MS_MAX,
   wholeNumberOption,
   withoutCredentials,
@@ -16,6 +19,7 @@ import { nodeTaskWorld } from '../../platform/host/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import { type Grant, governanceError, isShared, type ResolvedLimitOptions } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
+import type { WindowStore } from './window-store.ts'
 
 export interface LimitStoreOptions {
   /** Enables TLS for `fenbu:`, and configures it for `rediss:`. */
@@ -172,6 +176,31 @@ export class PermitSource implements LimitStore {
     }
   }
 
+  /**
+   * Runs a limiter's request on one window, and rejects at once if the window's shard is down. A caller's timeout can only
+   * lengthen that of the request, so that an impatient caller does not make the store count as down.
+   */
+  async onWindow<Result>(
+    window: string,
+    callerTimeoutMs: number | undefined,
+    request: (windows: WindowStore, timeoutMs: number) => Promise<Result>,
+  ): Promise<Result> {
+    const { windows } = await this.#opened()
+    const failure = this.#down.size > 0 ? this.#down.get(this.#shardOf(window)) : undefined
+    if (failure !== undefined) throw this.#unavailable('is down', failure.error, 'not-executed')
+
+    try {
+      return await request(windows, Math.max(this.#timeoutMs, callerTimeoutMs ?? 0))
+    } catch (error) {
+      // In these two cases the store still serves other requests.
+      if (isFenbuError(error, 'ENGINE_EVICTS')) throw error
+      if (windows.isFull(error)) throw this.#unavailable('is full', error, 'not-executed')
+
+      this.#failed(window, error as Error)
+      throw this.#unavailable('is down', error, isFenbuError(error) ? error.outcome : 'unknown')
+    }
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#prober.stop()
@@ -181,6 +210,11 @@ export class PermitSource implements LimitStore {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #unavailable(state: string, cause: unknown, outcome: Outcome): Error {
+    const message = `the limit store ${this.url} ${state}: ${shownError(cause)}`
+    return governanceError('GOVERNANCE_STORE_UNAVAILABLE', message, { cause, outcome })
   }
 
   #failed(bucket: string, error: Error): void {

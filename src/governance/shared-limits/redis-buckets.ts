@@ -1,5 +1,6 @@
 import { allowWhenFull, type RedisEngine, redisScript } from '../../platform/engines/redis/index.ts'
 import type { BucketStore } from './bucket-store.ts'
+import { redisWindows } from './redis-windows.ts'
 
 /**
  * KEYS: the bucket, a hash that expires when the bucket is full again. ARGV: perSecond, burst, wanted, least. Returns the
@@ -28,6 +29,7 @@ const keyOf = (bucket: string): string => `fenbu:limits:${bucket}`
 /** Buckets in the hashes `fenbu:limits:<bucket>`. */
 export function redisBuckets(engine: RedisEngine): BucketStore {
   return {
+    windows: redisWindows(engine, keyOf),
     ready: (options) => engine.ready(options),
     shardOf: (bucket) => engine.shardOf(keyOf(bucket)),
     async probe(timeoutMs, bucket) {

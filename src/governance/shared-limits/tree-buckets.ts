@@ -1,11 +1,11 @@
 import type { ZooKeeperEngine } from '../../coordination/shared.ts'
-import { isFenbuError, runWithTimeout, sleep, unlessCode } from '../../platform/base/index.ts'
-import { engineError, nodeTimers, peerTimers } from '../../platform/engines/index.ts'
+import { isFenbuError, sleep, unlessCode } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/engines/index.ts'
 import type { Grant } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
+import { CONFLICTS, EMPTY, pathOf, ROOT, type TreeCall, withinTime } from './tree-requests.ts'
+import { TreeWindows } from './tree-windows.ts'
 
-/** Parent of the buckets. It is written to in order to read the server's clock. */
-const ROOT = '/fenbu/limits'
 const BUCKET_FORMAT = 1
 /** Age at which a reading of the server's clock is repeated, in ms. Every grant brings a new one. */
 const CLOCK_MS_MAX = 10_000
@@ -15,12 +15,6 @@ const BACKOFF_MS_MAX = 10
 /** Bounds of the time after which the server deletes an unused bucket, in ms. */
 const TTL_MS_MIN = 60_000
 const TTL_MS_MAX = 2 ** 39
-const CONFLICTS = ['COORDINATION_BAD_VERSION', 'COORDINATION_NODE_EXISTS', 'COORDINATION_NO_NODE']
-const EMPTY: Uint8Array = new Uint8Array(0)
-
-interface Call {
-  readonly signal: AbortSignal
-}
 
 /**
  * Buckets in znodes of a fenbu server, `/fenbu/limits/<bucket>` with `{ format, tokens, atMs }`, changed by
@@ -28,11 +22,13 @@ interface Call {
  * the modification time of the last own write; the estimate is never ahead, so a bucket does not refill early.
  */
 export class TreeBuckets implements BucketStore {
+  readonly windows: TreeWindows
   readonly #engine: ZooKeeperEngine
   #clock: { readonly serverMs: number; readonly localMs: number } | undefined
 
   constructor(engine: ZooKeeperEngine) {
     this.#engine = engine
+    this.windows = new TreeWindows(engine)
   }
 
   ready(options: { readonly timeoutMs: number; readonly signal?: AbortSignal }): Promise<void> {
@@ -41,29 +37,20 @@ export class TreeBuckets implements BucketStore {
 
   async probe(timeoutMs: number): Promise<void> {
     this.#clock = undefined
-    await this.#withinTime(timeoutMs, (call) => this.#readClock(call))
+    await withinTime(this.#engine, timeoutMs, (call) => this.#readClock(call))
   }
 
   take(request: PermitRequest, timeoutMs: number): Promise<Grant> {
     const endMs = performance.now() + timeoutMs / 2
-    return this.#withinTime(timeoutMs, (call) => this.#take(request, endMs, call))
+    return withinTime(this.#engine, timeoutMs, (call) => this.#take(request, endMs, call))
   }
 
   close(): Promise<void> {
     return this.#engine.close()
   }
 
-  #withinTime<Result>(timeoutMs: number, work: (call: Call) => Promise<Result>): Promise<Result> {
-    const timedOut = (): Error =>
-      engineError('ENGINE_UNREACHABLE', `${this.#engine.url} did not answer within ${timeoutMs} ms`, {
-        outcome: 'unknown',
-        cause: this.#engine.client.problem,
-      })
-    return runWithTimeout(peerTimers, { timeoutMs, timedOut }, (signal) => work({ signal }))
-  }
-
   /** Repeats the compare-and-set after a conflict, until `endMs`. */
-  async #take(request: PermitRequest, endMs: number, call: Call): Promise<Grant> {
+  async #take(request: PermitRequest, endMs: number, call: TreeCall): Promise<Grant> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX && performance.now() < endMs; attempt++) {
       try {
         return await this.#takeOnce(request, call)
@@ -77,9 +64,12 @@ export class TreeBuckets implements BucketStore {
     return { permits: 0, left: 1 }
   }
 
-  async #takeOnce({ bucket, perSecond, burst, wanted, least }: PermitRequest, call: Call): Promise<Grant> {
+  async #takeOnce(
+    { bucket, perSecond, burst, wanted, least }: PermitRequest,
+    call: TreeCall,
+  ): Promise<Grant> {
     const { client } = this.#engine
-    const path = `${ROOT}/${encodeURIComponent(bucket)}`
+    const path = pathOf(bucket)
     const clock = await this.#readClock(call)
     const found = await unlessCode(client.get(path, call), 'COORDINATION_NO_NODE')
     const nowMs = clock.serverMs + performance.now() - clock.localMs
@@ -98,7 +88,7 @@ export class TreeBuckets implements BucketStore {
     return { permits, left }
   }
 
-  async #readClock(call: Call): Promise<{ readonly serverMs: number; readonly localMs: number }> {
+  async #readClock(call: TreeCall): Promise<{ readonly serverMs: number; readonly localMs: number }> {
     const { client } = this.#engine
     if (this.#clock === undefined) await client.ensure(ROOT, EMPTY, call)
     else if (performance.now() < this.#clock.localMs + CLOCK_MS_MAX) return this.#clock

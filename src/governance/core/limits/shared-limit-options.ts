@@ -3,6 +3,13 @@ import { Fields } from '../fields.ts'
 const NAME_LENGTH_MAX = 200
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_./:-]*$/
 
+/** Describes the names of shared limits and of limiters, for an error message. */
+export const LIMIT_NAMES: string = `up to ${NAME_LENGTH_MAX} letters, digits and _ - . / :, beginning with a letter or digit`
+
+export function isLimitName(name: string): boolean {
+  return name.length <= NAME_LENGTH_MAX && NAME.test(name)
+}
+
 /** Makes a token bucket cluster-wide: all processes with the same limit store take from one bucket. */
 export interface SharedLimitOptions {
   /** Name of the bucket in the store: up to 200 letters, digits and `_ - . / :`. */
@@ -22,11 +29,7 @@ export interface ResolvedSharedLimit {
 export function resolveSharedLimit(path: string, input: unknown): ResolvedSharedLimit {
   const fields = new Fields(path, input, ['name', 'whenStoreDown'])
   const name = fields.text('name')
-  if (name.length > NAME_LENGTH_MAX || !NAME.test(name))
-    throw fields.invalid(
-      'name',
-      `up to ${NAME_LENGTH_MAX} letters, digits and _ - . / :, beginning with a letter or digit`,
-    )
+  if (!isLimitName(name)) throw fields.invalid('name', LIMIT_NAMES)
   const policy = fields.value('whenStoreDown')
   if (policy === 'allow' || policy === 'reject') return { name, whenStoreDown: policy }
   if (typeof policy !== 'object')
