@@ -75,7 +75,7 @@ export {
   type ServiceOf,
   type StandardSchema,
 } from './core/index.ts'
-export type { CorsOptions, HttpOptions } from './http/index.ts'
+export type { CorsOptions, ErrorResponse, HttpOptions } from './http/index.ts'
 export type { ConnectInProcess, LocalServer } from './in-process.ts'
 export type { CallResult, Interceptor } from './interceptor-chain.ts'
 export type { ProviderCertificates } from './provider-tls.ts'
@@ -118,4 +118,5 @@ export {
   sharedSecrets,
   type UnknownPeer,
 } from './server/index.ts'
+export { toResponse } from './to-response.ts'
 export type { CompressionOptions } from './transport/compression-options.ts'

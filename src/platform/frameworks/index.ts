@@ -1,2 +1,3 @@
+export { clientErrorOf } from './client-error.ts'
 export { identityOf, isSameObject, valueFor } from './identity.ts'
 export { nestAnswerOf } from './nest-answer.ts'

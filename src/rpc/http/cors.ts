@@ -13,9 +13,13 @@ export function allowOrigin(
 ): boolean {
   const { origin } = headers
   response.setHeader('vary', 'origin')
-  const any = cors.origins.includes('*')
-  if (origin === undefined || !(any || cors.origins.includes(origin))) return false
-  response.setHeader('access-control-allow-origin', any ? '*' : origin)
+  if (origin === undefined) return false
+  const isListed = origin !== '*' && cors.origins.includes(origin)
+  if (!isListed && !cors.origins.includes('*')) return false
+
+  response.setHeader('access-control-allow-origin', isListed ? origin : '*')
+  // With credentials for `*`, any page could call in the name of its visitor.
+  if (isListed) response.setHeader('access-control-allow-credentials', 'true')
   response.setHeader('access-control-expose-headers', 'retry-after')
   return true
 }

@@ -7,5 +7,7 @@ export type {
   RequestCredentials,
 } from './backend.ts'
 export { BodyBudget } from './body-budget.ts'
+export { type ErrorResponse, failureResponse } from './failure-response.ts'
 export { HttpEndpoint, type SharedLimits } from './http-endpoint.ts'
 export type { CorsOptions, HttpOptions } from './options.ts'
+export { statusOf } from './statuses.ts'

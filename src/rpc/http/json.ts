@@ -21,3 +21,13 @@ export function jsonFailure({ code, message, outcome, details }: RemoteFailure):
     return jsonFailure(withoutDetails({ ...body, details }, error))
   }
 }
+
+export function jsonHeaders({ hasBigint }: JsonText): Record<string, string> {
+  const headers = contentHeaders('application/json')
+  if (hasBigint) headers[EXACT_INTEGERS_HEADER] = 'true'
+  return headers
+}
+
+export function contentHeaders(contentType: string): Record<string, string> {
+  return { 'content-type': contentType, 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' }
+}

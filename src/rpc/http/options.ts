@@ -10,7 +10,7 @@ import { TIMEOUT_MS_MAX } from '../core/index.ts'
 
 /** The web origins that may call the endpoint from a browser. */
 export interface CorsOptions {
-  /** Such as `https://shop.example`; `*` for any, which never includes credentials. */
+  /** Such as `https://shop.example`, whose pages may also send cookies. `*` allows any other origin, but never with credentials. */
   readonly origins: readonly string[]
 }
 

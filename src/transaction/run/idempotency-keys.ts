@@ -95,7 +95,7 @@ export class IdempotencyKeys {
     ])
     if (first === undefined) throw txError('TX_CONFLICT', `the key ${key} has just expired`)
     if (first.request === digest) return first
-    const text = `${first.gid} has committed another request under the key ${key} in ${this.#database.name}: give this request a unique key`
+    const text = `${first.gid} has committed another request under the key ${key}: give this request a unique key`
     throw txError('TX_KEY_REUSED', text)
   }
 }

@@ -218,7 +218,8 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   },
   RPC_HTTP_EXCEPTION: {
     outcome: 'unknown',
-    meaning: 'The handler threw an HttpException of NestJS with a status below 500, or an RpcException.',
+    meaning:
+      'The handler threw an HttpException of NestJS with a status below 500, or an RpcException. toResponse also gives this code to a 4xx error of Hono, Fastify or express.',
     remedy: 'Handle it as that HTTP response: details.status is its status, and details.response its body.',
   },
   RPC_STREAMS_UNSUPPORTED: {

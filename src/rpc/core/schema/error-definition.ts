@@ -62,8 +62,8 @@ export interface DefineErrorOptions<Schema extends StandardSchema | undefined = 
   /** Schema of the error's data. Both provider and consumer validate with it, so it must not change the type. */
   readonly data?: Schema
   /**
-   * Status with which the HTTP endpoint and NestJS's `RemoteErrorFilter` answer, from 400 to 599. By default the endpoint
-   * answers 409 for the outcome `not-executed`, and 500 otherwise.
+   * Status with which the HTTP endpoint, `toResponse` and NestJS's `RemoteErrorFilter` answer, from 400 to 599. By default
+   * the first two answer 409 for the outcome `not-executed`, and 500 otherwise.
    */
   readonly httpStatus?: number
 }

@@ -1,7 +1,7 @@
-import { randomBytes } from 'node:crypto'
 import { describeError, type FenbuError, STORED_ERROR_LENGTH_MAX } from '../../../platform/base/index.ts'
-import { describedWithStack, isLogging, log, UserHook } from '../../../platform/telemetry/index.ts'
+import { UserHook } from '../../../platform/telemetry/index.ts'
 import { ERROR_CODE, type RemoteFailure, rpcError } from '../../core/index.ts'
+import { logFailure, newFailureId } from '../../failure-log.ts'
 import { withCallerCause } from '../../policy/caller-cause.ts'
 import { pushBackDetails } from '../../policy/push-back.ts'
 import { hiddenFailureOf, publicFailureOf } from '../../public-failure.ts'
@@ -30,7 +30,7 @@ export function failureForCaller(
 ): RemoteFailure {
   const visible = publicFailureOf(error)
   if (visible !== undefined) return withCallerCause(visible, error)
-  const id = randomBytes(4).toString('hex')
+  const id = newFailureId()
   // If the hook fails, its warning is the only record of the handler's error.
   ON_HANDLER_FAILURE.call(
     () => report({ id, service, method, error }),
@@ -73,10 +73,5 @@ export function failureOf(error: FenbuError): RemoteFailure {
 
 /** The default `onHandlerFailure`: a log record or, without a logger, a process warning. */
 export function warnOfFailure({ id, service, method, error }: HandlerFailure): void {
-  if (isLogging()) log('handler.failed', { service, method, id, error })
-  else
-    process.emitWarning(`handler ${service}.${method} failed (id ${id})`, {
-      type: 'FenbuHandlerFailure',
-      detail: describedWithStack(error),
-    })
+  logFailure(`handler ${service}.${method}`, { service, method, id, error })
 }
