@@ -68,6 +68,7 @@ const FURTHER_ROOTS = {
   scripts: ['.'],
   shop: ['examples/shop'],
   sim: ['sim'],
+  tickets: ['examples/tickets', 'src'],
 }
 const TEST_TOOLS = [
   'package-lock.json',
