@@ -4,10 +4,12 @@ import { once } from 'node:events'
 import { cpSync, symlinkSync } from 'node:fs'
 import { request } from 'node:http'
 import { join, resolve } from 'node:path'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import { freePort } from '../free-port.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { env, installInEmptyProject, packCopy, run } from '../packaging/empty-project.ts'
+
+const START_MS = 120_000
 
 /** Compiles the example in strict mode, and returns its directory. */
 export async function buildExample(folder) {
@@ -46,7 +48,7 @@ export class Deployment {
   async start(role) {
     const ports = { PORT: await freePort(), ADMIN_PORT: await freePort() }
     const instance = Object.assign(this.#spawn(role, [`dist/${role}.js`], ports), ports)
-    await expect.poll(() => instance.output, { timeout: 120_000 }).toContain(`${role} is ready`)
+    await vi.waitFor(() => expect(instance.output).toContain(`${role} is ready`), START_MS)
     if (role === 'gateway') this.#gateways.push(instance)
     return instance
   }

@@ -201,8 +201,8 @@ async function withTraffic(events) {
 }
 
 async function audit() {
-  const unfinished = `select name, id, state from fenbu_workflow
-    where name <> 'sales report' and state not in ('completed', 'failed', 'cancelled')`
+  const unfinished = `select cast(id as char) as id, cast(state as char) as state from fenbu_workflow
+    where name <> 'sales report' and state in ('live', 'stuck')`
   await expect.poll(() => sql(unfinished), LONG).toEqual([])
 
   // The database has exactly the orders that customers were given, in the states that they were told.
