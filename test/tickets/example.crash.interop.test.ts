@@ -94,24 +94,6 @@ it('allows a user five wrong passwords over both gateways', async () => {
   expect(Number(headers['retry-after'])).toBeGreaterThan(0)
 })
 
-it('answers each refusal with its status', async () => {
-  const [buyer, other] = customers
-  const stranger = new Customer(deployment, 'stranger', finished.signal)
-  const { id } = (await buyer.buy('A1', 'visa', 'first')).body
-  const refusal = (status, code) => ({ status, body: { error: { code } } })
-
-  expect(await stranger.buy('A2', 'visa')).toMatchObject(refusal(401, 'TICKETS_NOT_LOGGED_IN'))
-  expect(await other.buy('A1', 'visa', 'first')).toMatchObject(refusal(409, 'TICKETS_SEAT_UNAVAILABLE'))
-  expect(await buyer.buy('A2', 'visa', 'first')).toMatchObject(refusal(409, 'TX_KEY_REUSED'))
-  expect(await buyer.buy('A2', 'visa', '')).toMatchObject(refusal(400, 'RPC_INPUT_INVALID'))
-  expect(await buyer.buy(7, 'visa')).toMatchObject(refusal(400, 'TICKETS_BAD_REQUEST'))
-  expect(await other.ask(`/orders/${id}/events`)).toMatchObject(refusal(404, 'TICKETS_NO_ORDER'))
-  expect(await other.ask('/webhook', { order: id, outcome: 'captured' })).toMatchObject({ status: 401 })
-
-  await expectOutcome(buyer, id, 'completed')
-  expect((await buyer.ask(`/orders/${id}`)).body).toEqual({ id, seat: 'A1', cents: 4_200, state: 'paid' })
-})
-
 it('fails no request in a rolling deploy with open status streams', async () => {
   // These orders wait for their webhooks, so their streams are open on both gateways throughout the deploy.
   const watchers = await Promise.all([logIn('watcher0'), logIn('watcher1')])
@@ -162,6 +144,24 @@ it('finishes every order after kill -9 of a gateway, an order service and both w
 
   await audit()
   expect(provider.records.failures / provider.records.requests).toBeCloseTo(1 / 3, 1)
+})
+
+it('answers each refusal with its status', async () => {
+  const [buyer, other] = customers
+  const stranger = new Customer(deployment, 'stranger', finished.signal)
+  const { id } = (await buyer.buy('A1', 'visa', 'first')).body
+  const refusal = (status, code) => ({ status, body: { code } })
+
+  expect(await stranger.buy('A2', 'visa')).toMatchObject(refusal(401, 'TICKETS_NOT_LOGGED_IN'))
+  expect(await other.buy('A1', 'visa', 'first')).toMatchObject(refusal(409, 'TICKETS_SEAT_UNAVAILABLE'))
+  expect(await buyer.buy('A2', 'visa', 'first')).toMatchObject(refusal(409, 'TX_KEY_REUSED'))
+  expect(await buyer.buy('A2', 'visa', '')).toMatchObject(refusal(400, 'RPC_INPUT_INVALID'))
+  expect(await buyer.buy(7, 'visa')).toMatchObject(refusal(400, 'TICKETS_BAD_REQUEST'))
+  expect(await other.ask(`/orders/${id}/events`)).toMatchObject(refusal(404, 'TICKETS_NO_ORDER'))
+  expect(await other.ask('/webhook', { order: id, outcome: 'captured' })).toMatchObject({ status: 401 })
+
+  await expectOutcome(buyer, id, 'completed')
+  expect((await buyer.ask(`/orders/${id}`)).body).toEqual({ id, seat: 'A1', cents: 4_200, state: 'paid' })
 })
 
 /** The kinds of visit. Each ends when its status stream has reported the outcome. */
