@@ -78,7 +78,7 @@ describe('an application that is closed', () => {
     },
   )
 
-  it('refuses other callers, over RPC and HTTP, while its own work finishes', async () => {
+  it('refuses other callers, and closes its HTTP port, while its own work finishes', async () => {
     const { app, hold, report, draining } = await busyApp({ provide: { http: {} } })
     const { address, http } = app.status.provider!
     const other = await connect(`static:stock=${address}`)
@@ -88,15 +88,18 @@ describe('an application that is closed', () => {
         .service<Stock>('stock')
         .take()
         .catch(({ code }) => code)
-    const post = async (): Promise<number> => {
+    const post = async (): Promise<unknown> => {
       const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '[]' }
-      return (await fetch(`http://${http}/stock/take`, request)).status
+      return await fetch(`http://${http}/stock/take`, request).then(
+        ({ status }) => status,
+        ({ cause }) => cause.code,
+      )
     }
     expect([await take(), await post()]).toEqual([1, 200])
     const closed = app.close()
     await draining()
     await expect.poll(take).toBe('RPC_DRAINING')
-    expect(await post()).toBe(503)
+    await expect.poll(post).toBe('ECONNREFUSED')
     hold.open()
     await Promise.all([report, closed])
   })

@@ -45,6 +45,18 @@ describe('app.closeOnSignal()', () => {
     expect(await ended).toEqual({ code: 0, output: 'working\nready false\nfinished\nclosed\n' })
   })
 
+  it('fails the readiness probe of the HTTP endpoint in its delay, and still serves calls', async () => {
+    const { ended } = start(`
+      const app = await connect('static:', { provide: { http: {} } })
+      await app.provide('prices', { current: () => 42 })
+      app.closeOnSignal({ delayMs: 3_600_000 })
+      process.emit('SIGTERM', 'SIGTERM')
+      const ask = async (path, method) => (await fetch('http://' + app.status.provider.http + path, { method })).status
+      console.log(await ask('/health/ready'), await ask('/health/live'), await ask('/prices/current', 'POST'))
+      process.exit()`)
+    expect((await ended).output).toBe('503 200 200\n')
+  })
+
   it('exits at once at the second signal', async () => {
     const { child, ended } = await signalled()
     child.kill('SIGINT')

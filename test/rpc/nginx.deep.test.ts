@@ -1,49 +1,7 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { freePort } from '../free-port.ts'
+import { connect } from '../../src/index.ts'
 import { atEnd, gate, serve } from './fixture.ts'
-
-/** Starts nginx with nothing but a `proxy_pass` to the port, and returns its URL. */
-async function nginxBefore(upstreamPort) {
-  const directory = mkdtempSync(join(tmpdir(), 'fenbu-nginx-'))
-  atEnd(() => rmSync(directory, { recursive: true }))
-  const port = await freePort()
-  // The compiled-in directories need root.
-  const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
-    (kind) => `${kind}_temp_path ${kind};`,
-  )
-  writeFileSync(
-    join(directory, 'nginx.conf'),
-    `daemon off;
-    master_process off;
-    pid nginx.pid;
-    events {}
-    http {
-      access_log off;
-      ${paths.join('\n')}
-      server {
-        listen 127.0.0.1:${port};
-        location / { proxy_pass http://127.0.0.1:${upstreamPort}; }
-      }
-    }`,
-  )
-
-  const nginx = spawn('/usr/sbin/nginx', ['-p', directory, '-c', 'nginx.conf', '-e', 'stderr'], {
-    stdio: 'inherit',
-  })
-  const exited = once(nginx, 'exit')
-  atEnd(() => {
-    nginx.kill()
-    return exited
-  })
-  const url = `http://127.0.0.1:${port}`
-  await expect.poll(async () => (await fetch(`${url}/health`)).status).toBe(200)
-  return url
-}
+import { nginxBefore } from './nginx.ts'
 
 it.each([
   ['text/event-stream', 'data: "paid"\n\n'],
@@ -58,7 +16,7 @@ it.each([
       yield 'shipped'
     },
   })
-  const url = await nginxBefore(server.httpAddress.port)
+  const url = await nginxBefore([server.httpAddress.port])
 
   const headers = { 'content-type': 'application/json', accept }
   const response = await fetch(`${url}/order/watch`, { method: 'POST', headers, body: '[]' })
@@ -69,3 +27,42 @@ it.each([
   }
   expect(text).toContain('shipped')
 })
+
+it.each([false, true])(
+  'a deploy with an open stream loses no call behind nginx (keepalive: %s)',
+  async (keepAlive) => {
+    const [leaving, staying] = await Promise.all(
+      [1, 2].map(() => connect('static:', { provide: { http: {} } })),
+    )
+    const ends = gate()
+    for (const app of [leaving, staying]) {
+      atEnd(() => app.close({ timeoutMs: 0 }))
+      await app.provide('prices', {
+        current: () => 42,
+        async *follow() {
+          yield 42
+          await ends.opened
+        },
+      })
+    }
+    const addresses = [leaving, staying].map((app) => app.status.provider.http)
+    const url = await nginxBefore(
+      addresses.map((address) => address.split(':')[1]),
+      { keepAlive },
+    )
+    const stream = await fetch(`http://${addresses[0]}/prices/follow`, { method: 'POST' })
+
+    const statuses = []
+    async function caller() {
+      while (statuses.length < 2_000) {
+        const response = await fetch(`${url}/prices/current`, { method: 'POST' })
+        await response.text()
+        if (statuses.push(response.status) === 500) void leaving.close({ timeoutMs: 120_000 })
+      }
+    }
+    await Promise.all(Array.from({ length: 8 }, caller))
+    ends.open()
+    expect(statuses.filter((status) => status !== 200)).toEqual([])
+    expect(await stream.text()).toContain('{"end":true}')
+  },
+)

@@ -1,12 +1,13 @@
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https'
 import { Server, type Socket } from 'node:net'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type ByteStream, wholeNumberOption, withTimeout } from '../../base/index.ts'
 import type { Address } from '../address.ts'
 import { peerCertificate } from '../certificate-reader.ts'
 import type { PeerCertificate } from '../peer-certificate.ts'
 import { serverTlsMaterial, type TlsOptions } from '../tls.ts'
-import { nodeTimers, nodeUnrefTimers } from '../world.ts'
+import { nodeClock, nodeTimers, nodeUnrefTimers } from '../world.ts'
 import { Admission, peerShareOf } from './admission.ts'
 import { HttpPipeline } from './http-pipeline.ts'
 import { type ListenerCloseOptions, listen } from './listener.ts'
@@ -32,6 +33,12 @@ export interface HttpListenerOptions {
 }
 
 const RESERVED_SOCKETS = 8
+
+/** Longest time for which a listener that stops goes on accepting, while connections or requests arrive without a pause, in ms. */
+const ACCEPT_MS_MAX = 1_000
+
+/** Time without a request after which a listener that stops closes its idle connections, in ms. */
+const QUIET_MS = 50
 
 /** Limits that apply to a request before the handler gets it. Times are in ms. */
 const HTTP_LIMITS = {
@@ -70,13 +77,21 @@ export class HttpListener {
   readonly #admission: Admission
   /** Sockets that have completed their TLS handshake. Their `bytesRead` excludes it. */
   readonly #secured = new Set<Socket>()
+  /** Counts connections and requests. */
+  #arrivals = 0
   #stopping: Promise<void> | undefined
+  #portClosed: Promise<true> | undefined
   #closing: Promise<void> | undefined
 
   private constructor(address: Address, server: ReturnType<typeof createServer>, admission: Admission) {
     this.address = address
     this.#server = server
     this.#admission = admission
+    server.on('connection', () => this.#arrivals++)
+    server.prependListener('request', (_request: IncomingMessage, response: ServerResponse) => {
+      this.#arrivals++
+      if (this.#stopping) response.setHeader('connection', 'close')
+    })
     server.on('secureConnection', (socket: Socket) => {
       this.#secured.add(socket)
       socket.once('close', () => this.#secured.delete(socket))
@@ -129,36 +144,51 @@ export class HttpListener {
 
   async #close(drainTimeoutMs: number): Promise<void> {
     const cut = nodeTimers.after(drainTimeoutMs, () => {
+      void this.#closePort()
       for (const socket of this.#admission.sockets) socket.destroy()
     })
     await this.stopAccepting()
     cut.cancel()
   }
 
+  /** A proxy does not repeat a POST that it has sent, so no connection is closed while a request is likely to be on its way. */
   async #stop(): Promise<void> {
     this.#admission.reserve.close()
-    // The `close` of an HTTP server also calls `closeIdleConnections`; that of its base class only stops accepting.
-    const closed = new Promise<boolean>((resolve) =>
-      Server.prototype.close.call(this.#server, () => resolve(true)),
-    )
-    this.#closeKeptAlive()
-    // Connections become idle one after the other.
-    while (!(await withTimeout(nodeTimers, 50, closed, () => false))) this.#closeIdle()
+
+    // The kernel resets the connections that wait to be accepted, and Node accepts one in each iteration of the event loop.
+    const dueMs = nodeClock.monotonicMs() + ACCEPT_MS_MAX
+    await nextIteration()
+    for (let seen = -1; seen !== this.#arrivals && nodeClock.monotonicMs() < dueMs; ) {
+      seen = this.#arrivals
+      await nextIteration()
+    }
+    const closed = this.#closePort()
+
+    // A busy proxy soon uses each connection that it keeps, and the response then closes it.
+    for (let seen = this.#arrivals; !(await withTimeout(nodeTimers, QUIET_MS, closed, () => false)); ) {
+      if (seen === this.#arrivals) this.#closeIdle()
+      seen = this.#arrivals
+    }
     // Stops Node's timer for the request timeouts.
     this.#server.close()
   }
 
-  /** Node counts a connection as idle once its response has ended, and would discard the bytes not yet sent. */
-  #closeKeptAlive(): void {
-    const sockets = [...this.#admission.sockets, ...this.#secured]
-    if (sockets.every((socket) => socket.writableLength === 0)) this.#server.closeIdleConnections()
+  /** Resolves when the last connection has closed. */
+  #closePort(): Promise<true> {
+    // The `close` of an HTTP server also calls `closeIdleConnections`; that of its base class only stops accepting.
+    this.#portClosed ??= new Promise((resolve) =>
+      Server.prototype.close.call(this.#server, () => resolve(true)),
+    )
+    return this.#portClosed
   }
 
   #closeIdle(): void {
-    this.#closeKeptAlive()
+    const sockets = [...this.#admission.sockets, ...this.#secured]
+    // Node counts a connection as idle once its response has ended, and would discard the bytes not yet sent.
+    if (sockets.every((socket) => socket.writableLength === 0)) this.#server.closeIdleConnections()
+
     // Node counts a connection as busy before its first request. Load balancers and browsers open some in advance.
-    for (const socket of [...this.#admission.sockets, ...this.#secured])
-      if (socket.bytesRead === 0) socket.destroy()
+    for (const socket of sockets) if (socket.bytesRead === 0) socket.destroy()
   }
 }
 
