@@ -56,6 +56,22 @@ describe('FenbuModule', () => {
     expect(await nest.get(serviceToken('users')).name()).toBe('ann')
   })
 
+  it('opens the HTTP port of an application without services once its providers are initialised', async () => {
+    const db = new Libsql(':memory:')
+    const seen = []
+    const warmUp = {
+      provide: 'warm-up',
+      inject: [FENBU_APP],
+      useFactory: (app) => ({ onModuleInit: () => void seen.push(app.status.provider) }),
+    }
+    const root = FenbuModule.forRoot({ url: 'static:', provide: { http: {} }, workflows: { client: db } })
+    const nest = await boot({ providers: [warmUp] }, root)
+    expect(seen).toEqual([undefined])
+
+    const metrics = await fetch(`http://${nest.get(FENBU_APP).status.provider.http}/metrics`)
+    expect(await metrics.text()).toContain('fenbu_workflow_executing 0')
+  })
+
   it('provides services, consumes, and injects proxies, queues, topics and locks', async () => {
     const prices = defineService('price', { methods: { of: { input: [z.string()], output: z.number() } } })
     class Stock {

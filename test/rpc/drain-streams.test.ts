@@ -107,3 +107,20 @@ describe('the drainSignal of a call', () => {
     expect(signals.map(({ aborted }) => aborted)).toEqual([false])
   })
 })
+
+it('a client that closes names the method of the stream that it cuts', async () => {
+  const warnings = recordWarnings()
+  const registry = new MemoryRegistry()
+  await (await serve(registry)).provide('prices', {
+    async *follow() {
+      yield 42
+      await once(currentCall().signal, 'abort')
+    },
+  })
+  const client = callFrom(registry)
+  await client.service('prices').follow()[Symbol.asyncIterator]().next()
+  await client.close({ timeoutMs: 10 })
+  expect(warnings.mock.calls).toEqual([
+    [expect.stringContaining('an outgoing call of prices.follow has not ended'), { type: 'FenbuDrain' }],
+  ])
+})

@@ -18,6 +18,8 @@ const REFUSALS_MAX = 120
 
 /** The exclusive lock whose holder is the leader. */
 export interface LeaderLock {
+  /** Names the election in a message. */
+  readonly what: string
   readonly ttlMs: number
   /** True for the refusal of a server that is read-only, as during maintenance. */
   awaitsPrimary(error: unknown): boolean
@@ -80,7 +82,7 @@ export class Candidate {
     const ended = Promise.allSettled([this.#working]).then(() => {})
     this.#resigning ??= withTimeout(this.#world.timers, timeoutMs, ended, () =>
       warnOfDrainTimeout(
-        'the work of a leader',
+        `the work of a leader (${this.#lock.what})`,
         timeoutMs,
         'its lock is released: let the work stop when its signal aborts',
       ),

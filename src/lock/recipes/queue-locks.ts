@@ -143,6 +143,7 @@ export class QueueLocks implements Locks<FencedLease> {
     const resolved = resolveLockOptions(spec.what, options, this.#options)
     const timeoutMs = options.timeoutMs ?? Number.POSITIVE_INFINITY
     const leaderLock = {
+      what: spec.what,
       ttlMs: resolved.ttlMs,
       awaitsPrimary: (error: unknown) => this.#engine.awaitsPrimary?.(error) ?? false,
       waitLimit: () => this.#waitLimit({ ...resolved, timeoutMs }, spec.what, this.#campaigns),

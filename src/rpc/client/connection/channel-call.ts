@@ -35,8 +35,8 @@ export interface ChannelConnection extends CallConnection {
   readonly reachedLimit: string | undefined
   readonly load: MemoryUsage
   open(): void
-  /** Returns `service.method` for each call in flight that has a response stream or an upload. */
-  openStreams(): readonly string[]
+  /** Returns the calls in flight. */
+  calls(): readonly ChannelCall[]
   /** Writes a call and returns its id, or 0 if the connection must be replaced. */
   send(call: ChannelCall, method: DefinedMethod, timeoutMs: number): number
   /** Sends a ping unless one is pending. Returns true if that has been unanswered for `timeoutMs`. */
@@ -96,4 +96,9 @@ export interface ChannelCall extends WrittenCall {
   unsent(error: FenbuError, unreachable: boolean): void
   /** The connection was lost after the request was written. */
   lost(error: FenbuError): void
+}
+
+/** Returns `service.method`. */
+export function methodOf({ names }: ChannelCall): string {
+  return `${names.service}.${names.method}`
 }

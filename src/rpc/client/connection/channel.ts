@@ -4,7 +4,7 @@ import { warnOfDrainTimeout } from '../../../platform/telemetry/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import { helloWithout, type LostCalls, rpcError } from '../../core/index.ts'
 import { type MemoryUsage, totalUsage } from '../../transport/memory-usage.ts'
-import type { ChannelCall, ChannelConnection, DefinedMethod } from './channel-call.ts'
+import { type ChannelCall, type ChannelConnection, type DefinedMethod, methodOf } from './channel-call.ts'
 import type { ChannelWorld } from './channel-world.ts'
 import { ClientConnection, type ConnectionOwner } from './client-connection.ts'
 import { Dialler, type DiallerOwner } from './dialler.ts'
@@ -163,9 +163,12 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     for (const connection of this.#connections) connection.retire()
     if (this.#connections.size === 0) return
     const cut = this.#world.timers.after(timeoutMs, () => {
-      if (this.inFlight > 0)
+      const methods = new Set(
+        [...this.#connections].flatMap((connection) => connection.calls().map(methodOf)),
+      )
+      if (methods.size > 0)
         warnOfDrainTimeout(
-          'a call of the RPC client',
+          `an outgoing call of ${[...methods].join(', ')}`,
           timeoutMs,
           'the call fails: raise the timeoutMs of close() to let it finish',
         )

@@ -119,9 +119,8 @@ export class ClientConnection implements ChannelConnection, ConnectionHandler, H
     return `the provider's maxInFlight of ${this.#calls.size} calls and open streams`
   }
 
-  openStreams(): readonly string[] {
-    const streams = this.#calls.all().filter(({ streaming, uploads }) => streaming || uploads)
-    return streams.map(({ names }) => `${names.service}.${names.method}`)
+  calls(): readonly ChannelCall[] {
+    return this.#calls.all()
   }
 
   get load(): MemoryUsage {

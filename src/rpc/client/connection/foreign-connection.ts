@@ -59,8 +59,8 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
   }
 
   /** The foreign protocols have no streams. */
-  openStreams(): readonly string[] {
-    return []
+  calls(): readonly ChannelCall[] {
+    return [...this.#calls.values()].map(({ call }) => call)
   }
 
   open(): void {

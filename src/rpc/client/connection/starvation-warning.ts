@@ -1,5 +1,5 @@
 import { warnOfHook } from '../../../platform/telemetry/index.ts'
-import type { ChannelConnection } from './channel-call.ts'
+import { type ChannelConnection, methodOf } from './channel-call.ts'
 
 /** Shortest time between two counts of the streams, in ms. Thousands of queued calls can time out at once. */
 const COUNT_INTERVAL_MS = 100
@@ -23,7 +23,10 @@ export class StarvationWarning {
   /** Called while calls wait for a connection that has reached its limit. */
   check(connection: ChannelConnection, nowMs: number): void {
     if (nowMs < this.#quietUntilMs) return
-    const streams = connection.openStreams()
+    const streams = connection
+      .calls()
+      .filter(({ streaming, uploads }) => streaming || uploads)
+      .map(methodOf)
     const isStarving = 2 * streams.length >= connection.inFlight
     this.#quietUntilMs = nowMs + (isStarving ? REPEAT_MS : COUNT_INTERVAL_MS)
     if (!isStarving) return
