@@ -17,7 +17,7 @@ it.each(['README.md', 'README.zh-CN.md'])(
   '%s has its commands and the whole program of the outbox on the first screen',
   (page) => {
     const screen = read(page).split('\n').slice(0, 45).join('\n')
-    expect(screen).toMatch(/npm start.*npm test.*```typescript\n.*openOutbox.*\n```/s)
+    expect(screen).toMatch(/npm start.*npm test.*```typescript\n.*app\.outbox.*\n```/s)
   },
 )
 

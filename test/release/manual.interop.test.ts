@@ -1,10 +1,11 @@
 // The first rule of compatibility: the programs in the manual of the last release work on this version, after the steps of the changelog.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { codeBlocks, outputOf, pages } from '../docs/markdown.ts'
 import { PROGRAMS_TIMEOUT_MS, runPrograms } from '../docs/run-programs.ts'
+import { sharedPostgres, sharedRabbitMq } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { ts } from './compiler.js'
 import { STEPS } from './manual-steps.ts'
@@ -52,6 +53,16 @@ const isNest = ({ code, output }) =>
   output !== undefined &&
   code.includes("'@nestjs/core'") &&
   !/process\.env|'@nestjs\/testing'|'class-validator'/.test(code)
+
+/** The programs of an outbox or inbox that the present manual writes with `app.outbox` and `app.inbox`. */
+const rewritten = programs.filter(
+  ({ page, code }) =>
+    ['README.md', 'docs/guide/adopting.md', 'docs/guide/adopting-mikro-orm.md'].includes(page) &&
+    /open(Outbox|Inbox)\(/.test(code),
+)
+
+/** MikroORM 7 needs Node 22.17. npm installs this binary on Linux x64; elsewhere the tests must run on such a Node. */
+const NODE_24 = resolve('test/interop/node_modules/node-24/bin/node')
 
 /** A fragment such as a single method is no valid file, and one syntax error would stop all checks of types. */
 const isCompiled = ({ file, code }) =>
@@ -123,6 +134,27 @@ it.each(programs.filter(isNest))('the NestJS program at $title prints the same',
   expect({ status, stdout }, stderr).toEqual({ status: 0, stdout: program.output })
 })
 
+it('the programs that open their own outbox or inbox print the same', async () => {
+  const [postgres, rabbit] = await Promise.all([sharedPostgres(), sharedRabbitMq()])
+  // The exchanges and queues have fixed names. RabbitMQ gives the creator of a virtual host all permissions on it.
+  const created = await fetch(`http://127.0.0.1:${rabbit.managementPort}/api/vhosts/released-manual`, {
+    method: 'PUT',
+    headers: { authorization: `Basic ${btoa('guest:guest')}` },
+  })
+  expect(created.ok).toBe(true)
+  symlinkSync(resolve('test/interop/node_modules'), join(folder, 'docs/guide/adopting.md/node_modules'))
+  const env = { DATABASE_URL: postgres.url, AMQP_URL: `${rabbit.url}/released-manual` }
+
+  expect(rewritten).toHaveLength(4)
+  for (const program of rewritten) {
+    const node = program.page.includes('mikro-orm') && existsSync(NODE_24) ? NODE_24 : process.execPath
+    const options = { cwd: folder, env, encoding: 'utf8', timeout: 120_000 }
+    // The README shows no output.
+    const expected = { status: 0, stdout: program.output ?? '{ orderId: 1 }\n', stderr: '' }
+    expect(spawnSync(node, [compiledFile(program)], options), program.title).toMatchObject(expected)
+  }
+})
+
 // These need the engines and the setup of their own pages' tests, which run the present manual. If you change one of them,
 // list its step in `manual-steps.ts`, or run its released form here.
 it('the programs that need an engine or a further package are in the present manual, with the same output', () => {
@@ -133,6 +165,7 @@ it('the programs that need an engine or a further package are in the present man
     (each) =>
       !isStandalone(each) &&
       !isNest(each) &&
+      !rewritten.includes(each) &&
       (each.output !== undefined || each.isNamed || each.page === 'README.md'),
   )
   const isPresent = ({ code, output }) =>
