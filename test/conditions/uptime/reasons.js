@@ -11,7 +11,7 @@ const allOf = (module, types) => types.split(' ').map((type) => `${module} ${typ
 
 export const reasons = {
   'an application calls it at its start, at a deploy or at its end': [
-    ...members('app App', 'addMetrics closeOnSignal drain reloadTls'),
+    ...members('app App', 'addMetrics closeOnSignal drain inbox outbox reloadTls workflows'),
     ...members('coordination CoordinationClient', 'addAuth serverVersion'),
     'id IdSources.on',
     'lock Locks.workerNumber',

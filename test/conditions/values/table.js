@@ -25,6 +25,9 @@ export const reasons = {
     'transaction Tx*',
   ],
   'it is a handle, a name or a definition, and no data': [
+    'app App.inbox(client)',
+    'app App.outbox(client)',
+    'app App.workflows(client)',
     'app connect(to)',
     'dal DialectOptions.columns',
     'id *',

@@ -66,12 +66,9 @@ export const OPTIONS: readonly Edit[] = [
     `name: 'orders',`,
     '$& createTables: false, requireMq: false, ...(process.env.IS_SCRIPT && { serve: false }),',
   ],
-  ['orders/orders.module', 'client: DataSource', '$&, createTables: false'],
   ['orders/orders.module', 'databases: { orders },', '$& lockTimeoutMs: 10_000,'],
   ['stock/stock.module', `name: 'stock'`, '$&, createTables: false'],
-  ['stock/stock.module', 'client: DataSource', '$&, createTables: false'],
   ['delivery/delivery.module', `name: 'delivery'`, '$&, createTables: false'],
-  ['delivery/delivery.module', 'client: DataSource', '$&, createTables: false'],
   ['delivery/delivery.module', `'bookings'`, '{ name: $&, replicated: true }'],
   ['delivery/delivery.service', `@Subscribe(ORDER_PAID, 'delivery'`, `$&, { replicated: true, ${CONSUMER} }`],
   [
