@@ -76,8 +76,8 @@ export interface ConnectOptions {
    */
   readonly createTables?: boolean
   /**
-   * True to accept a Redis that evicts keys when it is full, and can then drop held locks and sessions. Default false: locks and
-   * sessions refuse such a Redis with `ENGINE_EVICTS`.
+   * True to accept a Redis that evicts keys when it is full, and can then drop held locks, sessions and the counts of limiters.
+   * Default false: these refuse such a Redis with `ENGINE_EVICTS`.
    */
   readonly allowEviction?: boolean
   /** Options of the store of cluster-wide rate limits. */

@@ -1,8 +1,9 @@
-// Version 1 of the stored rules and buckets, written here as literal data.
+// Version 1 of the stored rules, buckets and windows, written here as literal data.
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/internal.ts'
 import { govern, openLimitStore } from '../../src/governance/index.ts'
 import { openRuleStore } from '../../src/governance/rules/url-rules.ts'
+import { connect as connectApp } from '../../src/index.ts'
 import { openConsul } from '../../src/platform/engines/consul/index.ts'
 import { etcdKey, openEtcd } from '../../src/platform/engines/etcd/index.ts'
 import { openRedis, redisScript } from '../../src/platform/engines/redis/index.ts'
@@ -77,4 +78,31 @@ it.each(
     return calls.filter(({ status }) => status === 'fulfilled').length
   }
   expect([await admitted('sms'), await admitted('damaged')]).toEqual([2, 5])
+})
+
+it.each(
+  Object.entries({
+    async Redis() {
+      const engine = closing(await openRedis((await sharedRedis()).url))
+      const endMs = String(Date.now() + 900_000)
+      await engine.run(
+        HSET,
+        ['fenbu:limits:login@900000@crS7pYmKq1efCoAdZwuu5d'],
+        ['count', '2', 'endMs', endMs],
+      )
+      return engine.url
+    },
+    async 'a fenbu server'() {
+      const { url } = closing(await startServer({ only: ['coordination'] }))
+      const client = closing(connect(url))
+      const counter = '/fenbu/limits/login%40900000%40crS7pYmKq1efCoAdZwuu5d/count'
+      await client.ensure(counter)
+      await client.set(counter, new Uint8Array(0))
+      return url
+    },
+  }),
+)('continues the window of a limiter stored in %s', async (_name, write) => {
+  const app = closing(await connectApp({ registry: 'static:', limits: await write() }))
+  const logins = app.limiter('login', { permits: 5, windowMs: 900_000 })
+  expect(await logins.take('ann', { timeoutMs })).toMatchObject({ allowed: true, remaining: 2 })
 })

@@ -41,7 +41,7 @@ export const ENGINE_ERRORS: ErrorTable<EngineErrorCode> = {
   ENGINE_EVICTS: {
     outcome: 'not-executed',
     meaning:
-      'Redis evicts keys when it is full, so it could drop held locks or the index of the sessions of a user.',
+      'Redis evicts keys when it is full, so it could drop held locks, the counts of limiters, or the index of the sessions of a user.',
     remedy:
       'Set maxmemory-policy to noeviction, use another engine, or accept the risk with the option allowEviction.',
   },

@@ -86,7 +86,8 @@ export const WARNING_TYPES = {
     remedy: 'Add periods with `fenbu dal extend`.',
   },
   FenbuLimitStore: {
-    meaning: 'Shared limits have no usable store, and follow their `whenStoreDown`.',
+    meaning:
+      'Shared limits have no usable store, and follow their `whenStoreDown`. The calls of limiters fail.',
     remedy: 'Pass the option `limits`, or restore the store.',
   },
   FenbuLockWait: {

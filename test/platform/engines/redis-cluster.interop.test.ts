@@ -3,6 +3,7 @@ import { Cluster } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { govern, openLimitStore, rulesFromUrl } from '../../../src/governance/index.ts'
 import { openRuleStore } from '../../../src/governance/rules/url-rules.ts'
+import { connect } from '../../../src/index.ts'
 import { connect as connectLocks } from '../../../src/lock/index.ts'
 import { openLockListing } from '../../../src/lock/internal.ts'
 import { slotOf } from '../../../src/platform/engines/redis/cluster.ts'
@@ -113,11 +114,16 @@ describe('while one shard hangs', { concurrent: true }, () => {
     open.limitStore = openLimitStore(url, { timeoutMs: TIMEOUT_MS })
     await open.limitStore.ready()
     open.locks = connectLocks(url, { ttlMs: 600_000, timeoutMs: 30_000 })
+    open.app = await connect({ registry: 'static:', limits: url }, { limits: { timeoutMs: TIMEOUT_MS } })
+    open.logins = open.app.limiter('login', { permits: 5, windowMs: 900_000 })
+    await open.logins.take('first', { timeoutMs: 30_000 })
     signal('SIGSTOP')
   })
   afterAll(async () => {
     signal('SIGCONT')
-    await Promise.all([open.sessions, open.engine, open.limitStore, open.locks].map((each) => each.close()))
+    await Promise.all(
+      [open.sessions, open.engine, open.limitStore, open.locks, open.app].map((each) => each.close()),
+    )
     open.client.disconnect()
   })
 
@@ -178,6 +184,15 @@ describe('while one shard hangs', { concurrent: true }, () => {
     const error = await whileFailing(call(hung[0]), () => Promise.all(healthy.map(call)))
     expect(error.message).toContain('store is down')
     expect(limitStore.problem).toMatchObject({ code: 'ENGINE_UNREACHABLE' })
+  })
+
+  it('a limiter fails only for the keys on the hung shard', async () => {
+    const results = await Promise.allSettled(NAMES.map((key) => open.logins.take(key)))
+    const outcomes = results.map(({ value, reason }) => value?.remaining ?? reason.code)
+    expect(new Set(outcomes)).toEqual(new Set([4, 'GOVERNANCE_STORE_UNAVAILABLE']))
+
+    const healthy = NAMES.filter((_, at) => outcomes[at] === 4)
+    for (const key of healthy) expect(await open.logins.take(key)).toMatchObject({ remaining: 3 })
   })
 
   it('a service on another shard is listed, although the set of service names is on the hung one', async () => {

@@ -1,8 +1,21 @@
+import { connect } from 'fenbu'
 import { govern, openLimitStore, rulesFromUrl } from 'fenbu/governance'
 import { openRuleStore } from '../../../../dist/governance/rules/url-rules.js'
-import { blockingWork, ignore, onEach, optionsOf, TIMEOUT_MS } from '../setups.js'
+import { blockingWork, ignore, LONG_MS, onEach, optionsOf, TIMEOUT_MS } from '../setups.js'
+
+const PERMITS = 1_000
 
 const isFull = (guard) => guard.run(ignore).catch(() => true)
+
+/** The same limiter behind the network and without it. */
+async function openLimiters({ url, direct, name, own }) {
+  const limiterOn = async (limits) => {
+    const app = own(await connect({ registry: 'static:', limits }, { limits: { timeoutMs: 30_000 } }))
+    return app.limiter(name, { permits: PERMITS, windowMs: LONG_MS })
+  }
+  const [limiter, other] = [await limiterOn(url), await limiterOn(direct)]
+  return { limiter, other }
+}
 
 export const rows = {
   'a running function': {
@@ -64,6 +77,25 @@ export const rows = {
         )
       }
       return { call, happened: () => hasRun }
+    },
+  }),
+  ...onEach(['redis', 'fenbu'], 'take of a limiter', {
+    covers: optionsOf('governance RateLimiterCallOptions'),
+    codes: ['GOVERNANCE_TIMEOUT'],
+    async open(given) {
+      const { limiter, other } = await openLimiters(given)
+      let ownTakes = 0
+      const happened = async () => (await other.take('ann')).remaining < PERMITS - ++ownTakes
+      return { call: (options) => limiter.take('ann', options), happened }
+    },
+  }),
+  ...onEach(['redis', 'fenbu'], 'reset of a limiter', {
+    codes: ['GOVERNANCE_TIMEOUT'],
+    async open(given) {
+      const { limiter, other } = await openLimiters(given)
+      await other.take('ann')
+      const happened = async () => (await other.take('ann')).remaining === PERMITS - 1
+      return { call: (options) => limiter.reset('ann', options), happened }
     },
   }),
   ...onEach(['redis', 'fenbu'], 'ready of a limit store', {

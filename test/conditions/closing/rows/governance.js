@@ -1,3 +1,4 @@
+import { connect } from 'fenbu'
 import { govern, openLimitStore, rulesFromUrl } from 'fenbu/governance'
 import { openRuleStore } from '../../../../dist/governance/rules/url-rules.js'
 import { ignore, NAME, onEach } from '../setups.js'
@@ -13,6 +14,13 @@ export const rows = {
         limit: { type: 'token-bucket', perSecond: 5, shared: { name: NAME, whenStoreDown: 'reject' } },
       })
       return { handle: limitStore, use: () => guard.run(ignore) }
+    },
+  }),
+  ...onEach(['redis', 'fenbu'], 'an application with a limiter', {
+    async open(limits) {
+      const app = await connect({ registry: 'static:', limits }, { limits: { timeoutMs: 3_000 } })
+      const limiter = app.limiter(NAME, { permits: 5, windowMs: 60_000 })
+      return { handle: app, use: () => limiter.take('ann') }
     },
   }),
   ...onEach(RULE_ENGINES, 'a rule source', {

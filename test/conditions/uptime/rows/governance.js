@@ -1,9 +1,10 @@
+import { connect } from 'fenbu'
 import { govern, openLimitStore } from 'fenbu/governance'
 import { closing } from '../../cell.js'
 import { onEach } from '../engines.js'
 import { decline, declined, ignore } from '../setups.js'
 
-export const rows = onEach(['redis', 'fenbu'], 'a guard with a shared limit', {
+const guards = onEach(['redis', 'fenbu'], 'a guard with a shared limit', {
   covers: ['governance Guard.run'],
   open(url) {
     const guard = govern({
@@ -17,3 +18,18 @@ export const rows = onEach(['redis', 'fenbu'], 'a guard with a shared limit', {
     return { run }
   },
 })
+
+const limiters = onEach(['redis'], 'a limiter', {
+  covers: ['app App.limiter', 'governance RateLimiter.take', 'governance RateLimiter.reset'],
+  async open(limits) {
+    const app = closing(await connect({ registry: 'static:', limits }, { limits: { timeoutMs: 30_000 } }))
+    async function run(name, signal) {
+      const limiter = app.limiter('logins', { permits: 5, windowMs: 900_000 })
+      await limiter.take(name, { signal })
+      await limiter.reset(name, { signal })
+    }
+    return { run }
+  },
+})
+
+export const rows = { ...guards, ...limiters }
