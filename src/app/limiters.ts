@@ -1,5 +1,5 @@
 import type { LimitStore } from '../governance/index.ts'
-import { RateLimiters } from '../governance/internal.ts'
+import { RateLimiters } from '../governance/shared.ts'
 import type { App } from './app.ts'
 import { appError } from './errors.ts'
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { FixedWindows } from '../../src/governance/core/index.ts'
+import { LocalWindows } from '../../src/governance/shared-limits/local-windows.ts'
 import { connect } from '../../src/index.ts'
 import { startServer } from '../../src/server/index.ts'
 
@@ -67,7 +67,7 @@ describe('an application without a store', () => {
 })
 
 it('a window in memory ends windowMs after its first take, and then makes room for another key', () => {
-  const windows = new FixedWindows(1_000, 2)
+  const windows = new LocalWindows(1_000, 2)
   expect(windows.count(100, 'ann')).toEqual({ count: 1, resetMs: 1_000 })
   windows.count(600, 'bob')
   expect(windows.count(1_099.5, 'ann')).toEqual({ count: 2, resetMs: 1 })

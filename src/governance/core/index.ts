@@ -54,7 +54,6 @@ export {
 } from './errors.ts'
 export { Fields } from './fields.ts'
 export { AVOID_MS_MAX, AVOID_MS_MIN, Health } from './health.ts'
-export { FixedWindows, type WindowCount } from './limits/fixed-windows.ts'
 export { KeyedLimiter } from './limits/keyed-limiter.ts'
 export {
   COLD_FACTOR_DEFAULT,

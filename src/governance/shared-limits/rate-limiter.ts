@@ -9,8 +9,10 @@ import {
   wholeNumberOption,
 } from '../../platform/base/index.ts'
 import { peerTimers } from '../../platform/host/index.ts'
-import { FixedWindows, governanceError, isLimitName, LIMIT_NAMES, type WindowCount } from '../core/index.ts'
+import { governanceError, isLimitName, LIMIT_NAMES } from '../core/index.ts'
 import type { LimitStore, PermitSource } from './limit-store.ts'
+import { LocalWindows } from './local-windows.ts'
+import type { WindowCount } from './window-store.ts'
 
 export interface RateLimiterOptions {
   /** Number of takes that a key is allowed in one window, from 1 to 1,000,000,000. */
@@ -120,14 +122,14 @@ export class RateLimiters {
 
   #localWindows(name: string, windowMs: number): Windows {
     const id = `${name}@${windowMs}`
-    const windows = this.#local.get(id) ?? localWindows(name, windowMs)
+    const windows = this.#local.get(id) ?? windowsInMemory(name, windowMs)
     this.#local.set(id, windows)
     return windows
   }
 }
 
-function localWindows(name: string, windowMs: number): Windows {
-  const windows = new FixedWindows(windowMs, LOCAL_KEYS_MAX)
+function windowsInMemory(name: string, windowMs: number): Windows {
+  const windows = new LocalWindows(windowMs, LOCAL_KEYS_MAX)
   return {
     count(digest) {
       const counted = windows.count(performance.now(), digest)

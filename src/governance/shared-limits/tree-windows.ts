@@ -1,9 +1,8 @@
 import type { ZooKeeperEngine } from '../../coordination/shared.ts'
 import { isFenbuError, unlessCode } from '../../platform/base/index.ts'
 import type { Stat } from '../../protocols/zookeeper/index.ts'
-import type { WindowCount } from '../core/index.ts'
 import { CONFLICTS, EMPTY, pathOf, ROOT, type TreeCall, withinTime } from './tree-requests.ts'
-import type { WindowRequest, WindowStore } from './window-store.ts'
+import type { WindowCount, WindowRequest, WindowStore } from './window-store.ts'
 
 /** Time for which the server keeps a counter beyond its window, in ms, so that it deletes none that a take is replacing. */
 const TTL_MARGIN_MS = 60_000

@@ -1,4 +1,10 @@
-import type { WindowCount } from '../core/index.ts'
+/** A fixed window after a take. */
+export interface WindowCount {
+  /** Number of takes in the window, with this one and those that were refused. */
+  readonly count: number
+  /** Time until the window ends, in whole ms and at least 1. */
+  readonly resetMs: number
+}
 
 export interface WindowRequest {
   /** The limiter's name, its `windowMs` and a digest of the key, joined by `@`. No bucket has such a name. */

@@ -1,16 +1,10 @@
-/** A fixed window after a take. */
-export interface WindowCount {
-  /** Number of takes in the window, with this one and those that were refused. */
-  readonly count: number
-  /** Time until the window ends, in whole ms and at least 1. */
-  readonly resetMs: number
-}
+import type { WindowCount } from './window-store.ts'
 
 /**
  * One fixed window per key, in memory. A window is removed only when it has ended or is reset, so a client that invents
  * keys cannot clear the count of another key.
  */
-export class FixedWindows {
+export class LocalWindows {
   readonly #windowMs: number
   readonly #keysMax: number
   /** All have the same length, so the first one ends first. */
