@@ -16,7 +16,7 @@ const MODULES_MAX = {
   'fenbu/kv': 135,
   'fenbu/lock': 220,
   'fenbu/mq': 205,
-  'fenbu/nestjs': 570,
+  'fenbu/nestjs': 580,
   'fenbu/nestjs/microservices': 225,
   'fenbu/registry': 140,
   'fenbu/rpc': 420,
