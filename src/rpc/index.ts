@@ -75,7 +75,13 @@ export {
   type ServiceOf,
   type StandardSchema,
 } from './core/index.ts'
-export type { CorsOptions, ErrorResponse, HttpOptions } from './http/index.ts'
+export {
+  type CorsOptions,
+  type ErrorResponse,
+  type HttpOptions,
+  type OpenApiDocument,
+  openApi,
+} from './http/index.ts'
 export type { ConnectInProcess, LocalServer } from './in-process.ts'
 export type { CallResult, Interceptor } from './interceptor-chain.ts'
 export type { ProviderCertificates } from './provider-tls.ts'

@@ -11,6 +11,7 @@ const VERSIONS = {
   consul: '1.7.3',
   'kubernetes-server': '1.34.3',
   'mysql-server': '9.6.0',
+  python: '3.12.11',
   'rabbitmq-server': '4.2.5',
   'valkey-server': '9.1.0',
 }

@@ -62,3 +62,24 @@ it("leaves out undefined metadata, and does not send the service's token in its 
   expect(await echo.metadata()).toEqual({ authorization: 'own', empty: '' })
   expect(await echo.with({ metadata: { authorization: undefined } }).metadata()).toEqual({ empty: '' })
 })
+
+it.each([
+  [['https://shop.example'], 'https://shop.example', 'https://shop.example', 'true'],
+  [['https://shop.example'], 'https://other.example', null, null],
+  [['*'], 'https://other.example', '*', null],
+  [['*', 'https://shop.example'], 'https://shop.example', 'https://shop.example', 'true'],
+  [['*', 'https://shop.example'], 'https://other.example', '*', null],
+])(
+  'with the origins %j, %s is allowed as %s, with the credentials %s',
+  async (origins, origin, ...expected) => {
+    const server = await serve(undefined, { http: { port: 0, cors: { origins } } })
+    await server.provide('cart', { size: () => 1 })
+
+    for (const method of ['OPTIONS', 'POST']) {
+      const { headers } = await fetch(urlOf(server, '/cart/size'), { method, headers: { origin } })
+      expect(['origin', 'credentials'].map((name) => headers.get(`access-control-allow-${name}`))).toEqual(
+        expected,
+      )
+    }
+  },
+)

@@ -3,7 +3,11 @@ import { beforeEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { GovernanceRefusal } from '../../src/governance/index.ts'
 import { declareOutcome, defineError, defineService, FenbuError, toResponse } from '../../src/rpc/index.ts'
+import { openInbox } from '../../src/transaction/index.ts'
+import { defineWorkflow } from '../../src/workflow/index.ts'
 import { errorOf, storedErrorOf } from '../../src/workflow/values.ts'
+import { closing, openShop } from '../platform/orm/databases.ts'
+import { memoryDatabase, open } from '../workflow/setup.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
 const NoOrder = defineError('SHOP_NO_ORDER', { httpStatus: 404, data: z.object({ id: z.coerce.bigint() }) })
@@ -130,6 +134,39 @@ it('an operation that has run keeps that outcome, and gets no 4xx status', () =>
 it("a workflow's stored business error keeps its code, message and data", () => {
   const stored = errorOf(storedErrorOf(SoldOut('none left', { left: 0 })))
   expect(parsed(stored)).toMatchObject({ code: 'SHOP_SOLD_OUT', message: 'none left', details: { left: 0 } })
+})
+
+it("a workflow's refusals are the client's errors, and are not logged", async () => {
+  const contract = defineWorkflow('order', { input: z.string(), signals: { paid: z.number() } })
+  const order = (await open(memoryDatabase())).handle(contract)
+  await order.start(1, 'seat 1')
+  await order.signal(1, 'paid', 100)
+  const refusals = [
+    () => order.start(2, 7),
+    () => order.signal(1, 'paid', 'all'),
+    () => order.signal(2, 'paid', 100),
+    () => order.start(1, 'seat 2'),
+    () => order.signal(1, 'paid', 200),
+    () => order.start(3, 'x'.repeat(300_000)),
+  ]
+
+  const statuses = []
+  for (const refusal of refusals) statuses.push(parsed(await caught(refusal())).status)
+  expect([statuses, logged]).toEqual([[400, 400, 404, 409, 409, 413], []])
+})
+
+it('a reused key of an inbox is 409', async () => {
+  const { client, transaction } = await openShop('driver', 'sqlite')
+  const inbox = await closing(openInbox(client))
+  const buy = (request) =>
+    transaction((tx) => inbox.keyed(tx, { scope: 'ada', key: 'k', request }, async () => 1))
+  await buy('seat 1')
+
+  expect(parsed(await caught(buy('seat 2')))).toMatchObject({
+    status: 409,
+    code: 'TX_KEY_REUSED',
+    message: expect.stringContaining('was used for another request'),
+  })
 })
 
 const secret = 'db.internal:5432'

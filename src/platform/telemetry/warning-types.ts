@@ -126,6 +126,10 @@ export const WARNING_TYPES = {
       'A tracing SDK or another hook that observes every operation failed. The operation is unaffected.',
     remedy: 'Correct the hook. Further failures are not reported.',
   },
+  FenbuOpenApi: {
+    meaning: 'The document of `openApi` does not describe a schema or a method in full.',
+    remedy: 'Use schemas of JSON values, such as z.iso.datetime() instead of z.date().',
+  },
   FenbuOverload: {
     meaning: 'Many calls have timed out for some time.',
     remedy: 'Set the limit that the message names, or add capacity.',

@@ -42,6 +42,7 @@ export {
   decodeError,
   ERROR_CODE,
   encodeError,
+  OUTCOMES,
   RemoteError,
   type RemoteFailure,
   withoutDetails,
@@ -91,10 +92,12 @@ export {
   type ServiceDefinition,
 } from './schema/service-definition.ts'
 export {
+  describeSchema,
   describeService,
   type MethodDescription,
   type MethodKind,
   type SchemaDescription,
+  type SchemaSide,
   type ServiceDescription,
 } from './schema/service-description.ts'
 export { STATISTICS_SERVICE } from './services/built-in-names.ts'

@@ -1,6 +1,6 @@
 import type { FenbuError } from '../../platform/base/index.ts'
 import type { PeerCertificate } from '../../platform/host/index.ts'
-import type { Metadata, RemoteFailure, ServiceDescription } from '../core/index.ts'
+import type { Metadata, RemoteFailure, ServiceTable } from '../core/index.ts'
 
 /** The description of a call that is known before the request body is read. */
 export interface CallHead {
@@ -65,7 +65,8 @@ export interface Backend {
    * `RPC_NO_SUCH_METHOD`.
    */
   open(head: CallHead, answer: CallAnswer): OpenedCall
-  services(): readonly ServiceDescription[]
+  /** The services that `GET /` and `GET /openapi.json` describe. Undefined with `reflection: false`. */
+  readonly reflected: Pick<ServiceTable, 'all' | 'find'> | undefined
   /** Returns the metrics in the Prometheus text format. */
   metrics(): string
 }

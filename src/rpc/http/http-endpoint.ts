@@ -13,6 +13,7 @@ import { allowOrigin, answerPreflight, checkSameOrigin } from './cors.ts'
 import { Exchange, type ExchangeLimits } from './exchange.ts'
 import { checkHost, credentialsOf } from './identity.ts'
 import { type HttpOptions, type ResolvedHttpOptions, resolveHttpOptions } from './options.ts'
+import { reflect } from './reflection.ts'
 import { requestInvalid } from './request-invalid.ts'
 import { answer, answerJson, answerRefusal } from './response.ts'
 import type { ResponseLimits } from './response-limits.ts'
@@ -147,14 +148,10 @@ export class HttpEndpoint {
     else throw requestInvalid(404, `${pathname}: there are /health, /health/ready and /health/live`)
   }
 
-  #show({ pathname }: URL, response: ServerResponse): void {
-    if (pathname === '/')
-      answerJson(
-        response,
-        200,
-        JSON.stringify({ services: this.#backend.services() }),
-        this.#limits.responseLimits,
-      )
+  #show(url: URL, response: ServerResponse): void {
+    const { pathname } = url
+    if (pathname === '/' || pathname === '/openapi.json')
+      answerJson(response, 200, JSON.stringify(reflect(this.#backend, url)), this.#limits.responseLimits)
     else if (pathname === '/metrics')
       answer(
         response,
@@ -167,7 +164,7 @@ export class HttpEndpoint {
       response.setHeader('allow', 'POST')
       throw requestInvalid(
         pathname.split('/').length === 3 ? 405 : 404,
-        `GET ${pathname}: calls are POST /service/method; GET has /, /health and /metrics`,
+        `GET ${pathname}: calls are POST /service/method; GET has /, /openapi.json, /health and /metrics`,
       )
     }
   }

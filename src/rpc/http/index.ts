@@ -9,5 +9,7 @@ export type {
 export { BodyBudget } from './body-budget.ts'
 export { type ErrorResponse, failureResponse } from './failure-response.ts'
 export { HttpEndpoint, type SharedLimits } from './http-endpoint.ts'
+export type { OpenApiDocument } from './open-api/document.ts'
+export { openApi } from './open-api/open-api.ts'
 export type { CorsOptions, HttpOptions } from './options.ts'
 export { statusOf } from './statuses.ts'

@@ -2,12 +2,10 @@ import { runDetached } from '../../platform/async-context/index.ts'
 import { type Clock, type FenbuError, type Timers, withTimeout } from '../../platform/base/index.ts'
 import { expose, METRIC_SOURCE, type Metrics, UserHook } from '../../platform/telemetry/index.ts'
 import {
-  describeService,
   findMethod,
   type RemoteFailure,
   recentCallsOf,
   rpcError,
-  type ServiceDescription,
   type ServiceTable,
   unknownMethod,
 } from '../core/index.ts'
@@ -27,6 +25,7 @@ import {
   certifiedPrincipal,
   type PrincipalOf,
 } from './auth/authentication.ts'
+import { REFLECTION_SERVICE } from './built-in/services.ts'
 import { checkFunctions } from './call/caller-function.ts'
 import { failureOf } from './call/failure.ts'
 import type { Invoker } from './call/invoker.ts'
@@ -105,8 +104,8 @@ export class HttpBackend implements Backend {
     }
   }
 
-  services(): readonly ServiceDescription[] {
-    return this.#services.all().map(describeService)
+  get reflected(): ServiceTable | undefined {
+    return this.#services.hasAny(REFLECTION_SERVICE) ? this.#services : undefined
   }
 
   metrics(): string {

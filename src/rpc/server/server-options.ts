@@ -65,7 +65,10 @@ export interface RpcServerOptions
   readonly interceptors?: readonly ProviderInterceptor[]
   /** Compresses messages if the client also enables it. Default off. See the security note in docs/internals/rpc.md. */
   readonly compression?: CompressionOptions
-  /** Enables `fenbu.Reflection` and `fenbu.Statistics`, which `fenbu describe` and the console use. Default true. */
+  /**
+   * Enables `fenbu.Reflection` and `fenbu.Statistics`, which `fenbu describe` and the console use, and `GET /` and
+   * `GET /openapi.json` of the HTTP endpoint. Default true.
+   */
   readonly reflection?: boolean
   /** Opens an HTTP-JSON endpoint in addition to the binary protocol, such as `{ port: 8080 }`. Default none. */
   readonly http?: HttpOptions

@@ -1,4 +1,4 @@
-import type { StandardSchema } from '../../../platform/base/index.ts'
+import { errorMessage, type StandardSchema } from '../../../platform/base/index.ts'
 import type { ProvidedMethod, ProvidedService } from '../services/service-table.ts'
 import { CallbackSchema } from './callback-schema.ts'
 
@@ -22,6 +22,8 @@ export interface MethodDescription {
 export interface SchemaDescription {
   readonly vendor: string
   readonly jsonSchema?: unknown
+  /** The reason why `jsonSchema` is missing, or allows any value in some of its parts. */
+  readonly problem?: string
   /** For a function argument: the schemas of its arguments and result. */
   readonly callback?: { readonly input: readonly SchemaDescription[]; readonly output?: SchemaDescription }
 }
@@ -54,12 +56,18 @@ function describeMethod({ name, idempotent, definition, streams }: ProvidedMetho
 
 /** Standard JSON Schema, which some schema libraries implement. */
 interface SelfDescribing {
-  readonly jsonSchema?: Readonly<
-    Record<'input' | 'output', (options: { readonly target: string }) => unknown>
-  >
+  readonly jsonSchema?: Readonly<Record<SchemaSide, JsonSchemaConverter>>
 }
 
-function describeSchema(schema: StandardSchema, side: 'input' | 'output'): SchemaDescription {
+type JsonSchemaConverter = (options: { readonly target: string; readonly libraryOptions?: object }) => unknown
+
+/** The values that a schema accepts, or those that it returns. */
+export type SchemaSide = 'input' | 'output'
+
+const TARGET = 'draft-2020-12'
+
+/** Describes a schema as far as its library can. Never throws for a schema that JSON Schema cannot express. */
+export function describeSchema(schema: StandardSchema, side: SchemaSide): SchemaDescription {
   const standard = schema['~standard'] as StandardSchema['~standard'] & SelfDescribing
   const vendor = String(standard.vendor)
   if (schema instanceof CallbackSchema) {
@@ -70,11 +78,25 @@ function describeSchema(schema: StandardSchema, side: 'input' | 'output'): Schem
       callback: { input: given, ...(output && { output: describeSchema(output, 'input') }) },
     }
   }
+
+  const converters = standard.jsonSchema
+  if (converters === undefined)
+    return { vendor, problem: `this schema of ${vendor} does not implement Standard JSON Schema` }
   try {
-    const jsonSchema = standard.jsonSchema?.[side]({ target: 'draft-2020-12' })
-    return jsonSchema === undefined ? { vendor } : { vendor, jsonSchema }
-  } catch {
+    return { vendor, jsonSchema: converters[side]({ target: TARGET }) }
+  } catch (error) {
     // The schema has a transform, or a type that JSON lacks.
-    return { vendor }
+    const rest = vendor === 'zod' ? describableParts((options) => converters[side](options)) : {}
+    return { vendor, ...rest, problem: errorMessage(error) }
+  }
+}
+
+/** With this option, zod puts `{}` in the place of each part that it cannot describe. */
+function describableParts(convert: JsonSchemaConverter): { readonly jsonSchema?: unknown } {
+  try {
+    return { jsonSchema: convert({ target: TARGET, libraryOptions: { unrepresentable: 'any' } }) }
+  } catch {
+    // The caller reports the first error.
+    return {}
   }
 }
