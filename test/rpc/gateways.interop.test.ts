@@ -1,5 +1,7 @@
 // Each framework uses toResponse as docs/guide/http.md shows.
 import { once } from 'node:events'
+import { createRequire } from 'node:module'
+import { resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { GovernanceRefusal } from '../../src/governance/index.ts'
 import { defineError, toResponse } from '../../src/rpc/index.ts'
@@ -17,7 +19,7 @@ const fail = async (name) => Promise.reject(ERRORS[name])
 const GATEWAYS = {
   async hono() {
     const web = new (await thirdPartyPackage('hono')).Hono()
-    const { basicAuth } = await import('../interop/node_modules/hono/dist/middleware/basic-auth/index.js')
+    const { basicAuth } = createRequire(resolve('test/interop/package.json'))('hono/basic-auth')
     web.use('/private', basicAuth({ username: 'ada', password: 'secret' }))
     web.post('/:name', (c) => fail(c.req.param('name')))
     web.onError((error) => {

@@ -31,7 +31,7 @@ export async function shop(baseUrl: string, token: string) {
   const leaves: number | undefined = catalogue?.children[0]?.children.length
   const watched = await client.POST('/order/watch', { body: ['cart-1'], parseAs: 'text' })
   // @ts-expect-error The quantity is a number.
-  const invalid = await client.POST('/order/buy', { body: ['HHKB键盘', 'two'] })
+  const invalid = await client.POST('/order/buy', { body: ['HHKB键盘', true] })
 
   return {
     bought: [bought.data?.id, quantity],
