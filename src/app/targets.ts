@@ -134,7 +134,9 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
   const named =
     given.registry ??
     coordination ??
-    ((mq ?? given.kv ?? given.session ?? given.lock ?? given.ids) === undefined ? undefined : EMPTY_REGISTRY)
+    ((mq ?? given.kv ?? given.session ?? given.lock ?? given.ids ?? given.limits) === undefined
+      ? undefined
+      : EMPTY_REGISTRY)
   if (named === undefined)
     throw invalidOption(
       'connect',

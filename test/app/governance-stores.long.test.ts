@@ -75,7 +75,5 @@ it.each(['redis', 'fenbu'])(
 )
 
 it('an invalid URL of the limit store fails the start', async () => {
-  await expect(connect({ registry: 'static:', limits: 'fenbu://127.0.0.1:port' })).rejects.toThrow(
-    'connect: limits',
-  )
+  await expect(connect({ limits: 'fenbu://127.0.0.1:port' })).rejects.toThrow('connect: limits')
 })

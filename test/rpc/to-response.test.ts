@@ -187,6 +187,12 @@ it.each([
   ['undefined', () => undefined, 500, 'RPC_INTERNAL'],
   ['a value whose getters throw', () => new Proxy(new Error(secret), { get: throwing }), 500, 'RPC_INTERNAL'],
   ['a wrong option', () => new FenbuError('OPTION_INVALID', 'not-executed', secret), 500, 'OPTION_INVALID'],
+  [
+    'an outage of the limit store',
+    () => new FenbuError('GOVERNANCE_STORE_UNAVAILABLE', 'not-executed', secret),
+    503,
+    'GOVERNANCE_STORE_UNAVAILABLE',
+  ],
   ['an outage', () => new FenbuError('LOCK_UNREACHABLE', 'not-executed', secret), 503, 'LOCK_UNREACHABLE'],
 ])('%s is logged, and the response has only its id', (_name, make, status, code) => {
   const response = parsed(make())
