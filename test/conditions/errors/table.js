@@ -37,6 +37,9 @@ const ERRORS = {
 export const isPlace = ({ isInput, isFunction, name }) => !isInput && !isFunction && /problem/i.test(name)
 
 export const reasons = {
+  'it describes a schema or a method that the document lacks, and no failure of an operation': [
+    "rpc OpenApiDocument.'x-problems'",
+  ],
   'it is the error itself, with its causes': [
     'coordination CoordinationClient.problem',
     'governance LimitStore.problem',

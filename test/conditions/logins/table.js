@@ -17,6 +17,7 @@ export const isPlace = ({ id, isInput, isFunction }) =>
   !isInput && isFunction && /^\S+ (?:connect\w*|open\w+|\w+FromUrl|dialect|sharded|shards)$/.test(id)
 
 export const reasons = {
+  'it returns an OpenAPI document, and opens nothing': ['rpc openApi'],
   'it opens a file': ['rpc openDedupeLog', 'server openDiskLog', 'transaction openSqlite'],
   "its calls run on the application's own clients, and fail with their errors": ['dal shards'],
   'it has no login': ['kv connect'],

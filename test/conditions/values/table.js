@@ -8,6 +8,7 @@ export const conditionsOf = (row) => row.conditions
 export const check = (row, condition) => row.check(condition)
 
 export const reasons = {
+  'it takes a thrown value, and test/rpc/to-response.test.ts tries each kind': ['rpc toResponse(error)'],
   'it stays in the process': [
     'governance *',
     'lock *',
