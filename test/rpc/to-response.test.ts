@@ -183,6 +183,12 @@ it.each([
     'RPC_INTERNAL',
   ],
   ["an HTTP client's error", () => Object.assign(new Error(secret), { status: 401 }), 500, 'RPC_INTERNAL'],
+  [
+    'the error of an SDK',
+    () => Object.assign(new (class extends Error {})(secret), { statusCode: 402 }),
+    500,
+    'RPC_INTERNAL',
+  ],
   ['a string', () => secret, 500, 'RPC_INTERNAL'],
   ['undefined', () => undefined, 500, 'RPC_INTERNAL'],
   ['a value whose getters throw', () => new Proxy(new Error(secret), { get: throwing }), 500, 'RPC_INTERNAL'],
@@ -200,4 +206,19 @@ it.each([
   expect(response).toMatchObject({ status, code, outcome: 'unknown' })
   expect(JSON.stringify(response)).not.toContain(secret)
   expect(logged.map(({ id }) => id)).toEqual([HIDDEN.exec(response.message)[1]])
+})
+
+it.each([
+  ['a plugin of Fastify', Object.assign(new Error(secret), { statusCode: 429 }), 429],
+  ["express's router", Object.assign(new URIError(secret), { status: 400 }), 400],
+  [
+    "express's sendFile",
+    Object.assign(new Error(secret), { code: 'ENOENT', expose: false, statusCode: 404 }),
+    404,
+  ],
+])('the refusal of %s keeps its status, but not its message', (_name, error, status) => {
+  const response = parsed(error)
+  expect(response).toMatchObject({ status, code: 'RPC_HTTP_EXCEPTION' })
+  expect(JSON.stringify(response)).not.toContain(secret)
+  expect(logged).toEqual([])
 })

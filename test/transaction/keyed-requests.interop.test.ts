@@ -74,7 +74,10 @@ it('refuses bad input before the work, and a result that it cannot store before 
   ]
   for (const given of [undefined, 'k', ...changes.map((change) => ({ ...BUY, ...change }))])
     await expect(transaction((tx) => inbox.keyed(tx, given, work))).rejects.toMatchObject({
-      code: expect.stringMatching(/^OPTION_/),
+      code:
+        given?.scope === BUY.scope && given.key !== BUY.key
+          ? 'TX_KEY_INVALID'
+          : expect.stringMatching(/^OPTION_/),
     })
   await expect(inbox.keyed(client, BUY, work)).rejects.toMatchObject({ code: 'TX_NOT_IN_TRANSACTION' })
   expect(work).not.toHaveBeenCalled()

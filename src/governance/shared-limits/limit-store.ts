@@ -19,6 +19,7 @@ import { nodeTaskWorld } from '../../platform/host/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import { type Grant, governanceError, isShared, type ResolvedLimitOptions } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
+import { WINDOW_BACKLOG_MAX, WindowQueues } from './window-queues.ts'
 import type { WindowStore } from './window-store.ts'
 
 export interface LimitStoreOptions {
@@ -121,6 +122,9 @@ export class PermitSource implements LimitStore {
   #store: BucketStore | undefined
   /** The shards that are down, each with its latest error and one of its buckets. Only a Redis Cluster has more than one shard. */
   readonly #down = new Map<string, { error: Error; readonly bucket: string }>()
+  readonly #queues = new WindowQueues()
+  /** The number of requests of limiters that each shard has answered. */
+  readonly #answers = new Map<string, number>()
   /** Probes the shards that are down, so that no call waits for them. */
   readonly #prober = new BackgroundTask(nodeTaskWorld, {
     run: (signal) => abortable(this.#probe(), signal),
@@ -185,19 +189,41 @@ export class PermitSource implements LimitStore {
     callerTimeoutMs: number | undefined,
     request: (windows: WindowStore, timeoutMs: number) => Promise<Result>,
   ): Promise<Result> {
+    if (this.#queues.isFull(window))
+      throw governanceError(
+        'GOVERNANCE_OVERLOADED',
+        `${WINDOW_BACKLOG_MAX} calls of a limiter are waiting for this key`,
+      )
+    return await this.#queues.run(window, () =>
+      this.#request(window, Math.max(this.#timeoutMs, callerTimeoutMs ?? 0), request),
+    )
+  }
+
+  async #request<Result>(
+    window: string,
+    timeoutMs: number,
+    request: (windows: WindowStore, timeoutMs: number) => Promise<Result>,
+  ): Promise<Result> {
     const { windows } = await this.#opened()
-    const failure = this.#down.size > 0 ? this.#down.get(this.#shardOf(window)) : undefined
+    const shard = this.#shardOf(window)
+    const failure = this.#down.get(shard)
     if (failure !== undefined) throw this.#unavailable('is down', failure.error, 'not-executed')
 
+    const answersBefore = this.#answers.get(shard)
     try {
-      return await request(windows, Math.max(this.#timeoutMs, callerTimeoutMs ?? 0))
+      const result = await request(windows, timeoutMs)
+      this.#answers.set(shard, (this.#answers.get(shard) ?? 0) + 1)
+      return result
     } catch (error) {
       // In these two cases the store still serves other requests.
       if (isFenbuError(error, 'ENGINE_EVICTS')) throw error
       if (windows.isFull(error)) throw this.#unavailable('is full', error, 'not-executed')
 
-      this.#failed(window, error as Error)
-      throw this.#unavailable('is down', error, isFenbuError(error) ? error.outcome : 'unknown')
+      // A shard that has answered others meanwhile is only busy.
+      const isDown = this.#answers.get(shard) === answersBefore
+      if (isDown) this.#failed(window, error as Error)
+      const outcome = isFenbuError(error) ? error.outcome : 'unknown'
+      throw this.#unavailable(isDown ? 'is down' : 'has failed a request', error, outcome)
     }
   }
 

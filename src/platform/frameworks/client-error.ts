@@ -1,6 +1,7 @@
 /** A 4xx error that a web framework or its middleware has meant for the client, such as for a malformed body. */
 export interface ClientError {
   readonly status: number
+  /** Empty if the error does not declare its message public. */
   readonly message: string
   /** By lower-case name. */
   readonly headers: Readonly<Record<string, string>>
@@ -29,7 +30,8 @@ export function clientErrorOf(thrown: unknown): ClientError | undefined {
 
   const isOfHono = typeof error.getResponse === 'function'
   const isOfFastify = typeof error.code === 'string' && error.code.startsWith('FST_')
-  if (!isOfHono && !isOfFastify && error.expose !== true) return undefined
+  const isPublic = isOfHono || isOfFastify || error.expose === true
+  if (!isPublic && !hasStatusOfMiddleware(error)) return undefined
 
   const status = error.statusCode ?? error.status
   if (typeof status !== 'number' || !Number.isInteger(status) || status < 400 || status > 499)
@@ -37,5 +39,14 @@ export function clientErrorOf(thrown: unknown): ClientError | undefined {
 
   const given = [...new Headers(isOfHono ? error.res?.headers : error.headers)]
   const headers = Object.fromEntries(given.filter(([name]) => KEPT_HEADERS.includes(name)))
-  return { status, message: String(error.message), headers }
+  return { status, message: isPublic ? String(error.message) : '', headers }
+}
+
+/**
+ * True for the errors of `sendFile` and of express's router, and for those of Fastify's plugins, which give a plain error a
+ * `statusCode`. The errors of API clients have a class or a `code` of their own.
+ */
+function hasStatusOfMiddleware(error: FrameworkError): boolean {
+  if (error.expose === false || error instanceof URIError) return true
+  return error.constructor === Error && error.statusCode !== undefined && error.code === undefined
 }

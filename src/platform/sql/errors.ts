@@ -24,6 +24,7 @@ export type TransactionErrorCode =
   | 'TX_WRONG_DATABASE'
   | 'TX_LOG_COPIED'
   | 'TX_PART_FORGOTTEN'
+  | 'TX_KEY_INVALID'
   | 'TX_KEY_REUSED'
   | 'TX_NO_CALLER'
   | 'TX_NO_STEP'
@@ -166,6 +167,12 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
       'Heuristic outcome: a database or service lost a prepared branch or ended it against the decision, or the log lost saga steps.',
     remedy:
       'Do not retry. The message gives the decision, the changes to repair by hand, and the fenbu tx resolve command to run afterwards.',
+  },
+  TX_KEY_INVALID: {
+    outcome: 'not-executed',
+    meaning:
+      'The idempotency key that a client has sent for inbox.keyed is missing, too long or not printable.',
+    remedy: 'Send a key of 1 to 200 printable characters, such as a UUID.',
   },
   TX_KEY_REUSED: {
     outcome: 'not-executed',

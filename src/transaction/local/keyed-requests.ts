@@ -11,13 +11,13 @@ import { driverErrorOf, writeResultOf } from '../../platform/orm/internal.ts'
 import type { LocalSession, TableDatabase, TableSql } from '../../platform/sql/internal.ts'
 import { migrateCommand, txError } from '../../platform/sql/internal.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
-import { checkKey, decodeResult, digestOfRequest, encodeResult } from '../run/stored-results.ts'
+import { checkKey, decodeResult, digestOfRequest, encodeResult, isKey } from '../run/stored-results.ts'
 
 /** A request that a client may repeat. */
 export interface KeyedRequest {
   /** The owner of the key, such as the id of the authenticated user. Each scope has its own keys. 1 to 200 characters. */
   readonly scope: string
-  /** The client's idempotency key, such as the header `Idempotency-Key`. 1 to 200 characters; undefined is refused. */
+  /** The client's idempotency key, such as the header `Idempotency-Key`. 1 to 200 printable characters; anything else fails with `TX_KEY_INVALID`. */
   readonly key: string | undefined
   /** The operation and its input, as plain data. A different request with the same key fails with `TX_KEY_REUSED`. */
   readonly request: unknown
@@ -72,7 +72,12 @@ export class KeyedRequests {
     checkKnownOptions(WHERE, given, ['scope', 'key', 'request'])
     const { scope, key, request } = given
     checkKey(WHERE, 'scope', scope)
-    checkKey(WHERE, 'key', key)
+    // The key comes from the client, so its error is public.
+    if (!isKey(key))
+      throw txError(
+        'TX_KEY_INVALID',
+        'this request needs an idempotency key of 1 to 200 printable characters',
+      )
     // All requests would count as the same, as they do if a body parser is missing.
     if (request === undefined)
       throw invalidOption(WHERE, 'request', request, 'the operation and its input, as plain data')

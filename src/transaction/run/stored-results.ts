@@ -11,8 +11,11 @@ const KEY = /^[^\p{Cc}\p{Cs}]{1,200}$/u
 
 /** Throws `OPTION_INVALID` unless `value` can be stored as a part of a key. */
 export function checkKey(where: string, name: string, value: unknown): asserts value is string {
-  if (typeof value !== 'string' || !KEY.test(value))
-    throw invalidOption(where, name, value, 'a text of 1 to 200 printable characters')
+  if (!isKey(value)) throw invalidOption(where, name, value, 'a text of 1 to 200 printable characters')
+}
+
+export function isKey(value: unknown): value is string {
+  return typeof value === 'string' && KEY.test(value)
 }
 
 export function digestOfRequest(where: string, request: unknown): string {

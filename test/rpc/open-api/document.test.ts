@@ -125,3 +125,11 @@ it.each([[undefined], ['order'], [[null]], [{ name: 'order' }], [[orders, orders
     expect(() => openApi(given)).toThrow(expect.objectContaining({ code: 'OPTION_INVALID' }))
   },
 )
+
+it('bounds a tuple with maxItems, which every generator reads', () => {
+  const output = z.object({ point: z.tuple([z.number(), z.number()]) })
+  const { paths } = openApi(defineService('geo', { methods: { at: { output } } }))
+  const { point } = json(paths['/geo/at'].post.responses[200]).properties
+  expect(point).toMatchObject({ type: 'array', maxItems: 2 })
+  expect(point).not.toHaveProperty('items')
+})

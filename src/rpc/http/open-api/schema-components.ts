@@ -146,7 +146,7 @@ function withReferences(schema: unknown, replace: (reference: string) => string)
   if (Array.isArray(schema)) return schema.map((one) => withReferences(one, replace))
   if (typeof schema !== 'object' || schema === null) return schema
 
-  return mapValues(schema, (value, keyword) => {
+  return mapValues(withoutClosedItems(schema as JsonSchema), (value, keyword) => {
     if (keyword === '$ref' && typeof value === 'string') return replace(value)
     if (SCHEMA_KEYWORDS.includes(keyword)) return withReferences(value, replace)
     return MAP_KEYWORDS.includes(keyword)
@@ -157,4 +157,12 @@ function withReferences(schema: unknown, replace: (reference: string) => string)
 
 function mapValues(object: object, map: (value: unknown, key: string) => unknown): object {
   return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, map(value, key)]))
+}
+
+/** Writes the `items: false` of a tuple as `maxItems`, because openapi-python-client refuses a document with a boolean there. */
+function withoutClosedItems(schema: JsonSchema): JsonSchema {
+  const { items, ...rest } = schema
+  const { prefixItems, maxItems } = rest
+  if (items !== false || !Array.isArray(prefixItems)) return schema
+  return { ...rest, maxItems: Math.min(prefixItems.length, Number(maxItems ?? Number.POSITIVE_INFINITY)) }
 }
