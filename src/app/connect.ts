@@ -1,4 +1,5 @@
 import type { Lease } from '../lock/index.ts'
+import { FenbuError, isFenbuError } from '../platform/base/index.ts'
 import type { App } from './app.ts'
 import { closeAll } from './close-all.ts'
 import { connectEngines } from './connect-engines.ts'
@@ -12,7 +13,7 @@ import type { ConnectTargets, LockLeaseOf } from './targets.ts'
  *
  * It waits up to 5 s for the governance rules, and for a store that holds only limits. Without them it warns and starts.
  *
- * With `provide.http`, it opens that port for probes and metrics. A call that arrives before the first `provide` waits for its service.
+ * With `provide.http`, it opens that port for probes and metrics. A call that arrives during the start waits for its service.
  *
  * Without a first argument, the URLs come from `FENBU_URL` and the variables of each capability, such as
  * `FENBU_MQ_URL`.
@@ -37,7 +38,10 @@ export async function connect<const To extends string | URL | ConnectTargets | u
     await app.openHttpPort()
   } catch (error) {
     await closeAll([() => app.close()])
-    throw error
+    if (!isFenbuError(error, 'HOST_ADDRESS_IN_USE')) throw error
+    const advice =
+      'connect opens its ports at once because of the option provide.http, which a script should leave out'
+    throw new FenbuError(error.code, error.outcome, `${error.message}; ${advice}`, { cause: error.cause })
   }
   // The result type omits the fencing token if the lock engine has none.
   return app as App<Lease> as App<LockLeaseOf<To>>

@@ -93,6 +93,10 @@ export class DatabaseWork {
     return handle
   }
 
+  get hasOutbox(): boolean {
+    return [...this.#entries].some(({ type }) => type === 'outbox')
+  }
+
   get notes(): readonly string[] {
     const notes = [...this.#entries].flatMap(({ type, handle: { problems = [] } }) =>
       problems.map((problem) => `${type}: ${problem}`),

@@ -12,6 +12,7 @@ import { optionError } from '../platform/base/index.ts'
 import { identityOf, isSameObject } from '../platform/frameworks/index.ts'
 import { type Declaration, declarationsOf, servedBy } from './decorators.ts'
 import { DIRECT_HANDLERS, type Handlers, serviceImplementation } from './handlers.ts'
+import type { HttpRequests } from './http-requests.ts'
 import { FEATURE_ID, isHandleToken, isStepToken, queueToken, topicToken } from './injection.ts'
 import { checkListedTopics, handleFor, type Wrapper } from './listed-handles.ts'
 import { definedMethod } from './metadata.ts'
@@ -48,6 +49,7 @@ export class Lifecycle
   readonly #pipeline: Pipeline | undefined
   readonly #handlers: Handlers
   readonly #workflows: WorkflowLifecycle | undefined
+  readonly #requests: HttpRequests
   readonly #serves: boolean
   /** False if the application has not said whether its enhancers apply to calls and messages. */
   readonly #hasPipelineOption: boolean
@@ -61,6 +63,7 @@ export class Lifecycle
     config: ApplicationConfig,
     pipeline: Pipeline | undefined,
     workflows: WorkflowLifecycle | undefined,
+    requests: HttpRequests,
     { serve = true, pipeline: pipelineOption }: LifecycleOptions,
   ) {
     this.databaseWork = connected?.databaseWork ?? new DatabaseWork({})
@@ -71,6 +74,7 @@ export class Lifecycle
     this.#pipeline = pipeline
     this.#handlers = this.#pipeline ?? DIRECT_HANDLERS
     this.#workflows = workflows
+    this.#requests = requests
     this.#serves = serve
     this.#hasPipelineOption = pipelineOption !== undefined
 
@@ -109,9 +113,8 @@ export class Lifecycle
         if (this.#workflows) this.#closeIfBootstrapFails(instance)
       }
 
-      this.#workflows?.trackRequests()
+      if (this.#workflows || this.databaseWork.hasOutbox) this.#requests.track()
       if (this.#serves) await this.#serve(wrappers)
-      await this.#connected?.openHttpPort()
     } catch (error) {
       await this.closeAfterFailedStart()
       throw error
@@ -123,7 +126,7 @@ export class Lifecycle
   }
 
   beforeApplicationShutdown(): void {
-    this.#workflows?.closeWithinDrainTime()
+    this.#workflows?.closeWithin(this.#requests.drainTimeoutMs)
   }
 
   async onApplicationShutdown(): Promise<void> {
@@ -145,7 +148,7 @@ export class Lifecycle
   /** Never rejects: `close` reports a failed drain. */
   async #finishWork(): Promise<void> {
     const drained = Promise.allSettled([this.#app.drain()])
-    await Promise.all([drained, this.#pipeline?.waitForMethods(drained), this.#workflows?.waitForRequests()])
+    await Promise.all([drained, this.#pipeline?.waitForMethods(drained), this.#requests.finished()])
     await Promise.allSettled([this.#workflows?.closeIfOverridden()])
 
     // A test's substitute for the application has only the public methods, and does not own the outboxes.
@@ -203,6 +206,7 @@ export class Lifecycle
     for (const { service, implementation, options } of services)
       await this.#app.provide(service as string, implementation, options)
     for (const consumer of consumers) await this.#consume(consumer, wrappers)
+    await this.#connected?.openHttpPort()
     this.#workflows?.start()
   }
 

@@ -15,6 +15,7 @@ import type { ManagedWorkflows } from '../workflow/internal.ts'
 import { failDroppedReplies } from './dropped-replies.ts'
 import { type FenbuFeatureOptions, featureProviders } from './feature.ts'
 import { FenbuHealthIndicator } from './health-indicator.ts'
+import { HttpRequests } from './http-requests.ts'
 import { FEATURE_ID, FENBU_APP, FENBU_WORKFLOWS } from './injection.ts'
 import { Lifecycle } from './lifecycle.ts'
 import { NEST_LOGGER } from './logger.ts'
@@ -203,8 +204,9 @@ function lifecycleProvider(): FactoryProvider {
       const { options, pipeline } = root
       const ofWorkflows = isSameObject(NO_WORKFLOWS, workflows)
         ? undefined
-        : new WorkflowLifecycle(workflows, root.workflows, http, options.drainTimeoutMs)
-      return new Lifecycle(app, root.app, discovery, config, pipeline, ofWorkflows, options)
+        : new WorkflowLifecycle(workflows, root.workflows)
+      const requests = new HttpRequests(http, options.drainTimeoutMs)
+      return new Lifecycle(app, root.app, discovery, config, pipeline, ofWorkflows, requests, options)
     },
   }
 }

@@ -57,17 +57,19 @@ describe('a process without services', () => {
     const { port } = await open()
     await expect(connect('static:', { provide: { http: { port } } })).rejects.toMatchObject({
       code: 'HOST_ADDRESS_IN_USE',
+      message: expect.stringContaining('provide.http'),
     })
   })
 })
 
-describe('a call that arrives before the first provide', () => {
+describe('a call that arrives during the start', () => {
   const hasConnection = (app) => app.metrics().includes('fenbu_rpc_server_connections{protocol="http"} 1')
 
   it('waits for its own service', async () => {
     const { app, post } = await open()
     const early = post('/prices/current')
     await expect.poll(() => hasConnection(app)).toBe(true)
+    await app.provide('stock', { left: () => 1 })
     await app.provide('prices', prices)
     expect(await (await early).json()).toBe(42)
     expect((await post('/typo/current')).status).toBe(404)

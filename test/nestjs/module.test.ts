@@ -72,6 +72,11 @@ describe('FenbuModule', () => {
     expect(await metrics.text()).toContain('fenbu_workflow_executing 0')
   })
 
+  it('opens no port with serve: false, so that a script can share the options of a running server', async () => {
+    const nest = await boot({}, FenbuModule.forRoot({ url: 'static:', provide: { http: {} }, serve: false }))
+    expect(nest.get(FENBU_APP).status.provider).toBeUndefined()
+  })
+
   it('provides services, consumes, and injects proxies, queues, topics and locks', async () => {
     const prices = defineService('price', { methods: { of: { input: [z.string()], output: z.number() } } })
     class Stock {

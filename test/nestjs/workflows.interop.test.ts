@@ -1,9 +1,9 @@
-// Workflows with Nest's HTTP server, and inside fenbu's transactions, on TypeORM and PostgreSQL.
+// Workflows and outboxes with Nest's HTTP server, and inside fenbu's transactions, on TypeORM and PostgreSQL.
 import 'reflect-metadata'
 import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { FENBU_APP, FENBU_WORKFLOWS, FenbuModule } from '../../src/nestjs/index.ts'
+import { FENBU_APP, FENBU_OUTBOX, FENBU_WORKFLOWS, FenbuModule } from '../../src/nestjs/index.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { openShop } from '../platform/orm/databases.ts'
 import { latch, open } from '../workflow/setup.ts'
@@ -83,6 +83,40 @@ describe('at shutdown, an HTTP request', () => {
     closing.resolve()
     expect(await answer).toBe('by card')
     await closed
+  })
+
+  it('that is in flight has its event sent, also in an application without workflows', async () => {
+    const { client } = await openShop('typeorm', 'postgres')
+    const { ExpressAdapter } = await thirdPartyPackage('@nestjs/platform-express')
+    const sent = []
+    const mails = { name: 'mails', publish: async (event) => void sent.push(event) }
+    const providers = Object.entries({ client, mails }).map(([provide, useValue]) => ({ provide, useValue }))
+    const imports = [{ module: class Shared {}, providers, exports: providers }]
+    class Root {}
+    Module({
+      imports: [
+        FenbuModule.forRoot({ url: 'static:', name: 'shop', drainTimeoutMs: 60_000 }),
+        FenbuModule.forFeature({ imports, outbox: { client: 'client', topics: ['mails'] } }),
+      ],
+    })(Root)
+    const nest = await NestFactory.create(Root, new ExpressAdapter(), { logger: false, abortOnError: false })
+    const [arrived, closing] = [latch(), latch()]
+    nest.use(async (_request, response) => {
+      arrived.resolve()
+      await closing
+      await nest.get(FENBU_APP).drain()
+      await client.transaction((tx) => nest.get(FENBU_OUTBOX).publish(tx, mails, 'paid'))
+      response.set('connection', 'close').end()
+    })
+    await nest.listen(0, '127.0.0.1')
+    const answer = fetch(await nest.getUrl())
+    await arrived
+
+    const closed = nest.close()
+    await expect.poll(() => nest.get(FENBU_APP).health().ready).toBe(false)
+    closing.resolve()
+    await Promise.all([answer, closed])
+    expect(sent).toEqual(['paid'])
   })
 
   it('that arrives after the drain gets its result from another process', async () => {

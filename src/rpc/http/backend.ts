@@ -61,11 +61,11 @@ export interface ProcessHealth {
 
 /** The state of the process behind the HTTP endpoint. */
 export interface Lifecycle {
-  /** False until the first service is provided. */
-  readonly hasProvided: boolean
   health(): ProcessHealth
-  /** Resolves when the service is provided, when the server drains, or after `timeoutMs`. */
-  awaitService(service: string, timeoutMs: number): Promise<void>
+  /** True if the service is missing, but the process is still starting and may provide it. */
+  expects(service: string): boolean
+  /** Waits while the service is expected, at most `timeoutMs`. Resolves with the rest of that time, at least 1 ms. */
+  awaitService(service: string, timeoutMs: number): Promise<number>
 }
 
 /** The provider behind the HTTP endpoint. */

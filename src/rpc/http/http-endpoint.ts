@@ -148,12 +148,12 @@ export class HttpEndpoint {
     url: URL,
     principal: string | undefined,
   ): Promise<void> {
-    const head = readCallHead(request, url, principal, this.#options.timeoutMs)
+    let head = readCallHead(request, url, principal, this.#options.timeoutMs)
     checkContentType(request)
 
-    // The port opens before the first `provide`, and a proxy would pass a refusal on to its user.
-    if (!this.#lifecycle.hasProvided) {
-      await this.#lifecycle.awaitService(head.service, head.timeoutMs)
+    // The port opens before the services are provided, and a proxy would pass a refusal on to its user.
+    if (this.#lifecycle.expects(head.service)) {
+      head = { ...head, timeoutMs: await this.#lifecycle.awaitService(head.service, head.timeoutMs) }
       if (request.socket.destroyed) return
     }
     await new Exchange(request, response, this.#limits).run(this.#backend, head, this.#bodies)

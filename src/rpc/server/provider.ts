@@ -117,7 +117,7 @@ export class Provider {
     }
     for (const source of [this.metrics, ...(options.metrics ?? [])]) this.#state.metrics.add(source)
     const { services } = this.#state
-    this.#serving = new ServingState(services, world.timers)
+    this.#serving = new ServingState(services, world)
     for (const builtIn of builtInServices(services, this.#serving, options.reflection ?? true, world.clock))
       services.add(builtIn)
     this.service = {
@@ -182,8 +182,7 @@ export class Provider {
     )
     this.#governance.provided(provided, options)
     this.#state.services.add(provided)
-    this.#serving.hasProvided = true
-    this.#serving.changed()
+    this.#serving.provided()
     return provided
   }
 

@@ -1,23 +1,28 @@
-import { onAbort, type Timers } from '../../../platform/base/index.ts'
+import { onAbort, withTimeout } from '../../../platform/base/index.ts'
 import type { ServiceTable } from '../../core/index.ts'
 import type { Lifecycle, ProcessHealth } from '../../http/index.ts'
+import type { RpcWorld } from '../../world.ts'
+
+/** Time after a `provide` for which the HTTP endpoint expects the next one, in ms. */
+const NEXT_SERVICE_MS = 1_000
 
 /** Health status of a server or one of its services. `unknown` means that the service is not provided. */
 export type ServingStatus = 'serving' | 'draining' | 'unknown'
 
 /** The state behind `fenbu.Health` and the probes of the HTTP endpoint. It notifies watchers of every change. */
 export class ServingState implements Lifecycle {
-  hasProvided = false
   /** The health of the application that has opened the server. */
   ownerHealth: () => ProcessHealth = () => ({ live: true, ready: true })
   readonly #services: ServiceTable
-  readonly #timers: Timers
+  readonly #world: Pick<RpcWorld, 'clock' | 'timers'>
   readonly #watchers = new Set<() => void>()
   #draining = false
+  /** The monotonic time until which further services are expected. */
+  #startEndsMs = Number.POSITIVE_INFINITY
 
-  constructor(services: ServiceTable, timers: Timers) {
+  constructor(services: ServiceTable, world: Pick<RpcWorld, 'clock' | 'timers'>) {
     this.#services = services
-    this.#timers = timers
+    this.#world = world
   }
 
   health(): ProcessHealth {
@@ -25,11 +30,34 @@ export class ServingState implements Lifecycle {
     return { live, ready: ready && !this.#draining }
   }
 
-  async awaitService(service: string, timeoutMs: number): Promise<void> {
-    const timedOut = new AbortController()
-    const timer = this.#timers.after(timeoutMs, () => timedOut.abort())
-    for await (const status of this.watch(service, timedOut.signal)) if (status !== 'unknown') break
-    timer.cancel()
+  /** A service of the application was provided. */
+  provided(): void {
+    this.#startEndsMs = this.#world.clock.monotonicMs() + NEXT_SERVICE_MS
+    this.changed()
+  }
+
+  expects(service: string): boolean {
+    return (
+      this.#world.clock.monotonicMs() < this.#startEndsMs &&
+      !this.#draining &&
+      !this.#services.hasAny(service)
+    )
+  }
+
+  async awaitService(service: string, timeoutMs: number): Promise<number> {
+    const { clock, timers } = this.#world
+    const dueMs = clock.monotonicMs() + timeoutMs
+    while (this.expects(service) && clock.monotonicMs() < dueMs) {
+      const waitMs = Math.ceil(Math.min(dueMs, this.#startEndsMs) - clock.monotonicMs())
+      let wake = (): void => {}
+      const changed = new Promise<void>((resolve) => {
+        wake = resolve
+      })
+      this.#watchers.add(wake)
+      await withTimeout(timers, Math.max(1, waitMs), changed, () => {})
+      this.#watchers.delete(wake)
+    }
+    return Math.max(1, Math.ceil(dueMs - clock.monotonicMs()))
   }
 
   /** Returns the status of a service in any group and version, or of the server if `service` is undefined. */
