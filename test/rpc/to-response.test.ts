@@ -3,7 +3,11 @@ import { beforeEach, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { GovernanceRefusal } from '../../src/governance/index.ts'
 import { declareOutcome, defineError, defineService, FenbuError, toResponse } from '../../src/rpc/index.ts'
+import { openInbox } from '../../src/transaction/index.ts'
+import { defineWorkflow } from '../../src/workflow/index.ts'
 import { errorOf, storedErrorOf } from '../../src/workflow/values.ts'
+import { closing, openShop } from '../platform/orm/databases.ts'
+import { memoryDatabase, open } from '../workflow/setup.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
 const NoOrder = defineError('SHOP_NO_ORDER', { httpStatus: 404, data: z.object({ id: z.coerce.bigint() }) })
@@ -132,6 +136,39 @@ it("a workflow's stored business error keeps its code, message and data", () => 
   expect(parsed(stored)).toMatchObject({ code: 'SHOP_SOLD_OUT', message: 'none left', details: { left: 0 } })
 })
 
+it("a workflow's refusals are the client's errors, and are not logged", async () => {
+  const contract = defineWorkflow('order', { input: z.string(), signals: { paid: z.number() } })
+  const order = (await open(memoryDatabase())).handle(contract)
+  await order.start(1, 'seat 1')
+  await order.signal(1, 'paid', 100)
+  const refusals = [
+    () => order.start(2, 7),
+    () => order.signal(1, 'paid', 'all'),
+    () => order.signal(2, 'paid', 100),
+    () => order.start(1, 'seat 2'),
+    () => order.signal(1, 'paid', 200),
+    () => order.start(3, 'x'.repeat(300_000)),
+  ]
+
+  const statuses = []
+  for (const refusal of refusals) statuses.push(parsed(await caught(refusal())).status)
+  expect([statuses, logged]).toEqual([[400, 400, 404, 409, 409, 413], []])
+})
+
+it('a reused key of an inbox is 409', async () => {
+  const { client, transaction } = await openShop('driver', 'sqlite')
+  const inbox = await closing(openInbox(client))
+  const buy = (request) =>
+    transaction((tx) => inbox.keyed(tx, { scope: 'ada', key: 'k', request }, async () => 1))
+  await buy('seat 1')
+
+  expect(parsed(await caught(buy('seat 2')))).toMatchObject({
+    status: 409,
+    code: 'TX_KEY_REUSED',
+    message: expect.stringContaining('was used for another request'),
+  })
+})
+
 const secret = 'db.internal:5432'
 const throwing = () => {
   throw new Error(secret)
@@ -146,10 +183,22 @@ it.each([
     'RPC_INTERNAL',
   ],
   ["an HTTP client's error", () => Object.assign(new Error(secret), { status: 401 }), 500, 'RPC_INTERNAL'],
+  [
+    'the error of an SDK',
+    () => Object.assign(new (class extends Error {})(secret), { statusCode: 402 }),
+    500,
+    'RPC_INTERNAL',
+  ],
   ['a string', () => secret, 500, 'RPC_INTERNAL'],
   ['undefined', () => undefined, 500, 'RPC_INTERNAL'],
   ['a value whose getters throw', () => new Proxy(new Error(secret), { get: throwing }), 500, 'RPC_INTERNAL'],
   ['a wrong option', () => new FenbuError('OPTION_INVALID', 'not-executed', secret), 500, 'OPTION_INVALID'],
+  [
+    'an outage of the limit store',
+    () => new FenbuError('GOVERNANCE_STORE_UNAVAILABLE', 'not-executed', secret),
+    503,
+    'GOVERNANCE_STORE_UNAVAILABLE',
+  ],
   ['an outage', () => new FenbuError('LOCK_UNREACHABLE', 'not-executed', secret), 503, 'LOCK_UNREACHABLE'],
 ])('%s is logged, and the response has only its id', (_name, make, status, code) => {
   const response = parsed(make())
@@ -157,4 +206,19 @@ it.each([
   expect(response).toMatchObject({ status, code, outcome: 'unknown' })
   expect(JSON.stringify(response)).not.toContain(secret)
   expect(logged.map(({ id }) => id)).toEqual([HIDDEN.exec(response.message)[1]])
+})
+
+it.each([
+  ['a plugin of Fastify', Object.assign(new Error(secret), { statusCode: 429 }), 429],
+  ["express's router", Object.assign(new URIError(secret), { status: 400 }), 400],
+  [
+    "express's sendFile",
+    Object.assign(new Error(secret), { code: 'ENOENT', expose: false, statusCode: 404 }),
+    404,
+  ],
+])('the refusal of %s keeps its status, but not its message', (_name, error, status) => {
+  const response = parsed(error)
+  expect(response).toMatchObject({ status, code: 'RPC_HTTP_EXCEPTION' })
+  expect(JSON.stringify(response)).not.toContain(secret)
+  expect(logged).toEqual([])
 })

@@ -86,7 +86,8 @@ export const WARNING_TYPES = {
     remedy: 'Add periods with `fenbu dal extend`.',
   },
   FenbuLimitStore: {
-    meaning: 'Shared limits have no usable store, and follow their `whenStoreDown`.',
+    meaning:
+      'Shared limits have no usable store, and follow their `whenStoreDown`. The calls of limiters fail.',
     remedy: 'Pass the option `limits`, or restore the store.',
   },
   FenbuLockWait: {
@@ -125,6 +126,10 @@ export const WARNING_TYPES = {
     meaning:
       'A tracing SDK or another hook that observes every operation failed. The operation is unaffected.',
     remedy: 'Correct the hook. Further failures are not reported.',
+  },
+  FenbuOpenApi: {
+    meaning: 'The document of `openApi` does not describe a schema or a method in full.',
+    remedy: 'Use schemas of JSON values, such as z.iso.datetime() instead of z.date().',
   },
   FenbuOverload: {
     meaning: 'Many calls have timed out for some time.',

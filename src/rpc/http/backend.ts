@@ -1,6 +1,6 @@
 import type { FenbuError } from '../../platform/base/index.ts'
 import type { PeerCertificate } from '../../platform/host/index.ts'
-import type { Metadata, RemoteFailure, ServiceDescription } from '../core/index.ts'
+import type { Metadata, RemoteFailure, ServiceTable } from '../core/index.ts'
 
 /** The description of a call that is known before the request body is read. */
 export interface CallHead {
@@ -61,11 +61,11 @@ export interface ProcessHealth {
 
 /** The state of the process behind the HTTP endpoint. */
 export interface Lifecycle {
-  /** False until the first service is provided. */
-  readonly hasProvided: boolean
   health(): ProcessHealth
-  /** Resolves when the service is provided, when the server drains, or after `timeoutMs`. */
-  awaitService(service: string, timeoutMs: number): Promise<void>
+  /** True if the service is missing, but the process is still starting and may provide it. */
+  expects(service: string): boolean
+  /** Waits while the service is expected, at most `timeoutMs`. Resolves with the rest of that time, at least 1 ms. */
+  awaitService(service: string, timeoutMs: number): Promise<number>
 }
 
 /** The provider behind the HTTP endpoint. */
@@ -80,7 +80,8 @@ export interface Backend {
    * `RPC_NO_SUCH_METHOD`.
    */
   open(head: CallHead, answer: CallAnswer): OpenedCall
-  services(): readonly ServiceDescription[]
+  /** The services that `GET /` and `GET /openapi.json` describe. Undefined with `reflection: false`. */
+  readonly reflected: Pick<ServiceTable, 'all' | 'find'> | undefined
   /** Returns the metrics in the Prometheus text format. */
   metrics(): string
 }

@@ -8,6 +8,7 @@ export const conditionsOf = (row) => row.conditions
 export const check = (row, condition) => row.check(condition)
 
 export const reasons = {
+  'it takes a thrown value, and test/rpc/to-response.test.ts tries each kind': ['rpc toResponse(error)'],
   'it stays in the process': [
     'governance *',
     'lock *',
@@ -25,6 +26,9 @@ export const reasons = {
     'transaction Tx*',
   ],
   'it is a handle, a name or a definition, and no data': [
+    'app App.inbox(client)',
+    'app App.outbox(client)',
+    'app App.workflows(client)',
     'app connect(to)',
     'dal DialectOptions.columns',
     'id *',
