@@ -4,7 +4,7 @@ import { isOwnCode } from '../platform/base/internal.ts'
 import { clientErrorOf } from '../platform/frameworks/index.ts'
 import { DefinedError, type RemoteFailure } from './core/index.ts'
 import { logFailure, newFailureId } from './failure-log.ts'
-import { type ErrorResponse, failureResponse, statusOf } from './http/index.ts'
+import { type ErrorResponse, failureResponse, isOutage, statusOf } from './http/index.ts'
 import { pushBackDetails } from './policy/push-back.ts'
 import { hiddenFailureOf, publicFailureOf } from './public-failure.ts'
 
@@ -47,8 +47,9 @@ function fenbuFailureOf(error: FenbuError): RemoteFailure {
   // A request has had an effect if one of its operations had, unless the route has declared otherwise.
   const outcome = failure.outcome === 'unknown' && error.outcome === 'executed' ? 'executed' : failure.outcome
 
-  // The status describes the failed operation, so a business refusal of a provider is 409 here too.
-  const isRefusal = isApplications && error.outcome === 'not-executed' && outcome !== 'executed'
+  // The status describes the failed operation, so a business refusal of a provider is 409 here too, and a missing provider 503.
+  const isRefusal =
+    (isApplications || isOutage(error.code)) && error.outcome === 'not-executed' && outcome !== 'executed'
   const httpStatus =
     failure.httpStatus ?? statusOf(failure.code, isRefusal ? 'not-executed' : outcome, details)
   return { ...failure, outcome, details, httpStatus }

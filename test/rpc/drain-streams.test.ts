@@ -92,8 +92,8 @@ describe('the drainSignal of a call', () => {
     const caller = new AbortController()
     const call = callFrom(registry).invoke('slow', 'work', [], { signal: caller.signal })
     const drainSignal = await started.opened
-    caller.abort()
-    await expect(call).rejects.toThrow()
+    caller.abort('gone')
+    await expect(call).rejects.toBe('gone')
     await expect.poll(() => drainSignal.reason?.code).toBe('RPC_CANCELLED')
   })
 

@@ -68,7 +68,7 @@ describe("an error of fenbu's in a handler", () => {
   it('is hidden over HTTP', async () => {
     const { server, reports } = await providing({ run: failing(engineError) }, { http: { port: 0 } })
     const response = await fetch(`http://127.0.0.1:${server.httpAddress.port}/s/run`, { method: 'POST' })
-    expect(response.status).toBe(503)
+    expect(response.status).toBe(502)
     expectHidden(await response.json(), reports)
   })
 

@@ -1,5 +1,5 @@
 import { Semaphore } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/host/index.ts'
+import { nodeTimers } from '../../platform/host/internal.ts'
 
 /** Requests that one process has in flight for one window. */
 export const WINDOW_REQUESTS_MAX = 32

@@ -27,32 +27,36 @@ const STATUSES: Readonly<Record<string, number>> = {
   GOVERNANCE_BREAKER_OPEN: 503,
   GOVERNANCE_BULKHEAD_FULL: 503,
   RPC_OVERLOADED: 503,
-  RPC_DRAINING: 503,
-  RPC_NO_INSTANCE: 503,
-  RPC_UNREACHABLE: 503,
-  RPC_QUEUE_FULL: 503,
-  RPC_KEYS_FULL: 503,
-  RPC_CLOSED: 503,
-  APP_CLOSED: 503,
-  APP_ENGINE_UNREACHABLE: 503,
-  DAL_UNAVAILABLE: 503,
-  ENGINE_UNREACHABLE: 503,
-  GOVERNANCE_STORE_UNAVAILABLE: 503,
-  KV_UNAVAILABLE: 503,
-  LOCK_UNREACHABLE: 503,
-  MQ_UNREACHABLE: 503,
-  REGISTRY_UNREACHABLE: 503,
-  SESSION_STORE_UNAVAILABLE: 503,
-  TX_POOL_EXHAUSTED: 503,
-  TX_UNAVAILABLE: 503,
-  WORKFLOW_CLOSED: 503,
-  WORKFLOW_UNAVAILABLE: 503,
   GOVERNANCE_TIMEOUT: 504,
   RPC_DEADLINE_EXCEEDED: 504,
   RPC_INSTANCE_SILENT: 504,
   MQ_REPLY_TIMEOUT: 504,
   WORKFLOW_TIMEOUT: 504,
 }
+
+/** Outages are 503 only if nothing has run, and otherwise 502: many proxies and clients repeat any request after a 503. */
+const OUTAGES: ReadonlySet<string> = new Set([
+  'RPC_DRAINING',
+  'RPC_NO_INSTANCE',
+  'RPC_UNREACHABLE',
+  'RPC_QUEUE_FULL',
+  'RPC_KEYS_FULL',
+  'RPC_CLOSED',
+  'APP_CLOSED',
+  'APP_ENGINE_UNREACHABLE',
+  'DAL_UNAVAILABLE',
+  'ENGINE_UNREACHABLE',
+  'GOVERNANCE_STORE_UNAVAILABLE',
+  'KV_UNAVAILABLE',
+  'LOCK_UNREACHABLE',
+  'MQ_UNREACHABLE',
+  'REGISTRY_UNREACHABLE',
+  'SESSION_STORE_UNAVAILABLE',
+  'TX_POOL_EXHAUSTED',
+  'TX_UNAVAILABLE',
+  'WORKFLOW_CLOSED',
+  'WORKFLOW_UNAVAILABLE',
+])
 
 /** Statuses of application errors, whose codes are not in the table, by outcome. */
 const STATUS_OF_OUTCOME: Readonly<Record<Outcome, number>> = {
@@ -64,9 +68,14 @@ const STATUS_OF_OUTCOME: Readonly<Record<Outcome, number>> = {
 /** Returns the HTTP status of an error. A call that ran gets a 4xx status only if its handler chose one. */
 export function statusOf(code: string, outcome: Outcome, details?: unknown): number {
   if (code === 'RPC_HTTP_EXCEPTION') return clientErrorStatus(details) ?? STATUS_OF_OUTCOME[outcome]
+  if (isOutage(code)) return outcome === 'not-executed' ? 503 : 502
   const known = Object.hasOwn(STATUSES, code) ? STATUSES[code] : undefined
   if (known === undefined || (outcome === 'executed' && known < 500)) return STATUS_OF_OUTCOME[outcome]
   return known
+}
+
+export function isOutage(code: string): boolean {
+  return OUTAGES.has(code)
 }
 
 /** The status that the application chose, if it is 4xx. A client would take a lower one for success or a redirect. */
