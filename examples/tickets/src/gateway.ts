@@ -70,7 +70,7 @@ web.get('/orders/:id/events', async (c) => {
   // This refuses the order of another user.
   const { id } = await orders.get({ user: c.var.user, id: c.req.param('id') })
   const { signal } = c.req.raw
-  return streamSSE(c, async (stream) => {
+  const response = streamSSE(c, async (stream) => {
     try {
       for await (const { state } of purchase.watch(id, { signal })) await stream.writeSSE({ data: state })
     } catch (error) {
@@ -78,6 +78,10 @@ web.get('/orders/:id/events', async (c) => {
       if (!signal.aborted && !isFenbuError(error, 'WORKFLOW_CLOSED')) throw error
     }
   })
+
+  // Otherwise the EventSource would reconnect on this connection, and keep a stopping gateway open.
+  response.headers.set('Connection', 'close')
+  return response
 })
 
 // A repeated webhook changes nothing. One after the deadline gets 409, and the purchase refunds its charge.

@@ -1,0 +1,3 @@
+import { testTickets } from './scenario.ts'
+
+testTickets({ withFaults: false })
