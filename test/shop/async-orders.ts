@@ -88,6 +88,7 @@ export function describeAsyncOrders(opened: () => OpenShop): void {
     await expect.poll(() => stores.unfinished(), POLLING).toBe(0)
     const result = checkRun(accepted, await stores.snapshot())
     expect(hasPassed(result.result), result.problems.join('\n')).toBe(true)
+    expect(await stores.totals()).toMatchObject({ confirmed: result.result.stored, initial: 3 * STOCK })
   })
 
   test('reach a subscriber that is started with the printed command', async () => {

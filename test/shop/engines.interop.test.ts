@@ -71,4 +71,5 @@ test('one MariaDB URL holds the orders, the stock and the decision log', async (
   const stores = await storesOf(folder.path, run)
   onTestFinished(() => stores.close())
   expect((await stores.orders.database.query('select 1 from fenbu_coordinator')).rows).not.toEqual([])
+  expect(await stores.totals()).toMatchObject({ confirmed: 15, delivered: 15, sold: 15, reserved: 0 })
 })

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { openSqlite } from '../../src/transaction/index.ts'
 import { runShop, shopFolder } from './shop-process.ts'
-import { expectAuditPasses } from './stores.ts'
+import { expectAuditPasses, storesOf } from './stores.ts'
 
 test('the shop with --shards 2 keeps its orders in two files with two tables each, and passes its audit', async () => {
   const folder = await shopFolder()
@@ -11,6 +11,9 @@ test('the shop with --shards 2 keeps its orders in two files with two tables eac
   const ended = await runShop(folder.path, ...flags).ended
   expect(ended.code, ended.stdout + ended.stderr).toBe(0)
   await expectAuditPasses(folder.path, 20)
+  const stores = await storesOf(folder.path, 'sharded')
+  onTestFinished(() => stores.close())
+  expect(await stores.totals()).toMatchObject({ confirmed: 20, delivered: 20 })
   for (const name of ['orders.db', 'orders.db-shard1']) {
     const file = await openSqlite(`sqlite:${join(folder.path, '.fenbu/shop/sharded', name)}`)
     onTestFinished(() => file.close())

@@ -1,4 +1,4 @@
-import { showStatus } from './ordering.js'
+import { showStatus } from './status.js'
 import { words } from './words.js'
 
 /** Sends a command for a process. Its effect appears in a later state. */

@@ -6,11 +6,12 @@ import { watchShop } from './live.js'
 import { showMap } from './map.js'
 import { showCatalogue, startOrdering } from './ordering.js'
 import { showOrders } from './orders.js'
-import { showUnpaid, startPayLater } from './pay-later.js'
+import { showUnpaid, watchUnpaid } from './pay-later.js'
 import { showProcessEvents } from './process-events.js'
 import { showRegistry } from './registry.js'
 import { showShopper, startShopper } from './shopper.js'
 import { showStock, watchStock } from './stock.js'
+import { showTotals } from './totals.js'
 import { setLanguage, translatePage, words } from './words.js'
 
 /** Redraw interval, which keeps countdowns running between state events. */
@@ -30,6 +31,7 @@ function show() {
   for (const part of [
     showCatalogue,
     showOrders,
+    showTotals,
     showRegistry,
     showGovernance,
     showGovernanceStats,
@@ -51,7 +53,7 @@ setInterval(show, CLOCK_MS)
 
 translatePage()
 startOrdering()
-startPayLater()
+void watchUnpaid(() => state?.orders ?? [])
 startShopper()
 watchStock()
 show()

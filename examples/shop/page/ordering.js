@@ -1,4 +1,8 @@
 import { element, find, setText, showList } from './dom.js'
+import { addUnpaid, PAY_WITHIN_SECONDS } from './pay-later.js'
+import { postUntilKnown, sleep } from './requests.js'
+import { showStatus } from './status.js'
+import { load, save } from './tab-storage.js'
 import { words } from './words.js'
 
 const MANY = 20
@@ -6,16 +10,31 @@ const MANY = 20
 const CUSTOMERS = 4
 const CUSTOMER_PAUSE_MS = 600
 
+/** The path of each button that places one order, by the button's id. */
+const PATHS = {
+  buy: '/orders',
+  'buy-later': '/orders?async',
+  'pay-later': `/orders?later=${PAY_WITHIN_SECONDS}`,
+}
+
 const ware = find('#ware')
-const said = find('#said')
 const customers = find('#customers')
-let isTrafficOn = false
+/** The requests of those buttons that have no result yet. They survive a reload, since each may have placed its order. */
+const openRequests = new Set(load('requests'))
+/** Stops the simulated customers. Undefined while there are none. */
+let traffic
 
 export function startOrdering() {
-  find('#buy').addEventListener('click', () => void buyOne())
-  find('#buy-later').addEventListener('click', () => void buyLater())
+  for (const [id, path] of Object.entries(PATHS))
+    find(`#${id}`).addEventListener('click', () => orderOne(path, ware.value))
   find('#buy-many').addEventListener('click', () => void buyMany())
-  customers.addEventListener('click', () => void toggleTraffic())
+  customers.addEventListener('click', ({ detail: clicks }) => {
+    if (clicks < 2) toggleTraffic()
+  })
+  for (const request of openRequests) {
+    request.isUnknown = true
+    void settle(request)
+  }
 }
 
 export function showCatalogue({ catalogue }) {
@@ -35,78 +54,93 @@ export function showCatalogue({ catalogue }) {
   translateCustomers()
 }
 
-/** Shows the result of the user's last action. */
-export function showStatus(text) {
-  said.textContent = text
+/** While the outcome of an order is unknown, another click means that same order. */
+function orderOne(path, item) {
+  const same = [...openRequests].find((one) => one.isUnknown && one.path === path && one.item === item)
+  if (same) return showStatus(words().stillUnknown(same.requestId))
+
+  const request = { path, item, requestId: crypto.randomUUID(), isUnknown: false }
+  openRequests.add(request)
+  save('requests', [...openRequests])
+  void settle(request)
 }
 
-async function buyOne() {
-  const { order, instance, attempts, code } = await buy(ware.value)
-  showStatus(code === undefined ? words().bought(instance, attempts) : words().refused(code))
-  return order
+/** Sends an open request until its outcome is known, and shows that. */
+async function settle(request) {
+  const { path, item, requestId } = request
+  const onUnknown = (code) => {
+    request.isUnknown = true
+    showStatus(words().repeating(code, requestId))
+  }
+  const reply = await postUntilKnown(path, { item, requestId }, onUnknown, request.isUnknown)
+  if (reply.body.status === 'unpaid') addUnpaid(reply.body)
+  openRequests.delete(request)
+  save('requests', [...openRequests])
+  showStatus(describeResult(reply))
 }
 
-/** Places an asynchronous order. The order list shows its progress. */
-async function buyLater() {
-  const { order, code } = await buy(ware.value, '/orders?async')
-  showStatus(code === undefined ? words().acceptedAs(order.id) : words().refused(code))
+function describeResult({ body: order, status, headers, code }) {
+  if (code !== undefined) return words().refused(code)
+  if (status === 202) return words().acceptedAs(order.id)
+  if (order.status === 'unpaid') return words().payWithin(PAY_WITHIN_SECONDS)
+  if (order.status !== 'confirmed') return words().refused(words()[order.status])
+  return words().bought(headers.get('x-served-by'), Number(headers.get('x-attempts')))
 }
 
 async function buyMany() {
+  const item = ware.value
   let wanted = MANY
-  const count = { confirmed: 0, other: 0 }
+  /** The latest status or error code of each order. */
+  const results = []
   const customer = async () => {
-    while (wanted-- > 0) {
-      const { code } = await buy(ware.value)
-      if (code === undefined) count.confirmed++
-      else count.other++
-      showStatus(words().many(count.confirmed, count.other))
+    while (wanted > 0) {
+      const number = MANY - wanted--
+      const record = (result) => {
+        results[number] = result
+        showStatus(describeResults(results))
+      }
+      const { body, code } = await buy(item, () => record('unknown'))
+      record(code ?? body.status)
     }
   }
   await Promise.all(Array.from({ length: CUSTOMERS }, customer))
 }
 
+/** Counts statuses and error codes: "18 confirmed, 2 sold out". */
+export function describeResults(results) {
+  const counts = new Map()
+  for (const result of results.filter(Boolean)) counts.set(result, (counts.get(result) ?? 0) + 1)
+  return words().list(
+    [...counts].map(([result, count]) =>
+      words().counted(count, words()[result] ?? words().failedWith(result)),
+    ),
+  )
+}
+
 /** Starts or stops simulated customers, who order random items while the page is visible. */
-async function toggleTraffic() {
-  isTrafficOn = !isTrafficOn
+function toggleTraffic() {
+  traffic?.abort()
+  traffic = traffic ? undefined : new AbortController()
   translateCustomers()
-  const customer = async (n) => {
-    await sleep((n * CUSTOMER_PAUSE_MS) / CUSTOMERS)
-    while (isTrafficOn) {
-      const { options } = ware
-      if (!document.hidden) await buy(options[Math.floor(Math.random() * options.length)].value)
-      await sleep(CUSTOMER_PAUSE_MS)
-    }
+  if (traffic) for (let n = 0; n < CUSTOMERS; n++) void runCustomer(n, traffic.signal)
+}
+
+async function runCustomer(n, signal) {
+  await sleep((n * CUSTOMER_PAUSE_MS) / CUSTOMERS)
+  while (!signal.aborted) {
+    const { options } = ware
+    if (!document.hidden) await buy(options[Math.floor(Math.random() * options.length)].value)
+    await sleep(CUSTOMER_PAUSE_MS)
   }
-  if (isTrafficOn) await Promise.all(Array.from({ length: CUSTOMERS }, (_, n) => customer(n)))
 }
 
 function translateCustomers() {
-  customers.dataset.word = isTrafficOn ? 'customersStop' : 'customers'
+  customers.dataset.word = traffic ? 'customersStop' : 'customers'
   setText(customers, words()[customers.dataset.word])
-  customers.setAttribute('aria-pressed', String(isTrafficOn))
+  customers.setAttribute('aria-pressed', String(traffic !== undefined))
 }
 
-/** Never throws: `code` describes a failure. */
-export async function buy(item, path = '/orders') {
-  try {
-    const response = await fetch(path, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ item }),
-    })
-    const body = await response.json()
-    return {
-      order: body,
-      instance: response.headers.get('x-served-by') ?? '',
-      attempts: Number(response.headers.get('x-attempts') ?? 1),
-      code: response.ok ? undefined : (body.error?.code ?? words()[body.status] ?? String(response.status)),
-    }
-  } catch {
-    return { code: words().unreachable }
-  }
-}
-
-function sleep(ms) {
-  return new Promise((resolve) => setTimeout(resolve, ms))
+/** The order of a simulated customer, who also repeats it with the same request id. */
+function buy(item, onUnknown = () => undefined) {
+  return postUntilKnown(PATHS.buy, { item, requestId: crypto.randomUUID() }, onUnknown)
 }

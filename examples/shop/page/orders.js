@@ -49,17 +49,24 @@ export function clock(ms) {
 }
 
 function kindOf({ result, stages = [] }) {
-  if (result === 'pending' || result === 'accepted') return 'pending'
+  if (result === 'pending' || result === 'accepted' || result === 'unknown') return 'pending'
   if (stages.includes('rejected') || result === 'cancelled') return 'refused'
   if (result === 'confirmed' || result === 'unpaid' || stages.length > 0) return 'ok'
   return result === 'sold-out' || result === 'degraded' ? 'refused' : 'failed'
 }
 
-/** Describes skipped instances, retries and fallbacks. Empty if there were none. */
-function describeProblems({ journeys }) {
-  return journeys.map(describeCallProblems).filter(Boolean).join(' · ')
+/** Describes repeats, skipped instances, retries and fallbacks, each once. Empty if there were none. */
+function describeProblems({ unknownCode, repeats, journeys, droppedCalls }) {
+  const said = [
+    unknownCode && words().endedUnknown(unknownCode),
+    repeats > 0 && words().repeated(repeats),
+    ...journeys.flatMap(describeCallProblems),
+    droppedCalls > 0 && words().droppedCalls(droppedCalls),
+  ]
+  return distinct(said.filter(Boolean)).join(' · ')
 }
 
+/** The rows below show the failed attempts, so only a call that another instance has answered names them here. */
 function describeCallProblems({ service, attempts, degraded }) {
   const said = []
   for (const { instance, reason } of attempts[0]?.skipped ?? [])
@@ -68,37 +75,47 @@ function describeCallProblems({ service, attempts, degraded }) {
   const failed = attempts
     .filter(({ result }) => result !== 'ok' && result !== 'withdrawn')
     .map(({ instance, result }) => `${instance} (${result})`)
-    .join(', ')
   if (!last) said.push(words().noInstance(service))
-  else if (failed !== '')
-    said.push(last.result === 'ok' ? words().retried(failed, last.instance) : words().allFailed(failed))
+  else if (last.result === 'ok' && failed.length > 0)
+    said.push(words().retried(distinct(failed).join(', '), last.instance))
   if (degraded) said.push(words().fallback(service))
-  return said.join(' · ')
+  return said
 }
 
-/** One row for each attempt, all on the time scale of the order. */
+/** One row for each method and result, with a bar for each attempt, all on the time scale of the order. */
 function attemptsOf({ startedMs, totalMs, journeys }) {
   const ends = journeys.map((trace) => trace.startedMs + trace.totalMs - startedMs)
   const scaleMs = Math.max(0.1, totalMs ?? 0, ...ends)
-  return journeys.flatMap((trace) =>
-    trace.attempts.map((attempt) => makeAttempt(trace, attempt, trace.startedMs - startedMs, scaleMs)),
+  const rows = new Map()
+  for (const call of journeys) {
+    for (const attempt of call.attempts) {
+      const key = `${call.service}.${call.method} ${attempt.result}`
+      const bar = makeBar(attempt, call.startedMs - startedMs, scaleMs)
+      rows.set(key, [...(rows.get(key) ?? []), { call, attempt, bar }])
+    }
+  }
+  return [...rows.values()].map(makeRow)
+}
+
+function makeRow(members) {
+  const [{ call, attempt: first }] = members
+  const { result } = first
+  const instances = distinct(members.map(({ attempt }) => attempt.instance)).join(', ')
+  const ok = result === 'ok'
+  const kind = ok ? 'ok' : result === 'withdrawn' ? 'refused' : 'failed'
+  const amount = members.length === 1 ? words().ms(rounded(first.totalMs)) : words().times(members.length)
+  return element(
+    'li',
+    { 'data-result': kind, 'data-caller': call.caller, title: members.map(describeAttempt).join('\n') },
+    element('span', { class: 'who' }, element('b', {}, `${call.service}.${call.method}`), ` ${instances}`),
+    element('span', { class: 'track', 'aria-hidden': 'true' }, ...members.map(({ bar }) => bar)),
+    element('span', { class: 'result' }, `${ok ? '✓' : `✕ ${result}`} ${amount}`),
   )
 }
 
-function makeAttempt(call, attempt, callMs, scaleMs) {
-  const { caller, service, method, instances, source } = call
-  const { instance, result, totalMs, handlerMs } = attempt
+function describeAttempt({ call: { caller, instances, source }, attempt: { result, totalMs, handlerMs } }) {
   const lookup = words().lookup(caller, instances, words().source[source] ?? source)
-  const took = words().attempt(result, rounded(totalMs), rounded(handlerMs))
-  const ok = result === 'ok'
-  const kind = ok ? 'ok' : result === 'withdrawn' ? 'refused' : 'failed'
-  return element(
-    'li',
-    { 'data-result': kind, 'data-caller': caller, title: `${lookup}; ${took}` },
-    element('span', { class: 'who' }, element('b', {}, `${service}.${method}`), ` ${instance}`),
-    element('span', { class: 'track', 'aria-hidden': 'true' }, makeBar(attempt, callMs, scaleMs)),
-    element('span', { class: 'result' }, `${ok ? '✓' : `✕ ${result}`} ${words().ms(rounded(totalMs))}`),
-  )
+  return `${lookup}; ${words().attempt(result, rounded(totalMs), rounded(handlerMs))}`
 }
 
 function makeBar({ startedAfterMs, totalMs, handlerMs }, callMs, scaleMs) {
@@ -115,4 +132,8 @@ function makeBar({ startedAfterMs, totalMs, handlerMs }, callMs, scaleMs) {
 
 function rounded(ms) {
   return ms < 10 ? ms.toFixed(1) : String(Math.round(ms))
+}
+
+function distinct(values) {
+  return [...new Set(values)]
 }

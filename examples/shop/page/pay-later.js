@@ -1,57 +1,73 @@
 import { element, find, setText, showList } from './dom.js'
-import { buy, showStatus } from './ordering.js'
+import { postUntilKnown, send, sleep } from './requests.js'
+import { showStatus } from './status.js'
+import { load, save } from './tab-storage.js'
 import { words } from './words.js'
 
 /** Short, so that a visitor can watch an order being cancelled. */
-const PAY_WITHIN_SECONDS = 15
+export const PAY_WITHIN_SECONDS = 15
 const POLL_MS = 1_000
 const ORDERS_MAX = 5
 const OPEN_STATUSES = ['unpaid', 'cancelling']
 
-/** The latest orders that this page has placed to be paid later. */
-let orders = []
+/** The latest orders that this tab has placed to be paid later. */
+let orders = load('unpaid') ?? []
 
-export function startPayLater() {
-  find('#pay-later').addEventListener('click', () => void place())
+/**
+ * Polls the open orders of this tab, and the unpaid ones among the gateway's call traces, which `listed` returns. The
+ * gateway learns of a cancellation only through such a lookup.
+ */
+export async function watchUnpaid(listed) {
+  for (;;) {
+    const ids = new Set([
+      ...orders.filter(isOpen).map(({ id }) => id),
+      ...listed().flatMap(({ requestId, result }) => (result === 'unpaid' ? [requestId] : [])),
+    ])
+    if (!document.hidden) await Promise.all([...ids].map(refresh))
+    await sleep(POLL_MS)
+  }
 }
 
 export function showUnpaid() {
   showList(find('#unpaid'), orders, ({ id }) => id, makeOrder)
 }
 
-async function place() {
-  const payByMs = Date.now() + PAY_WITHIN_SECONDS * 1000
-  const { order, code } = await buy(find('#ware').value, `/orders?later=${PAY_WITHIN_SECONDS}`)
-  showStatus(code === undefined ? words().payWithin(PAY_WITHIN_SECONDS) : words().refused(code))
-  if (code !== undefined) return
-  order.payByMs = payByMs
-  orders = [...orders, order].slice(-ORDERS_MAX)
+export function addUnpaid({ id, item, status, placedAtMs }) {
+  const payByMs = placedAtMs + PAY_WITHIN_SECONDS * 1000
+  setOrders([...orders, { id, item, status, payByMs }].slice(-ORDERS_MAX))
+}
+
+async function pay({ id }) {
+  const onUnknown = (code) => showStatus(words().repeating(code, id))
+  const { body, code } = await postUntilKnown(`${pathOf(id)}/payment`, undefined, onUnknown)
+  if (code === undefined) setStatus(id, body.status)
+  showStatus(code === undefined ? words()[body.status] : words().failedWith(code))
+}
+
+async function refresh(id) {
+  const { body, status } = await send('GET', pathOf(id))
+  if (status === 200) setStatus(id, body.status)
+  // The order belongs to an earlier run of the shop. After any other failure, the next poll follows.
+  else if (status === 404) setOrders(orders.filter((order) => order.id !== id))
+}
+
+/** Changes only an open order, so that a poll that the payment has overtaken does not undo it. */
+function setStatus(id, status) {
+  setOrders(orders.map((order) => (order.id === id && isOpen(order) ? { ...order, status } : order)))
+}
+
+function setOrders(next) {
+  orders = next
+  save('unpaid', orders)
   showUnpaid()
-  while (orders.includes(order) && OPEN_STATUSES.includes(order.status)) {
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS))
-    // After a failed request the next one follows.
-    if (!document.hidden) await refresh(order, 'GET', '')
-  }
 }
 
-async function pay(order) {
-  const code = await refresh(order, 'POST', '/payment')
-  showStatus(code ?? words()[order.status])
+function isOpen({ status }) {
+  return OPEN_STATUSES.includes(status)
 }
 
-/** Takes the order's status from a response. Returns the reason if there is none. */
-async function refresh(order, method, path) {
-  try {
-    const response = await fetch(`/orders/${encodeURIComponent(order.id)}${path}`, { method })
-    const { status, error } = await response.json()
-    if (error) return error.code
-    // A poll that the payment has overtaken must not undo it.
-    if (OPEN_STATUSES.includes(order.status)) order.status = status
-    showUnpaid()
-    return undefined
-  } catch {
-    return words().unreachable
-  }
+function pathOf(id) {
+  return `/orders/${encodeURIComponent(id)}`
 }
 
 function makeOrder(order) {

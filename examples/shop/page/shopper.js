@@ -1,14 +1,17 @@
 import { element, find, setAttribute, setText, showList } from './dom.js'
+import { describeResults } from './ordering.js'
+import { send } from './requests.js'
+import { load, save } from './tab-storage.js'
 import { words } from './words.js'
 
 const POLL_MS = 2_000
-const COUNTED_KEY = 'fenbu-shop-counted'
 
 const status = find('#shopper-status')
 /** The last known session. It stays on the page while the gateway or the servers are down. */
 let shopper = { user: null, cart: [] }
 let visitors = null
 let isReachable = true
+let isCheckingOut = false
 /** Returns the result of the last action in the current language. */
 let message = () => ''
 /** Requests run one after the other, so that a slow poll cannot show an older session. */
@@ -20,14 +23,16 @@ export function startShopper() {
     act('POST', '/session', () => ({ name: find('#name').value }))
   })
   find('#logout').addEventListener('click', () => act('DELETE', '/session'))
-  find('#checkout').addEventListener('click', () => act('POST', '/checkout'))
+  find('#checkout').addEventListener('click', () => void checkOut())
   find('#add').addEventListener('click', () => {
     const item = find('#ware').value
     const inCart = () => shopper.cart.find((line) => line.item === item)?.quantity ?? 0
     if (item !== '') act('PUT', pathOf(item), () => ({ quantity: inCart() + 1 }))
   })
   void pollSession()
-  void pollVisitors(!wasCounted())
+  // A reload of this tab is not a new visitor.
+  void pollVisitors(!load('counted'))
+  save('counted', true)
 }
 
 export function showShopper() {
@@ -35,7 +40,7 @@ export function showShopper() {
   find('#login').hidden = user !== null
   find('#account').hidden = user === null
   find('#empty-cart').hidden = cart.length > 0
-  find('#checkout').disabled = cart.length === 0
+  find('#checkout').disabled = cart.length === 0 || isCheckingOut
   setText(find('#user'), user === null ? '' : words().loggedInAs(user))
   setText(find('#visitors'), visitors === null ? '' : words().visitors(visitors))
   setText(status, isReachable ? message() : words().sessionUnavailable)
@@ -62,13 +67,29 @@ export function showShopper() {
 }
 
 function act(method, path, bodyOf) {
-  void request(method, path, bodyOf, ({ error, orders }) => {
-    message = () => {
-      if (error) return error.code === 'HTTP_NOT_LOGGED_IN' ? words().logInFirst : words().refused(error.code)
-      const confirmed = orders?.filter((order) => order.status === 'confirmed').length
-      return orders ? words().many(confirmed, orders.length - confirmed) : ''
-    }
+  void request(method, path, bodyOf, ({ code }) => {
+    message = () => (code === undefined ? '' : describeFailure(path, code))
   })
+}
+
+function describeFailure(path, code) {
+  return path === '/session' && code === 'SHOP_INVALID' ? words().invalidName : words().failedWith(code)
+}
+
+async function checkOut() {
+  isCheckingOut = true
+  showShopper()
+  await request('POST', '/checkout', undefined, (reply) => {
+    isCheckingOut = false
+    message = () => describeCheckout(reply)
+  })
+}
+
+/** An error may come after some lines of the cart were ordered. The others keep their request ids. */
+function describeCheckout({ body, code, isUnknown }) {
+  if (code === undefined) return describeResults(body.orders.map((order) => order.status))
+  if (code === 'HTTP_NOT_LOGGED_IN') return words().logInFirst
+  return words().checkOutAgain(isUnknown ? words().unknownAfter(code) : code)
 }
 
 async function pollSession() {
@@ -79,7 +100,7 @@ async function pollSession() {
 /** The visit is sent once, since an increment whose result is unknown may have been counted. */
 async function pollVisitors(isNewVisit) {
   if (isNewVisit || !document.hidden) {
-    const body = await send(isNewVisit ? 'POST' : 'GET', '/visitors')
+    const { body } = await send(isNewVisit ? 'POST' : 'GET', '/visitors')
     visitors = body.visitors ?? visitors
     showShopper()
   }
@@ -88,33 +109,13 @@ async function pollVisitors(isNewVisit) {
 
 function request(method, path, bodyOf, onReply) {
   lastRequest = lastRequest.then(async () => {
-    const body = await send(method, path, bodyOf?.())
-    isReachable = body.error?.code !== 'SESSION_STORE_UNAVAILABLE' && !body.isUnreachable
-    if (body.cart) shopper = body
-    onReply?.(body)
+    const reply = await send(method, path, bodyOf?.())
+    isReachable = reply.status !== undefined && reply.code !== 'SESSION_STORE_UNAVAILABLE'
+    if (reply.body.cart) shopper = reply.body
+    onReply?.(reply)
     showShopper()
   })
   return lastRequest
-}
-
-async function send(method, path, body) {
-  try {
-    const init = { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
-    return await (await fetch(path, init)).json()
-  } catch {
-    return { isUnreachable: true }
-  }
-}
-
-/** A reload of this tab is not a new visitor. */
-function wasCounted() {
-  try {
-    const isCounted = sessionStorage.getItem(COUNTED_KEY) !== null
-    sessionStorage.setItem(COUNTED_KEY, '')
-    return isCounted
-  } catch {
-    return false
-  }
 }
 
 function pathOf(item) {

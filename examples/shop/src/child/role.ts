@@ -1,5 +1,6 @@
 import type { ServiceRegistration } from 'fenbu/rpc'
 import type { Command, ProcessEvent, ProcessView } from '../page/state.ts'
+import type { Totals } from '../stores/snapshot.ts'
 import type { CallTraceView } from '../telemetry/call-trace.ts'
 import type { GovernanceStats } from '../telemetry/governance-stats.ts'
 
@@ -28,6 +29,8 @@ export type SupervisorMessage =
   | { readonly type: 'trace'; readonly trace: CallTraceView }
   /** To the gateway: the governance statistics of another process. */
   | { readonly type: 'guards'; readonly guards: GovernanceStats }
+  /** To the gateway: the totals of the databases, or undefined if they cannot be read. */
+  | { readonly type: 'totals'; readonly totals: Totals | undefined }
   /** To the gateway: all processes as they are now. */
   | {
       readonly type: 'processes'

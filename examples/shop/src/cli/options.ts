@@ -23,6 +23,8 @@ export interface ShopOptions {
   readonly consensus: (typeof CONSENSUS_NAMES)[number] | undefined
   /** The gateway's port; another one is taken when it is in use. */
   readonly port: number
+  /** The console's port. If undefined, the console chooses it. */
+  readonly consolePort: number | undefined
   /** Orders to place under chaos; undefined: stay open for customers. */
   readonly orders: number | undefined
   /** Size of a burst, which is placed directly and then through the queue. */
@@ -70,6 +72,7 @@ Options
   --cluster N        run the registry, locks and messages on N fenbu servers (3 or 5, tolerating 1 or 2 failures)
   --consensus NAME   with --cluster: the servers' consensus protocol: raft, zab or paxos (default: raft)
   --port N           port of the gateway on 127.0.0.1 (default: 8080; a free port if it is in use)
+  --console-port N   port of the console on 127.0.0.1; 0 picks a free port (default: 4200 if it is free)
   --orders N         place N orders through the gateway while order providers are killed with SIGKILL
   --chaos            with --orders: kill every process in turn, freeze some, and make half of the orders asynchronous
   --burst N          place N orders directly, then N through the queue, with providers of limited concurrency; then
@@ -100,6 +103,7 @@ export function readShopOptions(args: readonly string[], now: Date): ShopOptions
       cluster: { type: 'string' },
       consensus: { type: 'string' },
       port: { type: 'string' },
+      'console-port': { type: 'string' },
       orders: { type: 'string' },
       burst: { type: 'string' },
       exit: { type: 'boolean' },
@@ -118,6 +122,7 @@ export function readShopOptions(args: readonly string[], now: Date): ShopOptions
   if (orders !== undefined && burst !== undefined)
     throw new Error('--orders and --burst cannot be combined; leave one of them out')
   if (values.chaos && orders === undefined) throw new Error('--chaos requires --orders; add --orders N')
+  const consolePort = values['console-port']
   const { SHOP_ENGINES, SHOP_MAIL } = process.env
   const urls = values.engines ?? (SHOP_ENGINES || undefined)
   const engines = urls === undefined ? { coordination: undefined, mq: undefined } : readEngines(urls)
@@ -146,6 +151,7 @@ export function readShopOptions(args: readonly string[], now: Date): ShopOptions
     exit: values.exit ?? burst !== undefined,
     mail: mailUrl(values.mail ?? (SHOP_MAIL || 'log')),
     port: whole('--port', values.port ?? '8080', 0, 65_535),
+    consolePort: consolePort === undefined ? undefined : whole('--console-port', consolePort, 0, 65_535),
     concurrency: whole('--concurrency', values.concurrency ?? (burst === undefined ? '8' : '200'), 1, 256),
     seed: whole('--seed', values.seed ?? String(Math.floor(Math.random() * 1_000_000)), 0, 2 ** 32),
     stock: whole('--stock', values.stock ?? '1000000', 0, 1_000_000_000),

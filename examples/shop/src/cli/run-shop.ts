@@ -87,6 +87,7 @@ async function openAndWork(
     opened.stores = await Stores.open(chosen.databases, options.run)
     opened.app = await reach(chosen, interrupts.signal)
     const { app, stores } = opened
+    shop.reportTotals(stores)
     const engines = await namesOf(app, stores, interrupts.signal)
     const coordinator = `${withoutSecrets(chosen.coordination ?? '')}, server version ${engines.coordination}`
     terminal.done(
@@ -126,7 +127,7 @@ async function work(
   if (options.exit) return result
 
   const log = (line: string): void => terminal.line(`  console: ${line}`, 'dim')
-  const { link, close } = await openConsole(engines, shop.stores.urls, options.shards > 0, log)
+  const { link, close } = await openConsole(engines, shop.stores.urls, options, log)
   terminal.heading('The shop is open')
   for (const [what, command] of suggestions(options.run, shop, engines, link)) {
     terminal.line(`  ${what}`, 'dim')

@@ -88,7 +88,7 @@ export interface StockLevel {
   /** The stock when the run was created. */
   readonly initial: number
   readonly left: number
-  /** True for the gateway's fallback: the last known level, or zero if there is none. */
+  /** True for the gateway's fallback, which is the last known level. */
   readonly degraded?: boolean
 }
 

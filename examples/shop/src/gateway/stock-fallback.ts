@@ -12,9 +12,12 @@ export class StockFallback {
     return level
   }
 
-  level(item: unknown): StockLevel | null {
+  /** Returns the last known level. Without one, it throws the `error` of the call. */
+  level(item: unknown, error: unknown): StockLevel | null {
     if (typeof item !== 'string' || !CATALOGUE.has(item)) return null
-    return { ...(this.#levels.get(item) ?? { item, initial: 0, left: 0 }), degraded: true }
+    const level = this.#levels.get(item)
+    if (level === undefined) throw error
+    return { ...level, degraded: true }
   }
 
   price(item: unknown): Price | null {

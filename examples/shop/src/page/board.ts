@@ -1,3 +1,4 @@
+import { isFenbuError } from 'fenbu'
 import type { AcceptedOrder, Progress, Stage } from '../domain/services.ts'
 import type { CallTraceView } from '../telemetry/call-trace.ts'
 import { Decisions } from './decisions.ts'
@@ -5,11 +6,19 @@ import type { CallCount, OrderView } from './state.ts'
 
 /** An order on the board, which is updated in place. */
 interface Entry extends OrderView {
+  /** The start on the monotonic clock. */
+  readonly monotonicMs: number
   totalMs: number | undefined
   result: string
+  unknownCode: string | undefined
+  repeats: number
   stages: readonly Stage[] | undefined
+  /** In the order of their arrival. */
   readonly journeys: CallTraceView[]
+  droppedCalls: number
 }
+
+type OrderRequest = Pick<OrderView, 'requestId' | 'item' | 'quantity'>
 
 /** The latest orders and their call traces, as the page shows them. */
 export class Board {
@@ -21,7 +30,10 @@ export class Board {
 
   /** The newest first. */
   get orders(): readonly OrderView[] {
-    return [...this.#orders].reverse()
+    return [...this.#orders].reverse().map(({ monotonicMs: _, journeys, ...order }) => ({
+      ...order,
+      journeys: [...journeys].sort((a, b) => a.startedMs - b.startedMs),
+    }))
   }
 
   get calls(): Readonly<Record<string, CallCount>> {
@@ -30,32 +42,21 @@ export class Board {
 
   /** Shows a request as pending until `work` settles, then with its result. */
   async show<Result extends { readonly status: string }>(
-    { requestId, item, quantity }: Pick<OrderView, 'requestId' | 'item' | 'quantity'>,
+    request: OrderRequest,
     work: Promise<Result>,
   ): Promise<Result> {
-    const start = performance.now()
-    const order: Entry = {
-      number: ++this.#number,
-      requestId,
-      item,
-      quantity,
-      startedMs: Date.now(),
-      totalMs: undefined,
-      result: 'pending',
-      stages: undefined,
-      journeys: [],
-    }
-    this.#orders.push(order)
-    if (this.#orders.length > ORDERS_MAX) this.#orders.splice(this.#indexToEvict(), 1)
+    const order = this.#repeat(request) ?? this.#open(request)
     try {
       const result = await work
       order.result = result.status
       return result
     } catch (error) {
-      order.result = codeOf(error)
+      if (!isFenbuError(error) || error.outcome !== 'not-executed') order.unknownCode = codeOf(error)
+      // A refused repeat says nothing about the first request, and an event may have overtaken the error.
+      order.result = order.stages?.at(-1) ?? (order.unknownCode === undefined ? codeOf(error) : 'unknown')
       throw error
     } finally {
-      order.totalMs = performance.now() - start
+      order.totalMs = performance.now() - order.monotonicMs
     }
   }
 
@@ -90,9 +91,39 @@ export class Board {
       if (result !== WITHDRAWN) this.#count(nameOf(instance), result === 'ok')
     }
     const order = this.#orders.findLast(({ requestId }) => requestId === trace.requestId)
-    if (!order || order.journeys.length >= TRACES_MAX) return
+    if (!order) return
     order.journeys.push(trace)
-    order.journeys.sort((a, b) => a.startedMs - b.startedMs)
+    if (order.journeys.length <= TRACES_MAX) return
+    order.journeys.splice(indexToDrop(order.journeys), 1)
+    order.droppedCalls++
+  }
+
+  /** Counts a request that repeats one with an unknown outcome, and returns the entry of that one. */
+  #repeat({ requestId, item, quantity }: OrderRequest): Entry | undefined {
+    const order = this.#orders.findLast((one) => one.requestId === requestId)
+    if (order?.unknownCode === undefined || order.item !== item || order.quantity !== quantity)
+      return undefined
+    order.repeats++
+    return order
+  }
+
+  #open(request: OrderRequest): Entry {
+    const order: Entry = {
+      ...request,
+      number: ++this.#number,
+      startedMs: Date.now(),
+      monotonicMs: performance.now(),
+      totalMs: undefined,
+      result: 'pending',
+      unknownCode: undefined,
+      repeats: 0,
+      stages: undefined,
+      journeys: [],
+      droppedCalls: 0,
+    }
+    this.#orders.push(order)
+    if (this.#orders.length > ORDERS_MAX) this.#orders.splice(this.#indexToEvict(), 1)
+    return order
   }
 
   /**
@@ -129,11 +160,17 @@ const ORDERS_MAX = 12
 const ABNORMAL_MAX = 6
 
 /** Limit on the call traces of one order. */
-const TRACES_MAX = 12
+const TRACES_MAX = 24
 
-function isAbnormal({ result, journeys }: OrderView): boolean {
-  if (!NORMAL_RESULTS.has(result)) return true
+function isAbnormal({ result, repeats, journeys }: OrderView): boolean {
+  if (!NORMAL_RESULTS.has(result) || repeats > 0) return true
   return journeys.some((trace) => trace.result !== 'ok' || trace.attempts.length > 1)
+}
+
+/** The oldest call of the most frequent method, so that many compensations do not displace the order's own calls. */
+function indexToDrop(traces: readonly CallTraceView[]): number {
+  const counts = traces.map(({ method }) => traces.filter((other) => other.method === method).length)
+  return counts.indexOf(Math.max(...counts))
 }
 
 /** Strips the pid from `order-1/4711`: a process keeps its name across restarts. */

@@ -66,7 +66,7 @@ export class GatewayPage {
   }
 
   state(): ShopState {
-    const { run, processes, happenings, guards } = this.#supervisor
+    const { run, processes, happenings, guards, totals } = this.#supervisor
     const { registry, notes } = this.#app.status
     return {
       run,
@@ -81,6 +81,7 @@ export class GatewayPage {
         services: this.#watches.map(([service, watch]) => viewOf(service, watch)),
       },
       orders: this.board.orders,
+      totals,
       governance: this.board.decisions.view,
       guards: [this.#guards(), ...guards],
       calls: this.board.calls,

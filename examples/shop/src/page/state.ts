@@ -1,4 +1,5 @@
 import type { Stage } from '../domain/services.ts'
+import type { Totals } from '../stores/snapshot.ts'
 import type { CallTraceView } from '../telemetry/call-trace.ts'
 import type { GovernanceStats } from '../telemetry/governance-stats.ts'
 
@@ -18,6 +19,8 @@ export interface ShopState {
   readonly registry: RegistryView
   /** The newest first. */
   readonly orders: readonly OrderView[]
+  /** Read only while there are viewers. Undefined if the databases cannot be read. */
+  readonly totals: Totals | undefined
   readonly governance: GovernanceView
   /** Governance statistics by process. Processes other than the gateway report only while there are viewers. */
   readonly guards: readonly GovernanceStats[]
@@ -74,7 +77,7 @@ export interface InstanceView {
   readonly state: string
 }
 
-/** A request of a customer, with all the calls that were made for it. */
+/** A request of a customer, with its repeats after an unknown outcome, and the calls that were made for it. */
 export interface OrderView {
   /** Unique among the orders shown: a request id may come again. */
   readonly number: number
@@ -85,12 +88,18 @@ export interface OrderView {
   readonly startedMs: number
   /** Undefined while the request is in flight. */
   readonly totalMs: number | undefined
-  /** `pending`, the status of the order, or the code of the error. */
+  /** `pending`, `unknown`, the status of the order, or the code of an error that has prevented it. */
   readonly result: string
+  /** The code of the last error that left the outcome unknown. */
+  readonly unknownCode: string | undefined
+  /** Further requests with the same id after that outcome. */
+  readonly repeats: number
   /** The stages that an asynchronous order has reached. */
   readonly stages: readonly Stage[] | undefined
   /** Traces of the finished calls, outermost first. */
   readonly journeys: readonly CallTraceView[]
+  /** The number of earlier calls, whose traces were dropped. */
+  readonly droppedCalls: number
 }
 
 export interface CallCount {

@@ -1,4 +1,5 @@
 import { type SupervisorMessage, sendToSupervisor } from '../child/role.ts'
+import type { Totals } from '../stores/snapshot.ts'
 import type { CallTraceView } from '../telemetry/call-trace.ts'
 import type { GovernanceStats } from '../telemetry/governance-stats.ts'
 import type { Command, ProcessEvent, ProcessView } from './state.ts'
@@ -8,6 +9,7 @@ export class SupervisorClient {
   run = ''
   processes: readonly ProcessView[] = []
   happenings: readonly ProcessEvent[] = []
+  totals: Totals | undefined
   readonly #guards = new Map<string, GovernanceStats>()
 
   /** `listener` receives the call traces of the other processes. */
@@ -15,6 +17,7 @@ export class SupervisorClient {
     process.on('message', (message: SupervisorMessage) => {
       if (message.type === 'trace') listener(message.trace)
       if (message.type === 'guards') this.#guards.set(message.guards.name, message.guards)
+      if (message.type === 'totals') this.totals = message.totals
       if (message.type !== 'processes') return
       this.run = message.run
       this.processes = message.processes
@@ -30,6 +33,8 @@ export class SupervisorClient {
 
   /** Turns the reporting of the other processes on or off. */
   watched(watched: boolean): void {
+    // The next viewer must not see the totals of an earlier time.
+    this.totals = undefined
     sendToSupervisor({ type: 'watched', watched })
   }
 

@@ -50,7 +50,7 @@ export async function openGateway({
     idempotent: ['look', 'price'],
     breaker: { minCalls: 5, openMs: 2_000 },
     methods: {
-      look: { fallback: { type: 'call', call: (_error, [item]) => stockFallback.level(item) } },
+      look: { fallback: { type: 'call', call: (error, [item]) => stockFallback.level(item, error) } },
       price: { fallback: { type: 'call', call: (_error, [item]) => stockFallback.price(item) } },
     },
   })

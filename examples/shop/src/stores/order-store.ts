@@ -3,7 +3,7 @@ import type { Transaction } from 'fenbu/transaction'
 import type { Order, OrderStatus } from '../domain/services.ts'
 import type { Database } from './database.ts'
 import { orderTables } from './schema.ts'
-import type { Snapshot } from './snapshot.ts'
+import type { Snapshot, Totals } from './snapshot.ts'
 
 /** Records a sent notification. `refused`: the notification rejected a different order that reused the request id. */
 type Note = 'notified' | 'refused'
@@ -109,6 +109,14 @@ export class OrderStore {
       where status in ('pending', 'confirmed', 'cancelling') and not exists (select 1 from shop_delivery where id = shop_order.id)`,
     )
     return Number(rows[0]!.orders)
+  }
+
+  async totals(): Promise<Pick<Totals, 'confirmed' | 'delivered'>> {
+    const { rows } = await this.database.query<{ confirmed: string; delivered: string }>(
+      `select count(*) as confirmed, (select count(*) from shop_delivery) as delivered
+      from shop_order where status = 'confirmed'`,
+    )
+    return { confirmed: Number(rows[0]!.confirmed), delivered: Number(rows[0]!.delivered) }
   }
 
   async lines(): Promise<Pick<Snapshot, 'orders' | 'deliveries' | 'notes'>> {

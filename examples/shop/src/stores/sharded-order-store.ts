@@ -130,6 +130,18 @@ export class ShardedOrderStore extends OrderStore {
     return Number(orders)
   }
 
+  override async totals(): ReturnType<OrderStore['totals']> {
+    const count = this.#db.fn.countAll().as('total')
+    // Deliveries first, so that they never outnumber the orders.
+    const delivered = await this.#db.selectFrom('shop_delivery').select(count).executeTakeFirstOrThrow()
+    const confirmed = await this.#db
+      .selectFrom('shop_order')
+      .select(count)
+      .where('status', '=', 'confirmed')
+      .executeTakeFirstOrThrow()
+    return { confirmed: Number(confirmed.total), delivered: Number(delivered.total) }
+  }
+
   /** Streams, because a run may have more orders than a merge in memory takes. */
   override async lines(): Promise<Pick<Snapshot, 'orders' | 'deliveries' | 'notes'>> {
     const [orders, deliveries, notes] = [[] as Order[], [] as string[], new Map<string, string[]>()]

@@ -7,6 +7,18 @@ export interface Deduction {
   readonly quantity: number
 }
 
+/** The sums that the audit compares. The stock is in units, over all items. */
+export interface Totals {
+  /** Confirmed orders. */
+  readonly confirmed: number
+  readonly delivered: number
+  readonly initial: number
+  readonly sold: number
+  /** Held by a TCC try that is not confirmed or cancelled yet. */
+  readonly reserved: number
+  readonly left: number
+}
+
 /** All rows of both stores. Rows are not merged, so that the audit sees duplicates. */
 export interface Snapshot {
   readonly orders: readonly Order[]

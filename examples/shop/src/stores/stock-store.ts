@@ -3,7 +3,7 @@ import { shopError } from '../domain/errors.ts'
 import type { Line, StockLevel } from '../domain/services.ts'
 import type { Database } from './database.ts'
 import { STOCK_TABLES } from './schema.ts'
-import type { Deduction, Snapshot } from './snapshot.ts'
+import type { Deduction, Snapshot, Totals } from './snapshot.ts'
 
 const LEVELS = 'select item, initial, remaining as "left" from shop_shelf'
 
@@ -59,6 +59,16 @@ export class StockStore {
 
   async level(item: string): Promise<StockLevel | undefined> {
     return (await this.database.query<StockLevel>(`${LEVELS} where item = $1`, [item])).rows[0]
+  }
+
+  /** One statement reads all sums, so that they agree while orders are in flight. */
+  async totals(): Promise<Omit<Totals, 'confirmed' | 'delivered'>> {
+    const { rows } = await this.database.query<Record<'initial' | 'sold' | 'reserved' | 'left', string>>(
+      `select sum(initial) as initial, sum(reserved) as reserved, sum(remaining) as "left",
+      (select coalesce(sum(quantity), 0) from shop_taken) as sold from shop_shelf`,
+    )
+    const { initial, sold, reserved, left } = rows[0]!
+    return { initial: Number(initial), sold: Number(sold), reserved: Number(reserved), left: Number(left) }
   }
 
   async lines(): Promise<Pick<Snapshot, 'taken' | 'stock'>> {

@@ -5,7 +5,7 @@ import type { ModeName } from '../modes/mode.ts'
 import { type Databases, isMySql } from '../run/engines.ts'
 import { createSchema, decisionLogUrl, openDatabase, versionOf, withSchema } from './database.ts'
 import { OrderStore } from './order-store.ts'
-import type { Snapshot } from './snapshot.ts'
+import type { Snapshot, Totals } from './snapshot.ts'
 import { StockStore } from './stock-store.ts'
 
 type Side = 'orders' | 'stock'
@@ -107,6 +107,10 @@ export class Stores {
   async unfinished(): Promise<number> {
     // Transactions first: one that commits in between leaves an order to deliver.
     return (await this.#inDoubt()).length + (await this.orders.unfinished())
+  }
+
+  async totals(): Promise<Totals> {
+    return { ...(await this.orders.totals()), ...(await this.stock.totals()) }
   }
 
   /** Reads every row for the audit, and repairs nothing. Call it while no orders are in flight. */

@@ -1,10 +1,12 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChildMessage } from '../child/role.ts'
 import type { Terminal } from '../cli/terminal.ts'
 import { type Command, isGateway, type ProcessEvent, type ProcessView, refusalReason } from '../page/state.ts'
+import type { Stores } from '../stores/stores.ts'
 import type { SupervisedProcess } from './supervised-process.ts'
 
 /**
- * Runs in the supervisor, and relays commands, states and call traces between the gateway's page and the other
+ * Runs in the supervisor, and relays commands, states, totals and call traces between the gateway's page and the other
  * processes.
  */
 export class PageRelay {
@@ -49,6 +51,18 @@ export class PageRelay {
     for (const process of this.#processes) if (!isGateway(process.name)) process.send(message)
   }
 
+  /** Polls the databases while the page has viewers. Like the audit, it does not depend on any service. */
+  async relayTotals(stores: Pick<Stores, 'totals'>, isClosing: () => boolean): Promise<void> {
+    while (!isClosing()) {
+      if (this.#watched) {
+        // The page says that the totals are unavailable, and the providers log the errors of their databases.
+        const totals = await stores.totals().catch(() => undefined)
+        this.#gateway?.send({ type: 'totals', totals })
+      }
+      await sleep(TOTALS_POLL_MS, undefined, { ref: false })
+    }
+  }
+
   #execute({ action, name }: Command): void {
     const process = this.#processes.find((one) => one.name === name)
     if (!process || refusalReason({ action, name }, process) !== undefined) return
@@ -73,6 +87,8 @@ export class PageRelay {
     return this.#processes.find(({ name }) => isGateway(name))
   }
 }
+
+const TOTALS_POLL_MS = 1_000
 
 /** Number of process events that the page shows. */
 const PROCESS_EVENTS_MAX = 30

@@ -1,6 +1,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import type { ShopOptions } from '../cli/options.ts'
 import type { Engines } from '../run/engines.ts'
 import type { Stores } from '../stores/stores.ts'
 
@@ -14,9 +15,10 @@ export interface ShopConsole {
 export async function openConsole(
   { coordination, registry, mq = coordination, management }: Engines,
   { log: decisionLog, orders, stock }: Stores['urls'],
-  isSharded: boolean,
+  { shards, consolePort }: Pick<ShopOptions, 'shards' | 'consolePort'>,
   log: (line: string) => void,
 ): Promise<ShopConsole> {
+  const isSharded = shards > 0
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^FENBU_(?:\w*URL|CONSOLE_\w+)$/.test(name),
   )
@@ -32,6 +34,7 @@ export async function openConsole(
     }),
     ...(isSharded && { FENBU_CONSOLE_OUTBOX: `orders=${orders}` }),
     FENBU_CONSOLE_MANAGEMENT: process.env['FENBU_CONSOLE_MANAGEMENT'] ?? management,
+    FENBU_CONSOLE_PORT: consolePort?.toString(),
   }
   const child = fork(new URL('../console.js', import.meta.url), ['console', '--write'], {
     env,

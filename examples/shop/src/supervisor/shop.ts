@@ -102,6 +102,11 @@ export class Shop {
     }
   }
 
+  /** Lets the web page show the totals of these stores, until the shop closes. */
+  reportTotals(stores: Stores): void {
+    void this.#pageRelay.relayTotals(stores, () => this.#isClosing)
+  }
+
   /**
    * Drains the processes, callers before providers. After the gateway and the buyer, the others keep running until
    * `finished` resolves.
