@@ -45,6 +45,28 @@ describe('a run with user actions', () => {
     },
   )
 
+  test.each(SCENARIOS)('of $name goes on after an action at its end, and stays the same before it', (one) => {
+    const before = runScenario(one, { seed: 1, actions: [] })
+    const action = { action: 'cut', atMicros: before.endMicros + 1, nodes: [0, 1] }
+    const after = runScenario(one, { seed: 1, actions: [action] })
+    const viewsAt = ({ scenes }, micros) =>
+      scenes.map(({ playback }) => playback.frame(playback.frameAt(micros)).nodes)
+    expect(viewsAt(after, before.endMicros - 1)).toEqual(viewsAt(before, before.endMicros - 1))
+    expect(after.endMicros).toBeGreaterThan(action.atMicros + 1_000_000)
+
+    const [{ playback, stopMicros }] = after.scenes
+    const { events } = playback.frame(playback.frameAt(action.atMicros))
+    expect(events.some(({ fault }) => fault?.atMs === action.atMicros / 1000)).toBe(
+      action.atMicros <= stopMicros,
+    )
+  })
+
+  test('has a plan that replays the actions after the fault phase of its model', () => {
+    const [{ scene, plan }] = runScenario(scenario('2pc'), parseAddress('2pc/1/0/crash:1@4000000')).scenes
+    const { faults, violation } = new Simulation(scene.model, JSON.parse(JSON.stringify(plan))).run()
+    expect({ crashes: faults.crash, violation }).toEqual({ crashes: 2, violation: undefined })
+  })
+
   test('changes only the scene in which the user acted', () => {
     const { scenes } = runScenario(
       scenario('paxos-livelock'),
@@ -55,18 +77,24 @@ describe('a run with user actions', () => {
     ])
   })
 
-  test('leaves the steps that it prevents without a time', () => {
+  test('leaves the steps after the first action without a time', () => {
     const { scenes } = runScenario(scenario('lock-fencing'), parseAddress('lock-fencing/1/0/crash:1@100000'))
     expect(scenes[0].steps.filter(({ atMicros }) => atMicros === undefined).map(({ name }) => name)).toEqual([
+      'expired',
+      'written',
       'resumed',
       'outcome',
     ])
     expect(scenes[0].playback.violation).toBeUndefined()
   })
 
-  test.each(['raft/1/0/crash:3@5', 'raft/1/0/cut:0-7@5', 'raft/1/0/crash:0@5~1'])(
-    'is refused if an action names a node or scene that does not exist: %s',
-    (text) => expect(runScenario(scenario('raft'), parseAddress(text))).toBeUndefined(),
+  test.each([
+    'raft/1/0/crash:3@5',
+    'raft/1/0/cut:0-7@5',
+    'raft/1/0/crash:0@5~1',
+    'raft/1/0/crash:0@60000001',
+  ])('is refused if an action is too late, or names a node or scene that does not exist: %s', (text) =>
+    expect(runScenario(scenario('raft'), parseAddress(text))).toBeUndefined(),
   )
 
   test.each([

@@ -69,8 +69,8 @@ describe('the lab in Chromium', () => {
   test('cuts a link at a click, so that messages get lost, and joins it again', async () => {
     await visit('raft/1/320000', async (page) => {
       await page.getByRole('button', { name: 'Cut the link between n1 and n2' }).click()
-      await page.locator('.story').getByText('a link is cut').waitFor()
-      await page.getByRole('button', { name: 'Write' }).click()
+      await page.locator('.story').getByText('the link between n1 and n2 is cut').waitFor()
+      await page.getByRole('button', { name: 'Write: n1' }).click()
       await page.locator('.story').getByText('n1 → n2: AppendEntries(d) (lost)').first().waitFor()
       expect(await page.locator('.arrow[data-lost]').count()).toBeGreaterThan(0)
       await page.getByRole('button', { name: 'Restore the link between n1 and n2' }).click()

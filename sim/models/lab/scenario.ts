@@ -14,7 +14,7 @@ export interface Scenario {
   readonly scenes: readonly Scene[]
   /** Start of the playback. Default 0. */
   readonly startMs?: number
-  /** End of the playback. Default: the fault phase of the first scene's model. */
+  /** End of the playback, unless the user's actions prolong it. Default: the fault phase of the first scene's model. */
   readonly endMs?: number
 }
 
@@ -30,27 +30,43 @@ export interface SceneRun {
   readonly plan: Plan
   readonly playback: Playback<unknown>
   readonly steps: readonly Step[]
+  /** The instant at which the user leaves the script of a guided scene. Infinity without an action. */
+  readonly firstActionMicros: number
+  /** The instant from which the scene takes no action: that of its violation, or the limit of all runs. */
+  readonly stopMicros: number
   readonly spaceTime: SpaceTime
 }
 
 /** Captions name nodes and values, so a guided scenario always plays the same run. */
 const GUIDED_SEED = 1
 
-/** Returns undefined if an action names a scene or a node that the scenario does not have. */
+/** Time for which a run goes on after the user's last action. It is longer than the timeouts of all scenes. */
+const AFTER_ACTION_MS = 2_000
+
+/** Limit on the time of an action, because each action simulates the whole run again. */
+const ACTION_MICROS_MAX = 60_000_000
+
+/** Returns undefined if an action is too late, or names a scene or a node that the scenario does not have. */
 export function runScenario(
   { group, scenes, startMs = 0, endMs = scenes[0]!.model.chaosMs }: Scenario,
   { seed, actions }: Pick<Address, 'seed' | 'actions'>,
 ): ScenarioRun | undefined {
-  const plans = scenes.map((scene, number) =>
-    planWith(
-      scene,
-      group === 'protocols' ? seed : GUIDED_SEED,
-      actions.filter(({ scene: place = 0 }) => place === number),
-    ),
+  if (actions.some(({ atMicros }) => atMicros > ACTION_MICROS_MAX)) return undefined
+  const lastMs = Math.max(
+    endMs,
+    ...actions.map(({ atMicros }) => Math.ceil(atMicros / 1000) + AFTER_ACTION_MS),
   )
+  const actionsIn = (number: number) => actions.filter(({ scene = 0 }) => scene === number)
+
+  const plans = scenes.map((scene, number) => {
+    // The user's faults must still be active at the last instant, from which the next action may continue the run.
+    const chaosMs = Math.max(scene.model.chaosMs, actions.length > 0 ? lastMs + 1 : 0)
+    return planWith(scene, group === 'protocols' ? seed : GUIDED_SEED, actionsIn(number), chaosMs)
+  })
   if (actions.some(({ scene = 0, nodes }) => Math.max(...nodes) >= (plans[scene]?.nodes ?? 0)))
     return undefined
-  const [startMicros, endMicros] = [startMs * 1000, endMs * 1000]
+
+  const [startMicros, endMicros] = [startMs * 1000, lastMs * 1000]
   return {
     startMicros,
     endMicros,
@@ -59,11 +75,15 @@ export function runScenario(
       const playback = play(scene, plan)
       const labels = annotate(scene, playback, endMicros)
       const spaceTime = spaceTimeOf(plan, playback, labels, startMicros, endMicros)
+      const firstActionMicros = Math.min(...actionsIn(number).map(({ atMicros }) => atMicros))
+      const violationMicros = Math.round((playback.violation?.atMs ?? Number.POSITIVE_INFINITY) * 1000)
       return {
         scene: { ...scene, labels },
         plan,
         playback,
-        steps: stepsOf(scene, playback, endMicros),
+        steps: stepsOf(scene, playback, Math.min(endMicros, firstActionMicros - 1)),
+        firstActionMicros,
+        stopMicros: Math.min(violationMicros, ACTION_MICROS_MAX),
         spaceTime,
       }
     }),

@@ -54,16 +54,26 @@ export interface Remark {
 /** A predicate on a frame. The method syntax lets a scene of any view type stand in a list of scenes. */
 export type Condition<View = unknown> = { holds(frame: Frame<View>): boolean }['holds']
 
-/** The scene's plan with the user's actions applied in order. */
+/** The scene's plan with the user's actions applied in order. Its fault phase lasts for `chaosMs`. */
 export function planWith<View, T extends ModelTypes>(
   scene: Scene<View, T>,
   seed: number,
   actions: readonly UserAction[],
+  chaosMs: number = scene.model.chaosMs,
 ): Plan {
   return actions.reduce(
-    (plan, action) => withAction(plan, action, scene.operation(plan.operations.length), scene.model.chaosMs),
-    scene.plan(seed),
+    (plan, action) => withAction(plan, action, scene.operation(plan.operations.length), chaosMs),
+    prolonged(scene.plan(seed), scene.model.chaosMs, chaosMs),
   )
+}
+
+/** Moves the end of the fault phase, and with it the end of the faults that last until then. */
+function prolonged(plan: Plan, fromMs: number, toMs: number): Plan {
+  if (toMs === fromMs) return plan
+  const faults = plan.faults.map((fault) =>
+    Math.round(fault.atMs + fault.forMs) < fromMs ? fault : { ...fault, forMs: toMs - fault.atMs },
+  )
+  return { ...plan, faults, chaosMs: toMs }
 }
 
 export function play<View, T extends ModelTypes>(

@@ -1,7 +1,7 @@
 import type { Playback, TraceEvent } from '../../simulator/index.ts'
 import type { Condition, Scene } from './scene.ts'
 
-/** A moment of a guided scene. `atMicros` is undefined if the user's actions have prevented it. */
+/** A moment of a guided scene. `atMicros` is undefined if the user has left the script before it. */
 export interface Step {
   readonly name: string
   readonly atMicros: number | undefined

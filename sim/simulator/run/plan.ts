@@ -13,6 +13,8 @@ export interface Plan {
   readonly weather: LinkConditions
   /** Median write duration. Default 0.3. */
   readonly writeMs?: number
+  /** Length of the fault phase. Default: that of the model. */
+  readonly chaosMs?: number
   /** Sorted by time. */
   readonly faults: readonly Fault[]
   readonly operations: readonly PlannedOperation[]

@@ -73,14 +73,15 @@ export function* withPlainCrashes(model: Model, plan: Plan): Iterable<Plan> {
 }
 
 function deathsIn(model: Model, plan: Plan): readonly Pick<Fault, 'atMs' | 'forMs' | 'nodes'>[] {
+  const { chaosMs = model.chaosMs } = plan
   const deaths: { atMs: number; forMs: number; nodes: readonly number[] }[] = []
   const watch = (atMicros: number, event: TraceEvent): void => {
     const atMs = atMicros / 1000
-    if (event.type === 'died') deaths.push({ atMs, forMs: model.chaosMs - atMs, nodes: [event.node] })
+    if (event.type === 'died') deaths.push({ atMs, forMs: chaosMs - atMs, nodes: [event.node] })
     if (event.type !== 'started') return
     const last = deaths.findLast(({ nodes }) => nodes[0] === event.node)
     if (last) last.forMs = atMs - last.atMs
   }
   new Simulation(model, plan, { watch }).run()
-  return deaths.filter(({ atMs }) => atMs < model.chaosMs)
+  return deaths.filter(({ atMs }) => atMs < chaosMs)
 }

@@ -109,7 +109,7 @@ export class Simulation implements Run {
     }
     for (const node of plan.absent ?? []) this.#processes[node]!.halt()
     for (const { node } of this.#processes) this.#scheduler.add(0, EVENT.start, node, 0, 0, undefined)
-    this.#scheduler.add(model.chaosMs * 1000, EVENT.heal, 0, 0, 0, undefined)
+    this.#scheduler.add(this.#chaosMs * 1000, EVENT.heal, 0, 0, 0, undefined)
     this.#planFault()
   }
 
@@ -178,6 +178,10 @@ export class Simulation implements Run {
     this.#seen[counter] = (this.#seen[counter] ?? 0) + 1
   }
 
+  get #chaosMs(): number {
+    return this.#plan.chaosMs ?? this.#model.chaosMs
+  }
+
   /** Time after healing within which the protocol must make progress. */
   get #progressMs(): number {
     return this.#profile.lasting?.progressMs ?? this.#model.recoveryMs
@@ -231,12 +235,12 @@ export class Simulation implements Run {
 
   /** Probes each node in turn, until a probe succeeds and the cluster has settled. */
   #probe(number: number): void {
-    const { chaosMs, probe } = this.#model
+    const { probe } = this.#model
     const { demands, lasting } = this.#profile
     const staysAway = (node: number): boolean => this.#plan.gone.includes(node)
     // Under lasting conditions, a node may never catch up with the probes.
     if (this.#clients.hasProbed && (lasting || this.cluster.isSettled(staysAway))) this.#end()
-    else if (this.nowMs < chaosMs + this.#progressMs) {
+    else if (this.nowMs < this.#chaosMs + this.#progressMs) {
       this.#clients.probe(number % this.nodes, probe)
       this.#scheduler.add(
         this.#scheduler.nowMicros + this.#restartMicros,

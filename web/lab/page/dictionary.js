@@ -21,6 +21,8 @@ export const WORDS = {
     steps: 'Steps',
     nextStep: 'Next step',
     beforeSteps: 'Play the run, or go to a numbered step.',
+    leftScript: 'You have left the script, so its captions no longer apply.',
+    returnToScript: 'Back to the script',
     diagram: 'Space-time diagram of the messages. The event log has the same events as text.',
     diagramAbout:
       'In a diagram, time runs down. Idle periods are shortened and heartbeats are left out; a cross marks a lost message. Click a diagram to go to that moment.',
@@ -76,7 +78,7 @@ export const WORDS = {
     story: 'Event log',
     legend: 'Legend',
     logAbout:
-      'The small number in a log entry is its term, zxid or ballot. A dot is the no-op of a new leader.',
+      'The small number in a log entry is its term, zxid or ballot. A dot is the no-op of a new leader. A node that is not the leader refuses a write.',
     entries: {
       memory: 'in memory only',
       durable: 'durable: survives a crash',
@@ -91,7 +93,7 @@ export const WORDS = {
       'ids are unique': 'ids are unique',
     },
     invariantsAbout:
-      'The invariants of the protocol are checked after every event, by the same code as in the tests. A violation ends the run.',
+      'The invariants of the protocol are checked after every event, by the same code as in the tests. A violation ends the run; go back to an earlier moment to change it.',
     save: 'Save this run',
     saveAbout: 'and replay it in a checkout of the repository:',
     keys: 'Space plays and pauses; the arrow keys step by one event. The URL of this page reproduces this run.',
@@ -167,8 +169,9 @@ export const WORDS = {
       durable: (machine, what) => `${machine} persisted: ${what}`,
       sent: (from, to, words) => `${from} → ${to}: ${words}`,
       lost: (from, to, words) => `${from} → ${to}: ${words} (lost)`,
+      restored: (a, b) => `the link between ${a} and ${b} is restored`,
       faults: {
-        partition: () => 'a link is cut',
+        partition: (a, b) => `the link between ${a} and ${b} is cut`,
         clog: (machine) => `messages from ${machine} are delayed`,
         pause: (machine) => `${machine} pauses`,
         'wall-jump': (machine) => `the clock of ${machine} jumps`,
@@ -189,6 +192,8 @@ export const WORDS = {
     steps: '步骤',
     nextStep: '下一步',
     beforeSteps: '点击播放，或按编号跳到某一步。',
+    leftScript: '你的操作已偏离预设脚本，后续解说不再适用。',
+    returnToScript: '回到脚本',
     diagram: '消息的时空图。事件日志以文字列出了相同的事件。',
     diagramAbout:
       '时空图中时间自上而下，空闲时段已压缩，心跳未画出，叉号表示消息丢失。点击图中任意位置可跳到该时刻。',
@@ -243,7 +248,8 @@ export const WORDS = {
     speeds: { 2: '很慢', 8: '慢', 30: '适中', 150: '快' },
     story: '事件日志',
     legend: '图例',
-    logAbout: '日志项下方的小数字是它的任期、zxid 或 ballot，圆点是新 Leader 写入的 no-op。',
+    logAbout:
+      '日志项下方的小数字是它的任期、zxid 或 ballot，圆点是新 Leader 写入的 no-op。非 Leader 节点会拒绝写入。',
     entries: {
       memory: '仅在内存中',
       durable: '已落盘：崩溃后不丢失',
@@ -257,7 +263,8 @@ export const WORDS = {
       'no stale write': '无过期写入',
       'ids are unique': 'ID 唯一',
     },
-    invariantsAbout: '每个事件之后都会检查协议的不变量，所用代码与测试相同。违反不变量时运行即终止。',
+    invariantsAbout:
+      '每个事件之后都会检查协议的不变量，所用代码与测试相同。违反不变量时运行即终止，回退到更早的时刻才能继续操作。',
     save: '保存这次运行',
     saveAbout: '然后在源码仓库中重放：',
     keys: '空格键播放和暂停，左右方向键后退和前进一个事件。通过本页的 URL 可以复现这次运行。',
@@ -333,8 +340,9 @@ export const WORDS = {
       durable: (machine, what) => `${machine}已落盘：${what}`,
       sent: (from, to, words) => `${from} → ${to}：${words}`,
       lost: (from, to, words) => `${from} → ${to}：${words}（丢失）`,
+      restored: (a, b) => `${a} 和 ${b} 之间的链路已恢复`,
       faults: {
-        partition: () => '一条链路被切断',
+        partition: (a, b) => `${a} 和 ${b} 之间的链路被切断`,
         clog: (machine) => `${machine}发出的消息被延迟`,
         pause: (machine) => `${machine}暂停`,
         'wall-jump': (machine) => `${machine}的时钟跳变`,

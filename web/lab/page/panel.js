@@ -10,6 +10,7 @@ export class Panel {
   #title = make('h3')
   #steps = make('ol.steps')
   #caption = make('p.caption', { role: 'status' })
+  #return = make('button.plain', { type: 'button' })
   #invariants = make('p.pill')
   #logTitle = make('summary')
   #story = make('ol.story')
@@ -23,21 +24,24 @@ export class Panel {
   #names
   /** The frame shown by the cards and the event log, which change less often than messages move. */
   #frame
+  /** The number of active faults at that time. A link is restored without a frame. */
+  #faultCount
 
   /** `act(action, nodes)` receives the user's faults and requests. */
-  constructor(sceneRun, act, goTo) {
+  constructor(sceneRun, { act, returnToScript, goTo }) {
     const { scene, plan, steps } = sceneRun
     this.#goTo = goTo
     this.#stage = new Stage(scene, plan.nodes, act)
     this.#diagram = new Diagram(goTo)
     this.#save.addEventListener('click', () => download(this.#run.plan))
+    this.#return.addEventListener('click', returnToScript)
     this.element = make(
       'section.scene',
       {},
       make(
         'div.guide',
         {},
-        make('div.heading', {}, this.#title, this.#steps, this.#invariants),
+        make('div.heading', {}, this.#title, this.#steps, this.#invariants, this.#return),
         this.#caption,
       ),
       this.#stage.element,
@@ -54,13 +58,15 @@ export class Panel {
 
   /** `texts` are the title and the captions of a guided scene. */
   setRun(sceneRun, texts) {
-    const { scene, plan, steps, spaceTime } = sceneRun
+    const { scene, plan, steps, firstActionMicros, spaceTime } = sceneRun
     this.#run = sceneRun
     this.#texts = texts
     this.#names = words().nodes[CARDS[scene.kind].names].slice(0, plan.nodes)
     this.#frame = undefined
     change(this.#title, { hidden: !texts?.title }, texts?.title ?? '')
     change(this.#steps, { hidden: steps.length === 0, 'aria-label': words().steps })
+    const isChanged = steps.length > 0 && Number.isFinite(firstActionMicros)
+    change(this.#return, { hidden: !isChanged }, words().returnToScript)
     change(this.#logTitle, {}, words().story)
     change(this.#replay, { hidden: scene.isLabOnly })
     change(this.#save, {}, words().save)
@@ -70,18 +76,21 @@ export class Panel {
   }
 
   show(atMicros, isPlaying) {
-    const { scene, plan, playback } = this.#run
-    const number = playback.frameAt(atMicros)
-    const frame = playback.frame(number)
+    const { scene, plan, playback, steps, firstActionMicros, stopMicros } = this.#run
+    const frame = playback.frame(playback.frameAt(atMicros))
     const { violation } = playback
     const isViolated = violation !== undefined && Math.round(violation.atMs * 1000) <= atMicros
     const faults = plan.faults.filter(({ atMs, forMs }) => isWithin(atMicros, atMs, forMs))
-    if (frame !== this.#frame) {
+    if (frame !== this.#frame || faults.length !== this.#faultCount) {
       this.#frame = frame
-      const latest = showStory(this.#story, this.#run, number, this.#names, this.#goTo)
-      this.#showCaption(frame.atMicros, latest)
+      this.#faultCount = faults.length
+      const latestEvent = showStory(this.#story, this.#run, atMicros, this.#names, this.#goTo)
+      // A scene without steps has its last event as its caption.
+      if (steps.length === 0) changeMarked(this.#caption, latestEvent)
     }
+    if (steps.length > 0) this.#showSteps(atMicros, atMicros >= firstActionMicros)
     this.#stage.show(frame, atMicros, faults, this.#names, scene.labels)
+    this.#stage.setDisabled(atMicros >= stopMicros)
     this.#diagram.show(atMicros)
     // Screen readers cannot keep up with a playing run.
     change(this.#caption, { 'aria-live': isPlaying ? 'off' : 'polite' })
@@ -90,10 +99,10 @@ export class Panel {
     change(this.#invariants, { 'data-holds': !isViolated }, text)
   }
 
-  /** Shows the caption of the last step that was reached; in a scene without steps, the last event. */
-  #showCaption(atMicros, latestEvent) {
+  /** Marks the last step that was reached, and shows its caption while the run follows the script. */
+  #showSteps(atMicros, hasLeftScript) {
     const { steps } = this.#run
-    const current = steps.findLast((step) => step.atMicros <= atMicros)
+    const current = hasLeftScript ? undefined : steps.findLast((step) => step.atMicros <= atMicros)
     repeat(
       this.#steps,
       steps,
@@ -114,7 +123,7 @@ export class Panel {
       },
     )
     const caption = current ? this.#texts.steps[current.name] : words().beforeSteps
-    changeMarked(this.#caption, steps.length > 0 ? caption : latestEvent)
+    changeMarked(this.#caption, hasLeftScript ? words().leftScript : caption)
   }
 }
 

@@ -36,7 +36,7 @@ export const SCENARIOS_EN = {
     tab: '3PC',
     title: 'Three-phase commit',
     about:
-      'The coordinator crashes after both participants are prepared. They run the termination protocol, and release their locks long before it restarts.',
+      'The coordinator crashes after both participants are prepared. They run the termination protocol, and release their locks long before it restarts. This variant uses quorum termination: only a majority of the participants may decide, so a partition between the two blocks them. The guided scenario "The 3PC split" shows the variant without a quorum.',
   },
 
   ...RAFT_SCENARIOS_EN,

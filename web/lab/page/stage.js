@@ -50,6 +50,10 @@ export class Stage {
     showMessages(this.#messages, frame, atMicros, { labels, lineBetween, width, hasLabels: !this.#ring })
   }
 
+  setDisabled(isDisabled) {
+    for (const button of this.element.querySelectorAll('button')) change(button, { disabled: isDisabled })
+  }
+
   /** The links of a ring are too close for labels, so one line names the messages in flight. */
   #showRing(frame, atMicros, names, labels) {
     this.#ring.show(frame.nodes, atMicros, names)
@@ -93,7 +97,8 @@ export class Stage {
         { 'data-action': action, 'aria-label': words().of(words()[action], names[node]) },
         words()[action],
       )
-      change(ask, { hidden: !asked.includes(node) }, words().ask[askKey])
+      const request = words().ask[askKey]
+      change(ask, { hidden: !asked.includes(node), 'aria-label': words().of(request, names[node]) }, request)
     }
   }
 

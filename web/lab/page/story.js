@@ -5,23 +5,16 @@ import { words } from './words.js'
 const LINES_MAX = 12
 
 /**
- * Renders the event log up to a frame, newest first, with repeats merged. Each line links to its instant. Returns the
+ * Renders the event log up to an instant, newest first, with repeats merged. Each line links to its instant. Returns the
  * newest line.
  */
-export function showStory(list, { scene, playback }, number, names, goTo) {
+export function showStory(list, sceneRun, untilMicros, names, goTo) {
   const lines = new Map()
-  for (let at = number; at >= 0 && lines.size < LINES_MAX; at--) {
-    const frame = playback.frame(at)
-    const text = textOf(frame, scene, names)
-    const newer = lines.get(text)
+  for (const line of linesUntil(sceneRun, untilMicros, names)) {
+    const newer = lines.get(line.text)
     if (newer) newer.times++
-    else if (text !== '')
-      lines.set(text, {
-        atMicros: frame.atMicros,
-        text,
-        times: 1,
-        isReason: scene.labels.remarks(frame).length > 0,
-      })
+    else if (line.text !== '') lines.set(line.text, { ...line, times: 1 })
+    if (lines.size === LINES_MAX) break
   }
   repeat(
     list,
@@ -38,6 +31,25 @@ export function showStory(list, { scene, playback }, number, names, goTo) {
     },
   )
   return lines.keys().next().value ?? ''
+}
+
+/** Yields a line for each frame and each restored link, newest first. The end of a fault has no frame of its own. */
+function* linesUntil({ scene, plan, playback }, untilMicros, names) {
+  const restorations = plan.faults
+    .filter(({ kind }) => kind === 'partition')
+    .map(({ atMs, forMs, nodes, others }) => ({
+      atMicros: Math.round((atMs + forMs) * 1000),
+      text: words().happened.restored(names[nodes[0]], names[others[0]]),
+    }))
+    .filter(({ atMicros }) => atMicros <= untilMicros)
+    .sort((a, b) => a.atMicros - b.atMicros)
+
+  for (let number = playback.frameAt(untilMicros); number >= 0; number--) {
+    const frame = playback.frame(number)
+    while (restorations.at(-1)?.atMicros > frame.atMicros) yield restorations.pop()
+    const isReason = scene.labels.remarks(frame).length > 0
+    yield { atMicros: frame.atMicros, text: textOf(frame, scene, names), isReason }
+  }
 }
 
 /** Cache by frame and language, since the event log is rebuilt at every event. */
@@ -93,7 +105,7 @@ function sentenceOf({ type, node, operation, outcome, value, fault, unit }, labe
       return stored && happened.durable(names[node], stored)
     }
     case 'fault':
-      return happened.faults[fault.kind]?.(names[fault.nodes[0]])
+      return happened.faults[fault.kind]?.(names[fault.nodes[0]], names[fault.others?.[0]])
     case 'started':
     case 'died':
       return happened[type](names[node])

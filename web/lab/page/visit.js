@@ -37,17 +37,28 @@ export function openHash(isCalm) {
 }
 
 export function openSeed(seed) {
-  open({ ...address, seed, actions: [], atMicros: 0 })
+  changeRun({ seed, actions: [], atMicros: 0 })
 }
 
-/** Returns false if the address names no scenario, or a node that it does not have. */
+/** Opens another run of the scenario. The URL gets it at once, even during playback. */
+function changeRun(changes) {
+  open({ ...address, ...changes })
+  writeUrl()
+}
+
+/** Returns false if the address names no scenario, or an action that it cannot take. */
 function open(next) {
   const found = SCENARIOS.find(({ name }) => name === next.scenario)
   const opened = found && runScenario(found, next)
   if (!opened) return false
   if (found !== scenario) {
     panels = opened.scenes.map(
-      (sceneRun, scene) => new Panel(sceneRun, (action, nodes) => applyAction(action, nodes, scene), goTo),
+      (sceneRun, scene) =>
+        new Panel(sceneRun, {
+          act: (action, nodes) => applyAction(action, nodes, scene),
+          returnToScript: () => returnToScript(scene),
+          goTo,
+        }),
     )
     find('#scenes').replaceChildren(...panels.map(({ element }) => element))
     scrollTo(0, 0)
@@ -66,7 +77,16 @@ function applyAction(action, nodes, scene) {
   const atMicros = Math.floor(address.atMicros) + 1
   const actions = address.actions.filter((earlier) => earlier.atMicros < atMicros)
   isPlaying = true
-  open({ ...address, atMicros: atMicros + 1, actions: [...actions, { action, atMicros, nodes, scene }] })
+  changeRun({ atMicros: atMicros + 1, actions: [...actions, { action, atMicros, nodes, scene }] })
+}
+
+/** Discards the user's actions in a scene, and pauses just before the first of them. */
+function returnToScript(number) {
+  isPlaying = false
+  changeRun({
+    atMicros: run.scenes[number].firstActionMicros - 1,
+    actions: address.actions.filter(({ scene = 0 }) => scene !== number),
+  })
 }
 
 export function goTo(atMicros) {
@@ -134,8 +154,12 @@ function show() {
   const isMoving = isPlaying || goal !== undefined
   for (const panel of panels) panel.show(atMicros, isPlaying)
   showTime(atMicros, isPlaying, nextStepMicros() !== undefined)
-  if (!isMoving)
-    history.replaceState(null, '', `#${formatAddress({ ...address, atMicros: Math.floor(atMicros) })}`)
+  // Browsers limit the rate of changes to the history, so the URL does not follow a moving position.
+  if (!isMoving) writeUrl()
+}
+
+function writeUrl() {
+  history.replaceState(null, '', `#${formatAddress({ ...address, atMicros: Math.floor(address.atMicros) })}`)
 }
 
 function nextStepMicros() {

@@ -50,7 +50,8 @@ export function logScene(protocol: LogProtocol, plan: LogScene['plan']): LogScen
     view: protocol.view,
     ...(protocol.explain && { explain: protocol.explain }),
     labels,
-    asks: (nodes) => [leaderOf(nodes) ?? []].flat(),
+    // A leader that is cut off soon steps down, and the user must be able to try its side of the partition too.
+    asks: (nodes) => nodes.flatMap(({ role }, node) => (role === 'down' ? [] : [node])),
     operation: (number) => ({ f: 'put', key: 'x', value: letterOf(number) }),
   }
 }
