@@ -127,6 +127,16 @@ describe('the site', () => {
     }))
 
   it.each([
+    ['', 'outbox', /^guide\/transaction\/outbox/],
+    ['', 'saga', /^guide\/transaction\/saga-tcc/],
+    ['', 'transactions', /^guide\/transaction\/#/],
+    ['', 'RPC', /^guide\/rpc/],
+    ['', 'workflow', /^guide\/workflow/],
+    ['zh-CN/', 'outbox', /^zh-CN\/guide\/transaction\/outbox/],
+    ['zh-CN/', '发件箱', /^zh-CN\/guide\/transaction\/outbox/],
+    ['zh-CN/', '本地消息表', /^zh-CN\/guide\/transaction\/outbox/],
+    ['zh-CN/', '消息队列', /^zh-CN\/guide\/mq\.html/],
+    ['zh-CN/', '工作流', /^zh-CN\/guide\/workflow/],
     ['', 'outbox kafka', /^guide\/transaction\/kafka/],
     ['', 'dead letters', /^guide\//],
     ['', 'idempotent', /^guide\//],
@@ -160,6 +170,14 @@ describe('the site', () => {
       expect(page.url()).toBe(`${site}zh-CN/${path}`)
     }),
   )
+
+  it('adds the slash to the URL of a directory, and has a page for a missing one', async () => {
+    for (const directory of [site, `${site}lab/`, `${site}zh-CN/concepts/`])
+      expect(await fetch(directory.slice(0, -1))).toMatchObject({ status: 200, url: directory })
+    const missing = await fetch(`${site}guide/nothing.html`)
+    expect(missing.status).toBe(404)
+    expect(await missing.text()).toContain('<title>404')
+  })
 
   it('links to the repository that GitHub Actions names', () =>
     visit('', async (page) => {

@@ -10,7 +10,7 @@ import { escapeBrackets } from '../../web/site/src/markdown.ts'
 import { sidebarOf } from '../../web/site/src/navigation.ts'
 import { collectContent } from '../../web/site/src/pages.ts'
 import { pageOf } from '../../web/site/src/paths.ts'
-import { processTerm, tokenize } from '../../web/site/src/search.ts'
+import { boostDocument, processTerm, tokenize } from '../../web/site/src/search.ts'
 
 function directoryWith(files) {
   const root = mkdtempSync(join(tmpdir(), 'fenbu-site-'))
@@ -147,6 +147,37 @@ it.each([
 ])('finds %s in "%s"', (query, text, terms) => {
   expect(tokenize(query).map(processTerm).filter(Boolean)).toEqual(terms)
   expect(tokenize(text, 'text').map(processTerm)).toEqual(expect.arrayContaining(terms))
+})
+
+describe('the weight of a section in the search', () => {
+  const { pages } = collectContent('.')
+  const openings = [...pages].map(([page, markdown]) => ({
+    page,
+    url: `/fenbu/${page.replace(/index\.md$/, '').replace(/\.md$/, '.html')}#top`,
+    title: /^# (.*)/m.exec(markdown)?.[1] ?? '',
+  }))
+
+  it.each([
+    ['outbox', 'guide/transaction/outbox.md'],
+    ['outbox', 'zh-CN/guide/transaction/outbox.md'],
+    ['transactions', 'guide/transaction/index.md'],
+    ['sagas', 'guide/transaction/saga-tcc.md'],
+    ['RPC', 'guide/rpc.md'],
+    ['sharding', 'guide/dal.md'],
+    ['分库', 'zh-CN/guide/dal.md'],
+    ['锁', 'zh-CN/guide/lock.md'],
+  ])('is highest for "%s" at the opening of %s', (query, expected) => {
+    const weightOf = ({ url, title }, titles) => boostDocument(url, processTerm(query), { title, titles })
+    const candidates = openings.filter(
+      ({ page }) => page.startsWith('zh-CN/') === expected.startsWith('zh-CN/'),
+    )
+    const guide = candidates.find(({ page }) => page === expected)
+    const others = [
+      ...candidates.filter((opening) => opening !== guide).map((opening) => weightOf(opening, [])),
+      ...candidates.map(({ url, title }) => weightOf({ url, title: query }, [title])),
+    ]
+    expect(weightOf(guide, [])).toBeGreaterThan(Math.max(...others))
+  })
 })
 
 it('keeps the generator out of the root install and the package, and registries out of its lockfile', () => {

@@ -36,10 +36,24 @@ export function processTerm(term: string): string | null {
     .replace(/(?<=.{5})en(t|ce|cy)$/, 'en')
 }
 
-/** The weight of a section, by its URL. Guides come first, and generated pages and internals last. */
-export function boostDocument(url: string): number {
+/**
+ * The weight of a section for one term. Guides come first, and generated pages and internals last. The opening section
+ * of a guide outweighs all others for the name of its subject, which is in its file name or its title. `titles` are the
+ * headings above the section.
+ */
+export function boostDocument(url: string, term: string, section: Record<string, unknown> = {}): number {
   if (/\/(repository|internals)\/|\/reference\/api\/|\/(changelog|benchmarks)\.html/.test(url)) return 0.3
   if (/\/reference\/(cli|configuration|errors)\.html/.test(url)) return 0.6
-  if (url.includes('/guide/')) return 1.6
-  return url.includes('/operating/') ? 1.3 : 1
+  if (!/\/(guide|operating)\//.test(url)) return 1
+
+  const weight = url.includes('/guide/') ? 1.6 : 1.3
+  const { title, titles } = section as { title: string; titles: readonly string[] }
+  if (titles.length > 0) return weight
+
+  const name = /([\w-]+)(\.html|\/)#/.exec(url)?.[1] ?? ''
+  if (name === term || name === `${term}s`) return weight * 6
+  if (!title.toLowerCase().includes(term)) return weight
+  // These pages continue another guide, which is about the same subject.
+  const isSequel = /\/(operating\/|(adopting|dal|mq|nestjs)-)/.test(url)
+  return weight * (isSequel ? 3 : 4)
 }

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
-import { dirname, join } from 'node:path'
-import { preview } from 'vite'
+import { basename, dirname, extname, join } from 'node:path'
+import { type Connect, preview } from 'vite'
 import { build } from 'vitepress'
 import { checkOutput } from './check-output.ts'
 import { drawDiagrams } from './diagrams.ts'
@@ -40,10 +40,29 @@ export async function serveSite(base: string, port: number): Promise<string> {
     appType: 'mpa',
     base,
     build: { outDir: OUTPUT },
+    plugins: [
+      { name: 'pages', configurePreviewServer: ({ middlewares }) => void middlewares.use(likePages(base)) },
+    ],
     preview: { host: '127.0.0.1', port, strictPort: true },
   })
   const address = httpServer.address() as AddressInfo
   return `http://${address.address}:${address.port}${base}`
+}
+
+/** Answers as GitHub Pages does: it adds the slash to the URL of a directory, and shows the 404 page for a missing file. */
+function likePages(base: string): Connect.NextHandleFunction {
+  return (request, response, next) => {
+    const { pathname, search } = new URL(request.url ?? '/', 'http://site')
+    if (!`${pathname}/`.startsWith(base)) return next()
+
+    const path = join(OUTPUT, pathname.slice(base.length))
+    const isDirectory = existsSync(join(path, 'index.html'))
+    const isFile = extname(path) !== '' && existsSync(path)
+    if (isDirectory && !pathname.endsWith('/'))
+      response.writeHead(302, { location: `./${basename(pathname)}/${search}` }).end()
+    else if (isDirectory || isFile || existsSync(`${path}.html`)) next()
+    else response.writeHead(404, { 'content-type': 'text/html' }).end(readFileSync(join(OUTPUT, '404.html')))
+  }
 }
 
 /** Exports the lab, and gives its page the address of the manual, to which it then links. */
