@@ -163,6 +163,7 @@ describe('the weight of a section in the search', () => {
     ['transactions', 'guide/transaction/index.md'],
     ['sagas', 'guide/transaction/saga-tcc.md'],
     ['RPC', 'guide/rpc.md'],
+    ['workflow', 'guide/workflow.md'],
     ['sharding', 'guide/dal.md'],
     ['分库', 'zh-CN/guide/dal.md'],
     ['锁', 'zh-CN/guide/lock.md'],

@@ -50,7 +50,7 @@ export function boostDocument(url: string, term: string, section: Record<string,
   const { title, titles } = section as { title: string; titles: readonly string[] }
   if (titles.length > 0) return weight
 
-  const name = /([\w-]+)(\.html|\/)#/.exec(url)?.[1] ?? ''
+  const name = /\/guide\/(?:.*\/)?([\w-]+)(?:\.html|\/)#/.exec(url)?.[1]
   if (name === term || name === `${term}s`) return weight * 6
   if (!title.toLowerCase().includes(term)) return weight
   // These pages continue another guide, which is about the same subject.
