@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { hostname } from 'node:os'
 import type { Clock, TaskWorld, Timers } from '../platform/base/index.ts'
 import { keepAlive, nodeClock, nodeUnrefTimers } from '../platform/engines/index.ts'
 import type { Moment } from './core/index.ts'
@@ -20,6 +21,9 @@ export const NODE_WORLD: LockWorld = {
   randomInt: (count) => randomInt(count),
   keepAlive,
 }
+
+/** The name of this process in its entries. */
+export const PROCESS: string = `${hostname()}:${process.pid}`
 
 export function taskWorldOf(world: LockWorld): TaskWorld {
   return { clock: world.clock, timers: world.timers, random: { uint32: () => world.randomInt(2 ** 32) } }

@@ -10,6 +10,8 @@ export interface QueueEntry {
   readonly permits?: number | undefined
   /** The time for which its request waited in the client's backlog, in ms. It has no effect on any grant. */
   readonly waitedMs?: number
+  /** The `host:pid` of its client, for operators. It has no effect on any grant, and a stored entry may lack it. */
+  readonly process?: string
 }
 
 /** A change that a waiter watches for: an entry is removed, or a semaphore entry announces that it was granted. */

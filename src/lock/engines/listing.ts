@@ -28,7 +28,6 @@ export interface ListedEntry extends QueueEntry {
   readonly token?: bigint
   /** The ZooKeeper session or the etcd lease. */
   readonly session?: bigint
-  readonly process?: string
   readonly sinceMs?: number
   readonly path?: string
 }
@@ -146,8 +145,13 @@ async function mysqlListing(url: string, timeoutMs: number): Promise<LockListing
   }
 }
 
+/** A token is the server's time of the enqueue, in microseconds. */
 function listedOf(entries: readonly StoredEntry[]): readonly ListedEntry[] {
-  return entries.map((entry) => ({ ...entry, token: BigInt(entry.token) }))
+  return entries.map((entry) => ({
+    ...entry,
+    token: BigInt(entry.token),
+    sinceMs: Math.floor(Number(entry.token) / 1_000),
+  }))
 }
 
 async function redisListing(

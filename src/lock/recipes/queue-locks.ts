@@ -34,7 +34,7 @@ import type { LockEngine } from '../session/lock-session.ts'
 import { SessionPool } from '../session/session-pool.ts'
 import { takeWorkerNumber } from '../worker-id/allocation.ts'
 import type { WorkerNumber, WorkerOptions } from '../worker-id/worker-number.ts'
-import { type LockWorld, NODE_WORLD } from '../world.ts'
+import { type LockWorld, NODE_WORLD, PROCESS } from '../world.ts'
 import { acquire } from './acquisition.ts'
 import { Backlog } from './backlog.ts'
 import { CancellationToken } from './cancellation-token.ts'
@@ -336,7 +336,13 @@ export class QueueLocks implements Locks<FencedLease> {
     for (;;) {
       waitLimit.cancellation.throwIfCancelled()
       const session = this.#sessions.current(ttlMs) ?? (await waitLimit.await(this.#sessions.get(ttlMs)))
-      const entry = { id: newEntryId(), kind, permits, ...(waitedMs !== undefined && { waitedMs }) }
+      const entry = {
+        id: newEntryId(),
+        kind,
+        permits,
+        process: PROCESS,
+        ...(waitedMs !== undefined && { waitedMs }),
+      }
       const granted = await acquire(session, { what, queue, entry, onQueued }, waitLimit, this.#world)
       if (granted === undefined) continue
       const { expiry } = granted

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { hostname } from 'node:os'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/lock/index.ts'
 import { fenbu } from '../cli/command-line.ts'
@@ -15,18 +16,22 @@ export function locksContract(urlOf: () => Promise<string>): void {
     const lease = await locks.lock(name)
     const waiting = other.lock(name, { timeoutMs: 240_000 })
     const permits = [await locks.permit(`${prefix}/pool`, 2), await other.permit(`${prefix}/pool`, 2)]
+    const owner = `${hostname()}:${process.pid}`
     await expect.poll(listed).toMatchObject([
       {
         name: `${prefix}/pool`,
         kind: 'semaphore',
-        holders: [{ mode: 'permit' }, { mode: 'permit' }],
+        holders: [
+          { mode: 'permit', process: owner },
+          { mode: 'permit', process: owner },
+        ],
         waiterCount: 0,
       },
       {
         name,
         kind: 'lock',
-        holders: [{ mode: 'exclusive' }],
-        waiters: [{ mode: 'exclusive' }],
+        holders: [{ mode: 'exclusive', process: owner }],
+        waiters: [{ mode: 'exclusive', process: owner }],
         waiterCount: 1,
       },
     ])

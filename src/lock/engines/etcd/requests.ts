@@ -65,11 +65,13 @@ export function tailRangeOf(queue: string, { permits = 1 }: QueueEntry, tokenMax
 export function entriesOf({ kvs = [] }: Range, revision: string): readonly StoredEntry[] {
   return kvs
     .filter(({ value = '' }) => text(value) !== TOMBSTONE)
-    .map(({ key, create_revision, version }) => {
+    .map(({ key, value = '', create_revision, version }) => {
       const path = text(key)
+      const process = /^\w+ (.+)/.exec(text(value))?.[1]
       const [id, label] = path.slice(path.lastIndexOf('/') + 1).split('-') as [string, string]
       return {
         ...entryOf(id, label),
+        ...(process && { process }),
         key: path,
         token: BigInt(create_revision),
         passed: version !== '1',
@@ -82,7 +84,7 @@ export function entriesOf({ kvs = [] }: Range, revision: string): readonly Store
 /** Creates the key if it is absent, and then reads `range` if there is one. */
 export function enqueueRequest(queue: string, entry: QueueEntry, lease: string, range?: object): object {
   const key = base64(keyOf(queue, entry))
-  const put = { request_put: { key, value: base64('place'), lease } }
+  const put = { request_put: { key, value: valueOfEntry('place', entry), lease } }
   return {
     compare: [{ key, target: 'CREATE', result: 'EQUAL', create_revision: '0' }],
     success: range === undefined ? [put] : [put, { request_range: range }],
@@ -101,7 +103,7 @@ export function markGrantedRequest(queue: string, entry: QueueEntry, lease: stri
   const key = base64(keyOf(queue, entry))
   return {
     compare: [{ key, target: 'CREATE', result: 'GREATER', create_revision: '0' }],
-    success: [{ request_put: { key, value: base64('passed'), lease } }],
+    success: [{ request_put: { key, value: valueOfEntry('passed', entry), lease } }],
   }
 }
 
@@ -111,6 +113,11 @@ export function base64(text: string): string {
 
 export function text(base64: string): string {
   return Buffer.from(base64, 'base64').toString()
+}
+
+/** `place web-1:4711`. */
+function valueOfEntry(state: 'place' | 'passed', { process }: QueueEntry): string {
+  return base64(process ? `${state} ${process}` : state)
 }
 
 function prefixOf(queue: string): string {

@@ -1,9 +1,10 @@
+import { PROCESS } from '../../world.ts'
 import { stateLine } from './journal.ts'
 import type { JournalPrefix } from './journal-prefixes.ts'
 
 /** The approximate size of the line of a state: its own bytes, and those of each entry. */
 const STATE_BYTES = 40
-const ENTRY_BYTES = 90
+const ENTRY_BYTES = 103 + PROCESS.length
 
 /** The start of a journal, and the line that can replace it. */
 export type Compaction = { readonly bytes: number; readonly digest: string; readonly state: string }

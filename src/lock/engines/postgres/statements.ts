@@ -4,7 +4,7 @@ import type { RowChange } from '../sql/lock-rows.ts'
 
 /**
  * The statements on the lock tables of one schema. Each queue is one row, changed atomically. Its column `places` holds
- * the entries as `{ id, kind, token, ends, passed }`, plus `permits` for a semaphore and `waitedMs` after a backlog; times are by the server's clock.
+ * the entries as `{ id, kind, process, token, ends, passed }`, plus `permits` for a semaphore and `waitedMs` after a backlog; times are by the server's clock.
  * A token is the time in microseconds since 1970, or the last token plus one, so tokens increase even if an unused row
  * was swept. Every column is read as text, which the application's type parsers leave alone.
  */
@@ -126,7 +126,7 @@ function appendUnlessRefused(kept: string, firstToken: string): string {
   const entry = `(${request}->'entry')`
   // This must agree with `statusOf`.
   const mustWait = `exists (select from jsonb_array_elements(kept || added) with ordinality as ahead(place, number)
-    where place->>'kind' = 'exclusive' or not place @> (${entry} - 'id') or number >= (${entry}->>'permits')::int)`
+    where place->>'kind' = 'exclusive' or not place @> (${entry} - 'id' - 'process' - 'waitedMs') or number >= (${entry}->>'permits')::int)`
   const isLeftOut = `kept @> jsonb_build_array(${entry}) or (${request}->>'isTry' = 'true' and ${mustWait})`
 
   const added = `with recursive steps(done, added) as (

@@ -162,8 +162,10 @@ export function keysOf(queue: string): readonly string[] {
   return [`${prefix}places`, `${prefix}ends`, `${prefix}passed`]
 }
 
+/** `9f86d081884c7d65@web-1%3A4711:exclusive`. The scripts take all that precedes the only colon for the id. */
 function memberOf(entry: QueueEntry): string {
-  return `${entry.id}:${labelOf(entry)}`
+  const process = entry.process ? `@${encodeURIComponent(entry.process)}` : ''
+  return `${entry.id}${process}:${labelOf(entry)}`
 }
 
 function viewFrom([rank, ...members]: readonly unknown[]): QueueView {
@@ -172,7 +174,8 @@ function viewFrom([rank, ...members]: readonly unknown[]): QueueView {
 
 export function entriesOf(members: unknown): readonly QueueEntry[] {
   return (members as readonly string[]).map((member) => {
-    const [id, label] = member.split(':') as [string, string]
-    return entryOf(id, label)
+    const [name, label] = member.split(':') as [string, string]
+    const [id, process] = name.split('@') as [string, string?]
+    return process ? { ...entryOf(id, label), process: decodeURIComponent(process) } : entryOf(id, label)
   })
 }

@@ -1,4 +1,3 @@
-import { hostname } from 'node:os'
 import type { CoordinationClient, ZooKeeperEngine } from '../../../coordination/shared.ts'
 import { abortable, BackgroundTask, isFenbuError, unlessCode } from '../../../platform/base/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
@@ -10,7 +9,7 @@ import {
   refusesTryLock,
 } from '../../core/index.ts'
 import type { Enqueued, EnqueueOptions, NotifyingSession, QueueView } from '../../session/lock-session.ts'
-import { NODE_WORLD, taskWorldOf } from '../../world.ts'
+import { NODE_WORLD, PROCESS, taskWorldOf } from '../../world.ts'
 import { firstOf } from '../first-event.ts'
 import { SharedReads } from '../shared-reads.ts'
 import { KnownListing, SHORT_QUEUE_MAX } from './known-listing.ts'
@@ -51,7 +50,7 @@ export class ZooKeeperLockSession implements NotifyingSession {
   readonly #listings = new SharedReads((queue) => this.#listForWaiters(queue))
   readonly #currentListings = new SharedReads((queue) => this.list(queue, true))
   /** The data of each entry, for `fenbu locks`. No client depends on it. */
-  readonly #process = new TextEncoder().encode(`${hostname()}:${process.pid}`)
+  readonly #process = new TextEncoder().encode(PROCESS)
   #ttlMs: number
   #isClosed = false
   #ended: (reason: Error) => void = () => {}
