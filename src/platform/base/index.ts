@@ -87,7 +87,7 @@ export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
 export { escapeControls, printable, printableLines } from './printable.ts'
 export { quoting, quotingIssues, withoutQuotedValues } from './quoted-values.ts'
-export { HIDDEN, hideSecrets, isSecretName, withoutLoggedSecrets } from './secrets.ts'
+export { HIDDEN, hideSecrets, hideSecretsInData, isSecretName, withoutLoggedSecrets } from './secrets.ts'
 export { Semaphore } from './semaphore.ts'
 export {
   BACKSLASH_QUOTES,

@@ -2,16 +2,19 @@
 
 export const HIDDEN = '***'
 
-/** The end of a field's name that marks its value as a secret. */
-const NAME =
-  '(?:password|passwd|pwd|secret|token|authorization|cookie|(?:api|access|secret|private)[-_.]?key)'
-const SECRET_NAME = new RegExp(`${NAME}$`, 'i')
+/** The words that mark a field as a secret, wherever they stand in its name. */
+const WORD =
+  '(?:password|passwd|passphrase|pwd|secret|token|authorization|cookie|(?:api|access|secret|private)[-_.]?key)'
+const SECRET_WORD = new RegExp(WORD, 'i')
+/** A name from such a word to its end. That of a form's field may end with a bracket, and one in double quotes may have spaces. */
+const NAME = String.raw`${WORD}(?:[\w.\]-]|%5D){0,60}`
+const QUOTED_NAME = String.raw`${WORD}[^"\\\n]{0,60}`
 /** The first group of each pattern stays, and the rest is replaced. */
 const SECRETS = [
   // JSON, and JSON within a JSON string.
-  String.raw`(${NAME}"\s{0,9}:\s{0,9}")(?:[^"\\]|\\.)+`,
-  String.raw`(${NAME}\\?"\s{0,9}:\s{0,9})-?\d[\d.e+-]*`,
-  String.raw`(${NAME}\\"\s{0,9}:\s{0,9}\\")(?:\\\\\\.|[^\\]|\\[^"])+`,
+  String.raw`(${QUOTED_NAME}"\s{0,9}:\s{0,9}")(?:[^"\\]|\\.)+`,
+  String.raw`(${QUOTED_NAME}\\?"\s{0,9}:\s{0,9})-?\d[\d.e+-]*`,
+  String.raw`(${QUOTED_NAME}\\"\s{0,9}:\s{0,9}\\")(?:\\\\\\.|[^\\]|\\[^"])+`,
   // Objects as JavaScript and Python print them.
   String.raw`(${NAME}'?: ?')(?:[^'\\\n]|\\.)+`,
   // XML: an element with children, and one with text.
@@ -20,10 +23,10 @@ const SECRETS = [
   // A block of YAML: the lines that are indented further than the name, and the items of a list.
   String.raw`(^([ \t]{0,40})(?:- )?[\w.-]{0,100}${NAME}:)[ \t|>+-]{0,40}(?:[\r\n]+\2(?:[ \t]|- ).*)+`,
   // A line of properties, YAML or HTTP headers.
-  String.raw`(^[ \t]{0,40}(?:- )?[\w.-]{0,100}${NAME}[ \t]{0,40}[:=][ \t]{0,40})\S.*`,
+  lineOf(String.raw`(?:${WORD}[ \t]{0,40}:|${NAME}[ \t]{0,40}=)`),
   // The same within a line, and queries. Dubbo stores a percent-encoded URL as the name of a znode.
   // MySQL's refusal of a login ends with "(using password: YES)", which is its reason.
-  String.raw`(${NAME} ?= ?|(?:password|passwd|secret): (?!(?:YES|NO)\)))(?:"[^"\n]*"|'[^'\n]*'|[^\s&"']+)`,
+  String.raw`(${NAME} ?= ?|(?:password|passwd|passphrase|secret): (?!(?:YES|NO)\)))(?:"[^"\n]*"|'[^'\n]*'|[^\s&"']+)`,
   String.raw`(${NAME}%3D)(?:(?!%26)[^\s/])+`,
   String.raw`(\bBearer |authorization: Basic )[\w.~+/=-]{8,}`,
   // The password of a URL.
@@ -31,19 +34,27 @@ const SECRETS = [
   String.raw`(%3A%2F%2F[\w.-]{0,200}%3A)(?:(?!%2F)\S){1,200}(?=%40)`,
 ].map((pattern) => new RegExp(pattern, 'gim'))
 
+/** `SECRET_KEY_BASE: …` in YAML. In the text of an error, such a line is more likely `TokenExpiredError: …`. */
+const DATA_LINE = new RegExp(lineOf(String.raw`${NAME}[ \t]{0,40}:`), 'gim')
+
 /** A secret's name up to the bracket that opens its value. The group has the backslashes of JSON within JSON. */
 const NESTED_SECRET = new RegExp(
-  String.raw`${NAME}(?:(\\{0,7})"|')?\s{0,9}(?::|=>?)\s{0,99}(?:\[Object: null prototype\] |\w{1,40}(?:\(\d+\))? )?[{[]`,
+  String.raw`(?:${QUOTED_NAME}(\\{0,7})"|${NAME}'?)\s{0,9}(?::|=>?)\s{0,99}(?:\[Object: null prototype\] |\w{1,40}(?:\(\d+\))? )?[{[]`,
   'gi',
 )
 
 export function isSecretName(name: string): boolean {
-  return SECRET_NAME.test(name)
+  return SECRET_WORD.test(name)
 }
 
 /** Replaces the whole value of each name that marks a password or a token, also an object or an array. */
 export function hideSecrets(text: string): string {
   return SECRETS.reduce((rest, pattern) => rest.replace(pattern, `$1${HIDDEN}`), hideNestedSecrets(text))
+}
+
+/** Like `hideSecrets`, for a text that is the application's data, and not an error. */
+export function hideSecretsInData(text: string): string {
+  return hideSecrets(text).replace(DATA_LINE, `$1${HIDDEN}`)
 }
 
 /** Characters at the start of a text in which `upToFirstSecret` looks for names. An error shows fewer. */
@@ -77,6 +88,11 @@ export function withoutLoggedSecrets(text: string): string {
       '$1…',
     )
     .replace(/\b(Bearer|Basic) [\w.~+/=-]{8,}/g, '$1 …')
+}
+
+/** The pattern of a line whose value follows `label`, the end of a name with its separator. */
+function lineOf(label: string): string {
+  return String.raw`(^[ \t]{0,40}(?:- )?[\w.-]{0,100}${label}[ \t]{0,40})\S.*`
 }
 
 function hideNestedSecrets(text: string): string {

@@ -141,7 +141,7 @@ type LoginFault =
 /** By `code: message`. The drivers' own errors have no code. */
 const LOGIN_FAULTS: readonly (readonly [RegExp, LoginFault])[] = [
   // PostgreSQL
-  [/^: SASL: .*client password must be a/, 'no-password'],
+  [/^: SASL: .*client password must be a|^28000: no PostgreSQL user name/, 'no-password'],
   [/^28P01:|^28000: role .* does not exist/, 'wrong-password'],
   [/^28000: connection requires a valid client certificate/, 'client-certificate'],
   [/^: The server does not support SSL connections/, 'tls-unsupported'],

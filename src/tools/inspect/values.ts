@@ -1,6 +1,6 @@
 // Every text of the application passes through this file, which hides its secrets and limits its size.
 
-import { HIDDEN, hideSecrets, isSecretName } from '../../platform/base/index.ts'
+import { HIDDEN, hideSecrets, hideSecretsInData, isSecretName } from '../../platform/base/index.ts'
 import type { Value } from './types.ts'
 
 const VALUE_BYTES_MAX = 64 * 1024
@@ -29,7 +29,7 @@ export function shownValue(given: Uint8Array | string, bytesMax: number = VALUE_
   // Latin-1 keeps each byte, so secrets are also found in binary data.
   const bytewise = head.toString('latin1')
   // The byte 0xa0 is a part of many UTF-8 characters, and as Latin-1 would be white space that ends a secret.
-  const hidden = hideSecrets(bytewise.replaceAll('\xa0', '\u0100')).replaceAll('\u0100', '\xa0')
+  const hidden = hideSecretsInData(bytewise.replaceAll('\xa0', '\u0100')).replaceAll('\u0100', '\xa0')
   const isCut = data.length > bytesMax
   const examined = head.length < data.length ? hidden.slice(0, -LOOKAHEAD) : hidden
   const shown = Buffer.from(isCut ? examined.slice(0, bytesMax) : examined, 'latin1')

@@ -19,6 +19,12 @@ const FORMS = [
   (secret) => `\nauth:\n  - api-key:   ${secret.replaceAll('\n', ' ')}\n`,
   (secret) => `\ndb.password   = ${secret.replaceAll('\n', ' ')}\n`,
   (secret) => JSON.stringify({ dbPassword: secret }),
+  (secret) =>
+    JSON.stringify({ password_confirmation: secret, 'Passphrase of key': secret, tokens: [secret] }),
+  (secret) => inspect({ passwordHash: `${encodeURIComponent(secret)}` }),
+  (secret) => `<password2>${secret}</password2>`,
+  (secret) => `\nSECRET_KEY_BASE=${secret.replaceAll('\n', ' ')}\n`,
+  (secret) => `${new URLSearchParams({ 'user[password_confirmation]': secret })}`,
   (secret) => JSON.stringify({ config: JSON.stringify({ api_key: secret }) }),
   (secret) => `spring.datasource.password=${encodeURIComponent(secret)}`,
   (secret) => `amqp://me:${encodeURIComponent(secret)}@rabbit/shop`,
@@ -58,7 +64,12 @@ it('any bytes are shown within the limit, and whole unless the value says otherw
 })
 
 it('leaves ordinary text alone, hides secrets in binary data, and says that a text is cut', () => {
-  for (const text of ['Unexpected token: <', 'http://host:8080/a@b', '{"tokens":3,"password":""}'])
+  for (const text of [
+    'Unexpected token: <',
+    'http://host:8080/a@b',
+    '{"password":""}',
+    'TokenExpiredError: jwt expired',
+  ])
     expect(hideSecrets(text)).toBe(text)
   expect(shownValue(Buffer.from('\xffpwd=a', 'latin1'))).toMatchObject({
     text: 'ff7077643d2a2a2a',
@@ -66,6 +77,12 @@ it('leaves ordinary text alone, hides secrets in binary data, and says that a te
   })
   expect(shownValue('a secret=你 好').text).toBe('a secret=*** 好')
   expect(shortText('a'.repeat(5_000))).toBe(`${'a'.repeat(1_000)}… (5000 characters)`)
+})
+
+it('hides a line of YAML whose name only contains the word', () => {
+  expect(shownValue('env:\n  SECRET_KEY_BASE: a b\n  user: ann').text).toBe(
+    'env:\n  SECRET_KEY_BASE: ***\n  user: ann',
+  )
 })
 
 it('hides exactly the object or array under the name of a secret, whatever its strings contain', () => {
