@@ -43,6 +43,12 @@ export function timetableOf(expression: string, timeZone: string): string {
   return `${expression.trim().split(/\s+/).join(' ')} ${timeZone}`.toLowerCase()
 }
 
+/** The times of a stored timetable. Throws `OPTION_INVALID`. */
+export function parseTimetable(where: string, timetable: string, nowMs: number): NextTick {
+  const zoneAt = timetable.lastIndexOf(' ')
+  return parseCron(where, timetable.slice(0, zoneAt), timetable.slice(zoneAt + 1), nowMs)
+}
+
 function ambiguousZone(where: string, timeZone: string): Error {
   const meant = new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone
   const allowed = `a zone that is named by its city, such as Europe/London or Asia/Shanghai; this abbreviation has several meanings, and would be ${meant}`

@@ -2,6 +2,7 @@ import { assert, isFenbuError, shown } from '../platform/base/index.ts'
 import {
   cancelled,
   type Encoded,
+  OVERDUE_MS,
   type Run,
   type RunKey,
   repairOf,
@@ -11,6 +12,7 @@ import {
   runLabel,
   workflowError,
 } from './core/index.ts'
+import { parseTimetable } from './cron.ts'
 import { sending } from './handles.ts'
 import { checkName, idOf } from './options.ts'
 import {
@@ -34,9 +36,16 @@ import {
   workflowNames,
 } from './store/listing.ts'
 import { holderIdsOf } from './store/places.ts'
-import { countProblems, examplesOf, type ProblemGroup } from './store/reports.ts'
+import {
+  countParked,
+  countProblems,
+  examplesOf,
+  lackOf,
+  type ParkedGroup,
+  type ProblemGroup,
+} from './store/reports.ts'
 import { notFound, RunStore } from './store/run-store.ts'
-import { healthOf, latestTickOf } from './store/schedules.ts'
+import { blockingTickOf, healthOf, latestRegularTickOf, latestTickOf } from './store/schedules.ts'
 import { type RunRow, runOf } from './store/table.ts'
 import { storedTickSettings, triggerTick } from './trigger.ts'
 import { encode, errorOf } from './values.ts'
@@ -57,6 +66,17 @@ export interface ScheduleReport {
   /** The latest tick that has run to its end, if it has failed unexpectedly. */
   readonly failed: RunStatus | undefined
   readonly lastSuccessMs: number | undefined
+  /** The time of the tick after the latest. Undefined if no stored tick has a readable timetable. */
+  readonly nextMs: number | undefined
+  /** True if no process has stored that tick within a minute. */
+  readonly isMissed: boolean
+  /** The id of the unfinished tick that makes the later ones be skipped. */
+  readonly blockedBy: string | undefined
+}
+
+/** Runs that wait for a limit, and have not advanced for a minute for lack of a worker or of a free slot. */
+export interface StalledGroup extends ParkedGroup {
+  readonly lack: 'worker' | 'slot'
 }
 
 /** The failed runs of a workflow, which are restarted, or its stuck ones, which are retried. */
@@ -93,6 +113,17 @@ export class WorkflowOperator {
     return countProblems(this.#database, signal)
   }
 
+  /** Reads each run that waits for a limit once. */
+  async stalled(signal: AbortSignal): Promise<readonly StalledGroup[]> {
+    await this.#database.readTime(signal)
+    const stalled: StalledGroup[] = []
+    for (const group of await countParked(this.#database, signal)) {
+      const lack = await lackOf(this.#database, group, signal)
+      if (lack) stalled.push({ ...group, lack })
+    }
+    return stalled
+  }
+
   async examples(group: ProblemGroup, limit: number, signal: AbortSignal): Promise<readonly RunSummary[]> {
     return this.#summaries(await examplesOf(this.#database, group, limit, signal))
   }
@@ -102,13 +133,14 @@ export class WorkflowOperator {
     return this.#summaries(await listRows(this.#database, filter, limit, signal))
   }
 
-  /** Like `list`, for a poll. `isPartial` is true if further runs may match. */
+  /** Like `list`, for a poll. `isPartial` is true if further runs may match. Fails with `OPTION_INVALID` for a text that no id can contain. */
   async search(
     filter: RunFilter,
     limit: number,
     signal: AbortSignal,
   ): Promise<{ readonly runs: readonly RunSummary[]; readonly isPartial: boolean }> {
     if (filter.workflow !== undefined) checkName(WHERE, filter.workflow)
+    if (filter.search !== undefined) idOf(WHERE, filter.search)
     const { rows, isPartial } = await searchRows(this.#database, filter, limit, signal)
     return { runs: this.#summaries(rows), isPartial }
   }
@@ -125,10 +157,14 @@ export class WorkflowOperator {
       const latest = await latestTickOf(this.#database, name, signal)
       if (latest === undefined) continue
       const { failed, lastSuccessMs } = await healthOf(this.#database, name, signal)
+      const nextMs = await this.#nextTickMs(latest, signal)
       schedules.push({
         latest: statusOf(latest, nowMs),
         failed: failed && statusOf(failed, nowMs),
         lastSuccessMs,
+        nextMs,
+        isMissed: nextMs !== undefined && nextMs < nowMs - OVERDUE_MS,
+        blockedBy: await blockingTickOf(this.#database, name, signal),
       })
     }
     return schedules
@@ -207,8 +243,9 @@ export class WorkflowOperator {
     return report
   }
 
-  cancel(key: RunKey, signal: AbortSignal): Promise<RunState> {
-    return this.#change(key, cancelled, signal)
+  async cancel({ name, id }: RunKey, signal: AbortSignal): Promise<RunState> {
+    checkName(WHERE, name)
+    return await this.#change({ name, id: idOf(WHERE, id) }, cancelled, signal)
   }
 
   async sendSignal(
@@ -253,6 +290,23 @@ export class WorkflowOperator {
 
   get #nowMs(): number {
     return this.#database.clock.nowMs()
+  }
+
+  /** A triggered tick has no timetable, but it makes up for the ticks that were missed before it. */
+  async #nextTickMs(latest: Run, signal: AbortSignal): Promise<number | undefined> {
+    const regular = latest.record.timetable
+      ? latest
+      : await latestRegularTickOf(this.#database, latest.name, signal)
+    const timetable = regular?.record.timetable
+    if (timetable === undefined) return undefined
+
+    try {
+      return parseTimetable(WHERE, timetable, this.#nowMs)(Date.parse(latest.id))
+    } catch (error) {
+      // This Node may not know the time zone. That must not end the report of the other schedules.
+      if (isFenbuError(error, 'OPTION_INVALID')) return undefined
+      throw error
+    }
   }
 
   /** False if the run is not selected. */

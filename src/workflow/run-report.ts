@@ -150,14 +150,14 @@ function actionsOf(run: Run, nowMs: number, lineage?: Lineage): readonly RunActi
   if (restartObstacleOf(run.record, nowMs, lineage) === undefined) actions.push({ type: 'restart' })
   if (hasRepair) actions.push({ type: 'resolve' })
 
-  // A second cancellation finishes a run that no worker has claimed since the first, if there is nothing to compensate.
-  const needsSecondCancel =
-    outcome?.type === 'cancelled' && isOverdue(run, nowMs) && !hasRepair && !pendingChildren(run.record)
-  if ((attention && !outcome) || needsSecondCancel) actions.push({ type: 'cancel' })
-
   const last = journal.at(-1)
   const isWaiting = !attention && !outcome && last?.kind === 'wait' && last.state === 'waiting'
   if (isWaiting && !unreadSignals(run.record).some(({ name }) => name === last.name))
     actions.push({ type: 'signal', signal: last.name })
+
+  // A second cancellation finishes a run that no worker has claimed since the first, if there is nothing to compensate.
+  const needsSecondCancel =
+    outcome?.type === 'cancelled' && isOverdue(run, nowMs) && !hasRepair && !pendingChildren(run.record)
+  if (!outcome || needsSecondCancel) actions.push({ type: 'cancel' })
   return actions
 }

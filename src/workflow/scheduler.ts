@@ -5,7 +5,7 @@ import { latestTick, type NextTick, type Run, skipped, TICK_MS_MIN, workflowErro
 import { DURATION_MS_MAX } from './options.ts'
 import { isMutexLocked } from './store/lock-timeout.ts'
 import type { RunStore } from './store/run-store.ts'
-import { blockingTickOf, executingTickMs, latestRegularTickOf } from './store/schedules.ts'
+import { blockingTickOf, executingTickMs, latestRegularTickOf, SKIPPED_TICKS } from './store/schedules.ts'
 import { workflowTask } from './tasks.ts'
 import { newTick, type TickSettings } from './trigger.ts'
 import { warnOfSkippedTicks } from './warnings.ts'
@@ -33,8 +33,6 @@ interface Position {
 const LATE_MS = 60_000
 /** Longest time without a look at the clock, in ms, so that a tick is not much delayed by a step of that clock. */
 const CHECK_MS = 10_000
-/** Number of skipped ticks in a row that cause a warning. */
-const SKIPPED_TICKS = 3
 /** Longest wait of a tick for an earlier one that is about to time out, and the interval of its attempts, in ms. */
 const HANDOVER_MS = 10_000
 const HANDOVER_ATTEMPT_MS = 1_000
@@ -208,7 +206,7 @@ export class Scheduler {
     if (!(await this.#store.insertUnlessLocked(record, signal))) return
     this.#onSkipped(record)
 
-    const id = await blockingTickOf(this.#store.database, schedule.name, SKIPPED_TICKS, signal)
+    const id = await blockingTickOf(this.#store.database, schedule.name, signal)
     if (id === undefined || id === this.#reported.get(schedule)) return
     this.#reported.set(schedule, id)
     warnOfSkippedTicks({ name: schedule.name, id }, SKIPPED_TICKS)

@@ -112,18 +112,8 @@ const DEFINITIONS: { readonly [Name in ActionName]: Definition<Name> } = {
     subjectOf: ({ database }) => `the outbox of ${database}`,
     run: async (inspector, request) => ({ due: await inspector.retry(request) }),
   },
-  restart: {
-    source: 'workflows',
-    parse: (fields) => ({
-      database: fields.text('database'),
-      workflow: fields.text('workflow'),
-      id: fields.text('id'),
-    }),
-    run: (inspector, { database, workflow: name, id }) =>
-      inspector.changeRuns(database, async (operator, signal) => ({
-        state: await operator.restart({ name, id }, signal),
-      })),
-  },
+  restart: changeOfRun('restart'),
+  cancel: changeOfRun('cancel'),
   trigger: {
     source: 'workflows',
     parse: (fields) => ({ database: fields.text('database'), workflow: fields.text('workflow') }),
@@ -132,6 +122,21 @@ const DEFINITIONS: { readonly [Name in ActionName]: Definition<Name> } = {
         id: (await operator.trigger(workflow, {}, signal)).id,
       })),
   },
+}
+
+function changeOfRun<Name extends 'restart' | 'cancel'>(change: Name): Definition<Name> {
+  return {
+    source: 'workflows',
+    parse: (fields) => ({
+      database: fields.text('database'),
+      workflow: fields.text('workflow'),
+      id: fields.text('id'),
+    }),
+    run: (inspector, { database, workflow: name, id }) =>
+      inspector.changeRuns(database, async (operator, signal) => ({
+        state: await operator[change]({ name, id }, signal),
+      })),
+  }
 }
 
 export function isActionName(name: string): name is ActionName {

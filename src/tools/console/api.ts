@@ -36,10 +36,10 @@ import type {
   ReplayResult,
   ResolveRequest,
   ResolveResult,
-  RestartRequest,
   RetryRequest,
   RunDetail,
   RunQuery,
+  RunRequest,
   RunRow,
   RunSearch,
   RunsQuery,
@@ -63,6 +63,8 @@ export const DEAD_LETTERS_MAX = 1_000
 /** The states by which the list of runs can be filtered. */
 export const RUN_STATES: readonly NonNullable<RunsQuery['state']>[] = [
   'queued',
+  'perKey',
+  'perSecond',
   'running',
   'waiting',
   'compensating',
@@ -136,7 +138,8 @@ export interface Actions {
   readonly replay: { readonly request: ReplayRequest; readonly result: ReplayResult }
   readonly resolve: { readonly request: ResolveRequest; readonly result: ResolveResult }
   readonly retry: { readonly request: RetryRequest; readonly result: { readonly due: number } }
-  readonly restart: { readonly request: RestartRequest; readonly result: Pick<RunRow, 'state'> }
+  readonly restart: { readonly request: RunRequest; readonly result: Pick<RunRow, 'state'> }
+  readonly cancel: { readonly request: RunRequest; readonly result: Pick<RunRow, 'state'> }
   readonly trigger: { readonly request: TriggerRequest; readonly result: Pick<RunRow, 'id'> }
 }
 

@@ -1,9 +1,9 @@
-// The command line that does the same as an action. Its URLs have no credentials, and names are never changed.
+// The command line that does the same as an action. Its URLs have no passwords, and names are never changed.
 
-import { hideSecrets, stringifyExactJson, withoutCredentials } from '../../platform/base/index.ts'
+import { hideSecrets, stringifyExactJson } from '../../platform/base/index.ts'
 import { type CommandFlags, shellCommand } from '../../platform/base/internal.ts'
 import {
-  addressOf,
+  commandUrlOf,
   type Inspector,
   parseArguments,
   type Source,
@@ -24,7 +24,7 @@ export function commandsOf(inspector: Inspector, tlsFlags: CommandFlags): Comman
   const { settings } = inspector
   const { isDubbo: dubbo, hasTlsProviders, schema } = settings
   const at = (source: Exclude<Source, 'outbox' | 'workflows'>): CommandFlags => ({
-    url: addressOf(settings, source),
+    url: settings.urls[source]?.map(commandUrlOf).join(),
     ...(tlsFor(settings, urlsOf(settings, source)[0]).tls && tlsFlags),
   })
   return {
@@ -52,9 +52,7 @@ export function commandsOf(inspector: Inspector, tlsFlags: CommandFlags): Comman
         ...at('mq'),
       }),
     resolve({ id, resolution, dryRun }) {
-      const database = Object.entries(settings.databases).map(
-        ([name, url]) => `${name}=${withoutCredentials(url)}`,
-      )
+      const database = Object.entries(settings.databases).map(([name, url]) => `${name}=${commandUrlOf(url)}`)
       const targets = { ...at('log'), database, schema }
       if (dryRun)
         return resolution === 'recover'
@@ -70,6 +68,12 @@ export function commandsOf(inspector: Inspector, tlsFlags: CommandFlags): Comman
         workflow,
         ...targetFlags(inspector.workflowsNamed(database), schema),
       }),
+    cancel: ({ database, workflow, id }) =>
+      shellCommand('fenbu workflow cancel', [id], {
+        workflow,
+        ...targetFlags(inspector.workflowsNamed(database), schema),
+        yes: true,
+      }),
     trigger: ({ database, workflow }) =>
       shellCommand(
         'fenbu workflow trigger',
@@ -80,7 +84,7 @@ export function commandsOf(inspector: Inspector, tlsFlags: CommandFlags): Comman
       const { url, dialect } = inspector.outboxNamed(database)
       return shellCommand('fenbu outbox retry', messageIds ?? [], {
         failed: !messageIds,
-        url: withoutCredentials(url),
+        url: commandUrlOf(url),
         schema: dialect === 'postgres' ? schema : undefined,
       })
     },

@@ -20,16 +20,18 @@ export interface View<Data = Views[ViewName]['data']> {
 
 type ViewTable = { readonly [Name in ViewName]: (fields: Fields) => View<Views[Name]['data']> }
 
+const SERVICES_KEY = 'services'
 const CALLS_KEY = 'calls'
+const SCHEDULES_KEY = 'schedules'
 const QUEUES_KEY = 'queues'
-/** Number of services with unknown calls that the overview names. */
+/** Number of services, queues and schedules of an unknown state that the overview names. */
 const UNREAD_SHOWN = 10
-/** Counting reads every unfinished run of the workflows, so its poll pauses much longer than the others. */
+/** Counting reads every unfinished run of the workflows, so its polls pause much longer than the others. */
 const COUNTS_PAUSE_FACTOR = 100
 
 /** The views by name. Each function validates its query. */
 export function viewsOf(inspector: Inspector): ViewTable {
-  const services = poll('services', 'registry', (signal) => inspector.services(signal))
+  const services = poll(SERVICES_KEY, 'registry', (signal) => inspector.services(signal))
   // A poll of its own, so that a silent instance delays neither the list of services nor the other problems.
   const calls = poll(CALLS_KEY, 'registry', (signal) => inspector.callHealth(signal))
   const queues = poll(QUEUES_KEY, 'management', (signal) => inspector.queues(signal))
@@ -37,9 +39,13 @@ export function viewsOf(inspector: Inspector): ViewTable {
   const transactions = poll('transactions', 'log', (signal) => inspector.transactions(signal))
   const outbox = poll('outbox', 'outbox', (signal) => inspector.outbox(signal))
   const runGroups = poll('run groups', 'workflows', (signal) => inspector.runGroups(signal))
-  const schedules = poll('schedules', 'workflows', (signal) => inspector.schedules(signal))
+  const schedules = poll(SCHEDULES_KEY, 'workflows', (signal) => inspector.schedules(signal))
   const runCounts = {
     ...poll('run counts', 'workflows', (signal) => inspector.runCounts(signal)),
+    pauseFactor: COUNTS_PAUSE_FACTOR,
+  }
+  const stalledRuns = {
+    ...poll('stalled runs', 'workflows', (signal) => inspector.stalledRuns(signal)),
     pauseFactor: COUNTS_PAUSE_FACTOR,
   }
   const locks = poll('locks', 'lock', (signal) => inspector.locks(signal))
@@ -53,6 +59,7 @@ export function viewsOf(inspector: Inspector): ViewTable {
     check(transactions, ({ rows }) => inspect.transactionProblems(rows)),
     check(outbox, inspect.outboxProblems),
     check(runGroups, inspect.runProblems),
+    check(stalledRuns, inspect.stallProblems),
     check(schedules, inspect.scheduleProblems),
   ]
   // The remaining engines have no problems but their absence. One that another check reaches is not asked twice.
@@ -134,6 +141,7 @@ export function viewsOf(inspector: Inspector): ViewTable {
       const query = {
         ...fields.optional('workflow', fields.text),
         ...fields.optional('state', (name) => fields.oneOf(name, RUN_STATES)),
+        ...fields.optional('search', fields.text),
       }
       return single(
         poll(JSON.stringify(['runs', query]), 'workflows', (signal) => inspector.runs(query, signal)),
@@ -227,14 +235,21 @@ function overview(
   return {
     polls: checks,
     render(readings) {
-      const down = new Map<Source, Problem>()
-      const problems = checks.flatMap(({ source, problemsOf }, at) => {
+      const found = checks.flatMap(({ source, problemsOf }, at) => {
         const reading = readings[at]
-        if (reading && 'failure' in reading && !down.has(source))
-          down.set(source, inspect.sourceProblem(source, reading.failure))
-        return reading && 'value' in reading ? problemsOf(reading.value) : []
+        if (reading === undefined) return []
+        return 'failure' in reading
+          ? inspect.sourceProblem(source, reading.failure)
+          : problemsOf(reading.value)
       })
-      const page = pageOf(inspect.worstFirst([...down.values(), ...problems]), query, inspect.problemText)
+
+      // Several checks read the same source, whose failure is listed once.
+      const down = new Set<Source>()
+      const problems = found.filter(
+        (one) => one.code !== 'source-down' || (!down.has(one.source) && down.add(one.source)),
+      )
+      const page = pageOf(inspect.worstFirst(problems), query, inspect.problemText)
+
       const valueAt = (wanted: string): unknown => {
         const reading = readings[checks.findIndex(({ key }) => key === wanted)]
         return reading && 'value' in reading ? reading.value : undefined
@@ -242,6 +257,10 @@ function overview(
       const unread = (valueAt(CALLS_KEY) as inspect.CallHealth | undefined)?.unread ?? []
       const queues = (valueAt(QUEUES_KEY) ?? []) as readonly inspect.WatchedQueue[]
       const undecided = queues.flatMap(({ row, mayBeFailing }) => (mayBeFailing ? row.name : []))
+      const schedules =
+        (valueAt(SCHEDULES_KEY) as inspect.Answers<inspect.ScheduleRow> | undefined)?.items ?? []
+      const untimed = schedules.flatMap(({ latest, nextMs }) => (nextMs === undefined ? latest.workflow : []))
+      const services = valueAt(SERVICES_KEY) as readonly inspect.ServiceRow[] | undefined
       return {
         atMs: oldestMs(readings),
         value: {
@@ -249,6 +268,8 @@ function overview(
           unchecked,
           unreadServices: pageOf(unread, { pageSize: UNREAD_SHOWN }, (name) => name),
           undecidedQueues: pageOf(undecided, { pageSize: UNREAD_SHOWN }, (name) => name),
+          untimedSchedules: pageOf(untimed, { pageSize: UNREAD_SHOWN }, (name) => name),
+          isRegistryEmpty: services?.length === 0,
           pending: sourcesOf(checks.filter((_, at) => readings[at] === undefined)),
         },
       }

@@ -3,27 +3,22 @@ import { nodeTimers } from '../../platform/host/index.ts'
 import { withinTime } from './connections.ts'
 import {
   type DatabaseSource,
+  databasesOf,
   failureOf,
   type InspectSettings,
   notConfigured,
-  ownTargetsOf,
 } from './settings.ts'
-import { type DatabaseTarget, parseDatabaseTarget } from './transactions/index.ts'
+import type { DatabaseTarget } from './transactions/index.ts'
 import type { Answers } from './types.ts'
 
 /** Time limit of one database in a poll, and of its statements on MySQL, in ms. It is below that of the whole poll. */
 export const STATEMENT_MS_MAX = 25_000
 
-/** The databases of transactions and those of the source's own flag, each once. Throws `INSPECT_NOT_CONFIGURED`. */
+/** Like `databasesOf`. Throws `INSPECT_NOT_CONFIGURED` if there are none. */
 export function targetsOf(settings: InspectSettings, source: DatabaseSource): readonly DatabaseTarget[] {
-  const all = [
-    ...Object.entries(settings.databases).map(([name, url]) =>
-      parseDatabaseTarget('--database', `${name}=${url}`),
-    ),
-    ...ownTargetsOf(settings, source),
-  ]
+  const all = databasesOf(settings, source)
   if (all.length === 0) throw notConfigured(source)
-  return all.filter(({ url }, at) => all.findLastIndex((other) => other.url === url) === at)
+  return all
 }
 
 /** Rejects only if no database answers. */

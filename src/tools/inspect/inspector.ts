@@ -38,6 +38,7 @@ import {
   readRecentCalls,
   ServiceList,
   serviceCalls,
+  unreachableService,
 } from './services/index.ts'
 import {
   failureOf,
@@ -139,6 +140,7 @@ export class Inspector {
     const readings = await readRecentCalls(instances, this.#probeAccess, signal)
     return {
       failing: readings.flatMap((reading) => failingService(reading) ?? []),
+      unreachable: readings.flatMap((reading) => unreachableService(reading) ?? []),
       unread: readings.flatMap(({ service, unread }) => (unread.length > 0 ? service : [])).sort(),
     }
   }
@@ -195,7 +197,7 @@ export class Inspector {
         `outbox ${target.name}`,
         () => openOutboxDatabase(target, schema, STATEMENT_MS_MAX),
         async (database) => {
-          // A database of transactions need not have an outbox.
+          // A database of transactions or of an engine need not have an outbox.
           const events = await unlessCode(
             database.events(),
             ...(outboxes.includes(target) ? [] : ['ENGINE_TABLE_MISSING']),
@@ -226,6 +228,19 @@ export class Inspector {
   runCounts(signal?: AbortSignal): Promise<Types.Answers<Types.VersionRow>> {
     return this.#withWorkflows(signal, async (operator, { name: database }, limit) =>
       (await operator.counts(limit)).map((count) => ({ database, ...count })),
+    )
+  }
+
+  stalledRuns(signal?: AbortSignal): Promise<Types.Answers<Types.StalledRuns>> {
+    return this.#withWorkflows(signal, async (operator, { name: database }, limit) =>
+      (await operator.stalled(limit)).map(({ name: workflow, version, limit, lack, runs: count }) => ({
+        database,
+        workflow,
+        version,
+        limit,
+        lack,
+        count,
+      })),
     )
   }
 

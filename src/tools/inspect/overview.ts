@@ -20,6 +20,7 @@ const ORDER: readonly ProblemCause['code'][] = [
   'queue-unavailable',
   'transaction-in-doubt',
   'no-provider',
+  'providers-unreachable',
   'calls-failing',
   'consumer-failing',
   'member-down',
@@ -27,6 +28,9 @@ const ORDER: readonly ProblemCause['code'][] = [
   'outbox-stuck',
   'run-stuck',
   'run-overdue',
+  'runs-stalled',
+  'schedule-missed',
+  'schedule-blocked',
   'run-unread',
   'run-failed',
   'schedule-failed',
@@ -108,8 +112,8 @@ export function serviceProblems(services: readonly ServiceRow[]): readonly Probl
     )
 }
 
-export function callProblems({ failing }: CallHealth): readonly Problem[] {
-  return failing.map((cause) => problem(cause, { view: 'service', name: cause.service }))
+export function callProblems({ failing, unreachable }: CallHealth): readonly Problem[] {
+  return [...unreachable, ...failing].map((cause) => problem(cause, { view: 'service', name: cause.service }))
 }
 
 export function queueProblems(queues: readonly WatchedQueue[]): readonly Problem[] {

@@ -9,7 +9,7 @@ import { accessProblemOf } from '../../platform/engines/index.ts'
 import type { ClientCredentials } from '../../rpc/index.ts'
 import type { PeerCredentials } from '../../server/cluster/peers/index.ts'
 import { inspectError } from './errors.ts'
-import type { DatabaseTarget } from './transactions/index.ts'
+import { type DatabaseTarget, parseDatabaseTarget } from './transactions/index.ts'
 import type { Failure, Source } from './types.ts'
 import { shortText } from './values.ts'
 
@@ -30,6 +30,8 @@ export interface InspectSettings {
   readonly outboxes: readonly DatabaseTarget[]
   /** Further databases with workflows. */
   readonly workflows?: readonly DatabaseTarget[]
+  /** The SQL databases of the registry and the locks. Their outboxes and workflows are listed too. */
+  readonly engineDatabases?: readonly DatabaseTarget[]
   readonly schema?: string | undefined
   /** True to list and call the Dubbo providers of the registry. */
   readonly isDubbo?: boolean | undefined
@@ -65,10 +67,24 @@ export function flagOf(source: Source): string {
 /** The address of a source without credentials; undefined if it has none. */
 export function addressOf(settings: InspectSettings, source: Source): string | undefined {
   const isTable = source === 'outbox' || source === 'workflows'
-  const all = isTable
-    ? [...Object.values(settings.databases), ...ownTargetsOf(settings, source).map(({ url }) => url)]
-    : (settings.urls[source] ?? [])
+  const all = isTable ? databasesOf(settings, source).map(({ url }) => url) : (settings.urls[source] ?? [])
   return all.map(withoutCredentials).join(isTable ? '\n' : ',') || undefined
+}
+
+/** The databases in which the table of a source is looked for, each once. */
+export function databasesOf(settings: InspectSettings, source: DatabaseSource): readonly DatabaseTarget[] {
+  const named = [
+    ...Object.entries(settings.databases).map(([name, url]) =>
+      parseDatabaseTarget('--database', `${name}=${url}`),
+    ),
+    ...ownTargetsOf(settings, source),
+  ]
+  const all = named.filter(({ url }, at) => named.findLastIndex((other) => other.url === url) === at)
+
+  // A flag may name the database of an engine with another login.
+  for (const target of settings.engineDatabases ?? [])
+    if (!all.some(({ url }) => withoutCredentials(url) === withoutCredentials(target.url))) all.push(target)
+  return all
 }
 
 /** The databases that the flag of a source names. Unlike a database of transactions, each must have the source's table. */

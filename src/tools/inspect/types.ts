@@ -79,16 +79,31 @@ export interface Overview {
   readonly unreadServices: Page<string>
   /** The queues of which it is unknown whether their consumers are failing. The first 10 by name. */
   readonly undecidedQueues: Page<string>
+  /** The schedules whose times are unknown, so that missed ticks would go unnoticed. The first 10 by name. */
+  readonly untimedSchedules: Page<string>
+  /** True if the registry has answered, and lists no service. */
+  readonly isRegistryEmpty: boolean
 }
 
 export type Problem = ProblemCause & {
   readonly severity: 'critical' | 'warning'
   /** The view that has the details. */
   readonly link:
-    | { readonly view: 'cluster' | 'services' | 'queues' | 'transactions' | 'outbox' | 'workflows' | 'locks' }
+    | {
+        readonly view:
+          | 'cluster'
+          | 'services'
+          | 'queues'
+          | 'transactions'
+          | 'outbox'
+          | 'workflows'
+          | 'schedules'
+          | 'locks'
+      }
     | { readonly view: 'service' | 'queue'; readonly name: string }
     | { readonly view: 'transaction'; readonly id: string }
     | ({ readonly view: 'run' } & RunQuery)
+    | ({ readonly view: 'runs' } & RunsQuery)
 }
 
 /** In the order of the overview. */
@@ -118,6 +133,7 @@ export type ProblemCause =
     }
   /** `draining` counts the instances that are registered but take no calls. */
   | { readonly code: 'no-provider'; readonly service: string; readonly draining: number }
+  | UnreachableService
   | FailingService
   | ({ readonly code: 'consumer-failing'; readonly queue: string } & FailedDeliveries)
   | { readonly code: 'member-down'; readonly address: string }
@@ -135,6 +151,10 @@ export type ProblemCause =
       readonly id?: string
       readonly error?: string | undefined
     } & Omit<RunGroup, 'runs'>)
+  | ({ readonly code: 'runs-stalled' } & StalledRuns)
+  | ({ readonly code: 'schedule-missed'; readonly dueMs: number } & Pick<RunRow, 'database' | 'workflow'>)
+  /** `id` is the unfinished tick. */
+  | ({ readonly code: 'schedule-blocked' } & Pick<RunRow, 'database' | 'workflow' | 'id'>)
   | ({ readonly code: 'schedule-failed' } & Pick<RunRow, 'database' | 'workflow' | 'id' | 'problem'>)
   | { readonly code: 'no-consumer'; readonly queue: string; readonly ready: number }
   | {
@@ -159,7 +179,16 @@ export interface FailingService extends CallCounts {
   readonly methods: readonly string[]
 }
 
+/** A service of whose `count` instances none answers the console. `error` is that of the first. */
+export interface UnreachableService {
+  readonly code: 'providers-unreachable'
+  readonly service: string
+  readonly count: number
+  readonly error: string | undefined
+}
+
 export interface CallHealth {
+  readonly unreachable: readonly UnreachableService[]
   readonly failing: readonly FailingService[]
   /** The services of which an instance has not reported its calls. */
   readonly unread: readonly string[]
@@ -506,7 +535,7 @@ export interface WorkflowList {
   readonly failure: Failure | undefined
 }
 
-/** The unfinished runs of one version of a workflow. They include the stuck and the overdue ones. */
+/** The unfinished runs of one version of a workflow. They include the stuck and the overdue ones, and those that wait for each limit. */
 export interface VersionRow {
   readonly database: string
   readonly name: string
@@ -514,6 +543,17 @@ export interface VersionRow {
   readonly unfinished: number
   readonly stuck: number
   readonly overdue: number
+  readonly perKey: number
+  readonly perSecond: number
+}
+
+export type RunLimit = 'perKey' | 'perSecond'
+
+/** The runs of one version that wait for a limit, and have not advanced for a minute for lack of a worker or of a free slot. */
+export interface StalledRuns extends Pick<RunRow, 'database' | 'workflow' | 'version'> {
+  readonly limit: RunLimit
+  readonly lack: 'worker' | 'slot'
+  readonly count: number
 }
 
 /** The runs of one version that need attention for the same reason. */
@@ -529,7 +569,9 @@ export interface RunGroup {
 
 export interface RunsQuery {
   readonly workflow?: string | undefined
-  readonly state?: Exclude<RunRow['state'], 'unreadable'> | RunAttention | undefined
+  readonly state?: Exclude<RunRow['state'], 'unreadable'> | RunAttention | RunLimit | undefined
+  /** A text that the id contains, in the same case. */
+  readonly search?: string | undefined
 }
 
 /** The runs of one database that match a `RunsQuery`. */
@@ -547,10 +589,16 @@ export interface ScheduleRow {
   /** The latest tick that has run to its end, if it has failed unexpectedly. */
   readonly failed: RunRow | undefined
   readonly lastSuccessMs: number | undefined
+  /** The time of the tick after the latest. Undefined if no stored tick has the times of the schedule. */
+  readonly nextMs: number | undefined
+  /** True if no process has stored that tick within a minute. */
+  readonly isMissed: boolean
+  /** The id of the unfinished tick that makes the later ones be skipped. */
+  readonly blockedBy: string | undefined
 }
 
 export type TriggerRequest = Pick<RunRow, 'database' | 'workflow'>
-export type RestartRequest = Pick<RunRow, 'database' | 'workflow' | 'id'>
+export type RunRequest = Pick<RunRow, 'database' | 'workflow' | 'id'>
 
 export interface RunQuery {
   readonly id: string
@@ -575,8 +623,8 @@ export interface RunRow {
     | 'skipped'
     | 'unreadable'
   readonly attention: RunAttention | undefined
-  /** The limit for which a queued run waits. Its key is left out, because it may be a secret of the input. */
-  readonly waitsFor: 'perKey' | 'perSecond' | undefined
+  /** The limit for which a queued run waits. */
+  readonly waitsFor: RunLimit | undefined
   /** Undefined for the default. */
   readonly priority: number | undefined
   /** True while it waits for the end of the delay of its start. */
@@ -589,6 +637,8 @@ export interface RunRow {
 /** Its values are JSON. */
 export interface RunDetail extends RunRow {
   readonly parent: { readonly workflow: string; readonly id: string } | undefined
+  /** Its key of `perKey`, as plain text. It is derived from the input, so it is a value of the application. */
+  readonly key: Value | undefined
   /** The ids of some of the runs that have the places for which this one waits. */
   readonly holders: readonly string[] | undefined
   readonly continuations: number | undefined
@@ -647,9 +697,9 @@ export interface LockEntry {
   readonly token?: string
   /** The ZooKeeper session or the etcd lease, in hexadecimal. */
   readonly session?: string
-  /** Host and process id, such as `web-1:4711`. Only entries on ZooKeeper and fenbu servers record them. */
+  /** Host and process id, such as `web-1:4711`. Absent if the client has not recorded them. */
   readonly process?: string
-  /** When it was requested; only ZooKeeper and fenbu servers record that. */
+  /** When it was requested; etcd and Redis do not record that. */
   readonly sinceMs?: number
 }
 

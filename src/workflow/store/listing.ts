@@ -4,21 +4,26 @@ import { OVERDUE_MS, type RunKey } from '../core/index.ts'
 import type { RunCounts, RunState } from '../status.ts'
 import type { WorkflowDatabase } from './database.ts'
 import { RUN_SQL } from './dialects.ts'
-import { byStateHint, hasProblemSql, type ProblemKind } from './reports.ts'
+import { AWAITED_LIMIT, byStateHint, hasProblemSql, type ParkedGroup, type ProblemKind } from './reports.ts'
 import { hasFailedSinceSql, keyOf, Parameters, RUN_COLUMNS, type RunRow, unindexed } from './table.ts'
 
 export interface RunFilter {
   readonly workflow?: string | undefined
-  readonly state?: RunState | ProblemKind | undefined
+  /** The name of a limit selects the runs that wait for it. */
+  readonly state?: RunState | ProblemKind | ParkedGroup['limit'] | undefined
+  /** A text that the id contains. */
+  readonly search?: string | undefined
 }
 
-/** The unfinished runs of one version. They include the stuck and the overdue ones. */
+/** The unfinished runs of one version. They include the stuck and the overdue ones, and those that wait for each limit. */
 export interface VersionCount {
   readonly name: string
   readonly version: number
   readonly unfinished: number
   readonly stuck: number
   readonly overdue: number
+  readonly perKey: number
+  readonly perSecond: number
 }
 
 /** The ranges of the index on the state and the due time, in the order of a list. Each run is in one of them. */
@@ -32,6 +37,7 @@ const SEARCHED_MAX = 2_000
 /** Most runs of its workflow that `pageOfRows` examines. */
 const WINDOW = 10_000
 const PAGE_SIZE = 100
+const SEARCHED_COLUMNS = 'name, id, state, outcome, queue, due_ms, owner'
 const OF_WORKFLOW = 'where name = $1 order by id'
 
 /** Reads each unfinished run once, because the index does not have the version. */
@@ -40,20 +46,27 @@ export async function countUnfinished(
   signal: AbortSignal,
 ): Promise<readonly VersionCount[]> {
   const nowMs = await database.readTime(signal)
-  const countOf = (kind: ProblemKind): string =>
-    `count(case when ${hasProblemSql(kind, nowMs)} then 1 end) as ${kind}`
+  const countOf = (state: RunFilter['state']): string =>
+    `count(case when ${hasStateSql(state, nowMs)} then 1 end)`
 
-  const text = `select name, version, count(*) as unfinished, ${countOf('stuck')}, ${countOf('overdue')}
-from ${unfinishedRuns(database, 'name, version, state, due_ms')}
+  const text = `select name, version, count(*) as unfinished, ${countOf('stuck')} as stuck, ${countOf('overdue')} as overdue,
+${countOf('perKey')} as per_key, ${countOf('perSecond')} as per_second
+from ${unfinishedRuns(database, 'name, version, state, queue, due_ms')}
 group by name, version order by name, version`
 
-  const rows = await database.queryRange<VersionCount>(text, [], signal)
+  const rows = await database.queryRange<VersionCount & Record<'per_key' | 'per_second', unknown>>(
+    text,
+    [],
+    signal,
+  )
   return rows.map((row) => ({
     name: row.name,
     version: Number(row.version),
     unfinished: Number(row.unfinished),
     stuck: Number(row.stuck),
     overdue: Number(row.overdue),
+    perKey: Number(row.per_key),
+    perSecond: Number(row.per_second),
   }))
 }
 
@@ -150,7 +163,9 @@ order by ${orderOf(range)} limit ${limit - rows.length}`
   return rows
 }
 
-/** Like `listRows`, with a bound on the rows that it reads. `isPartial` is true if further runs may match. */
+/**
+ * Like `listRows`, with a bound on the rows that it reads. `isPartial` is true if further runs may match. The bound does
+ * not hide a run whose id begins with `search`. */
 export async function searchRows(
   database: WorkflowDatabase,
   filter: RunFilter,
@@ -163,13 +178,16 @@ export async function searchRows(
   const searched: readonly Range[] = filter.state === 'failed' ? ['unexpected', ...ranges] : ranges
 
   const keys = new Map<string, RunKey>()
+  for (const key of await keysFromSearchOn(database, filter, nowMs, limit + 1, signal))
+    keys.set(keyOf(key), key)
+
   let isPartial = false
   for (const range of searched) {
     const isInRange = isInRangeSql(range, nowMs)
     const source = isSmall
       ? `${database.table} ${OF_WORKFLOW}`
       : `${database.table} where ${isInRange} order by ${orderOf(range)}`
-    const text = `select name, id from (select name, id, state, outcome, queue, due_ms, owner from ${source} limit ${SEARCHED_MAX}) as searched
+    const text = `select name, id from (select ${SEARCHED_COLUMNS} from ${source} limit ${SEARCHED_MAX}) as searched
 where ${isInRange} and ${matches} order by ${orderOf(range)} limit ${limit + 1}`
     for (const key of await database.queryRange<RunKey>(text, values, signal)) keys.set(keyOf(key), key)
 
@@ -237,6 +255,29 @@ export async function workflowNames(
   }
 }
 
+/** The matching runs among those whose ids follow `search` in the primary key. The ids that begin with it come first there. */
+async function keysFromSearchOn(
+  database: WorkflowDatabase,
+  filter: RunFilter,
+  nowMs: number,
+  limit: number,
+  signal: AbortSignal,
+): Promise<readonly RunKey[]> {
+  if (filter.search === undefined) return []
+  const names = filter.workflow === undefined ? await workflowNames(database, signal) : [filter.workflow]
+  const source = `${database.table} ${RUN_SQL[database.dialect].using('primary')} where name = $1 and id >= $2 order by id`
+
+  const keys: RunKey[] = []
+  for (const workflow of names) {
+    if (keys.length === limit) break
+    const { matches, values } = filterSql({ ...filter, workflow }, nowMs)
+    const text = `select name, id from (select ${SEARCHED_COLUMNS} from ${source} limit ${SEARCHED_MAX}) as searched
+where ${hasStateSql(filter.state, nowMs)} and ${matches} order by id limit ${limit - keys.length}`
+    keys.push(...(await database.queryRange<RunKey>(text, values, signal)))
+  }
+  return keys
+}
+
 /** The few runs of a nightly job would not be among the latest of all workflows, so they are read through the primary key. */
 async function hasFewRuns(
   database: WorkflowDatabase,
@@ -271,19 +312,23 @@ async function exceedsSearch(
 }
 
 function filterSql(
-  { workflow, state }: RunFilter,
+  { workflow, state, search }: RunFilter,
   nowMs: number,
 ): { readonly ranges: readonly Range[]; readonly matches: string; readonly values: readonly string[] } {
   const { ranges, conditions } = selectionOf(state, nowMs)
-  const matches = [workflow === undefined ? '1 = 1' : 'name = $1', ...conditions].join(' and ')
-  return { ranges, matches, values: workflow === undefined ? [] : [workflow] }
+  const parameters = new Parameters()
+  const matches = [workflow === undefined ? '1 = 1' : `name = ${parameters.of(workflow)}`, ...conditions]
+
+  // Unlike `like`, this has no wildcards to escape, and respects the case in every database.
+  if (search !== undefined) matches.push(`replace(id, ${parameters.of(search)}, '') <> id`)
+  return { ranges, matches: matches.join(' and '), values: parameters.values }
 }
 
 function unfinishedRuns(database: WorkflowDatabase, columns: string): string {
   return `(select ${columns} from ${database.table} ${byStateHint(database)} where state in ('live', 'parked', 'stuck') order by state, due_ms) as unfinished_runs`
 }
 
-function hasStateSql(state: RunState | undefined, nowMs: number): string {
+function hasStateSql(state: RunFilter['state'], nowMs: number): string {
   const { ranges, conditions } = selectionOf(state, nowMs)
   return [`(${ranges.map((range) => isInRangeSql(range, nowMs)).join(' or ')})`, ...conditions].join(' and ')
 }
@@ -313,6 +358,9 @@ function selectionOf(
       return { ranges: [state], conditions: [] }
     case 'queued':
       return { ranges: ['overdue', 'live', 'parked'], conditions: ['outcome is null', `due_ms <= ${nowMs}`] }
+    case 'perKey':
+    case 'perSecond':
+      return { ranges: ['parked'], conditions: [`${AWAITED_LIMIT} = '${state}'`] }
     case 'running':
       return { ranges: ['live'], conditions: ['outcome is null', `due_ms > ${nowMs}`, 'owner is not null'] }
     case 'waiting':

@@ -32,6 +32,9 @@ export interface ParkedGroup extends Version {
 
 const GROUPS_MAX = 1_000
 
+/** The expression for the limit for which a parked run waits. */
+export const AWAITED_LIMIT: string = `case when ${IS_KEYED} or queue like 'parked %' then 'perKey' else 'perSecond' end`
+
 /**
  * Without this hint, MariaDB scans the whole table when a tenth of the runs are in a state. It names an index after its first column.
  * SQLite does so with the statistics of a nearly empty table.
@@ -66,9 +69,8 @@ export async function countParked(
   database: WorkflowDatabase,
   signal: AbortSignal,
 ): Promise<readonly ParkedGroup[]> {
-  const limit = `case when ${IS_KEYED} or queue like 'parked %' then 'perKey' else 'perSecond' end`
   const text = `select name, version, awaited, count(*) as runs, min(due_ms) as since_ms
-from (select name, version, due_ms, ${limit} as awaited from ${database.table} ${byStateHint(database)} where state = 'parked' order by due_ms) as parked_runs
+from (select name, version, due_ms, ${AWAITED_LIMIT} as awaited from ${database.table} ${byStateHint(database)} where state = 'parked' order by due_ms) as parked_runs
 group by name, version, awaited order by name, version, awaited limit ${GROUPS_MAX}`
 
   type Row = { name: string; awaited: ParkedGroup['limit'] } & Record<

@@ -11,6 +11,8 @@ const LAST_ID = '2999'
 const SEARCHED = [4, 1_000]
 /** Number of ticks that are searched for one that was not triggered. */
 const TRIGGERED_MAX = 1_000
+/** Number of skipped ticks in a row that are reported. */
+export const SKIPPED_TICKS = 3
 const TICK_ID = /^\d{4}-\d\d-\d\dT.*Z$/
 
 interface TickRow {
@@ -84,16 +86,15 @@ export async function healthOf(
   }
 }
 
-/** The id of the unfinished tick, if it has made the latest `count` ticks be skipped. */
+/** The id of the unfinished tick, if it has made the latest `SKIPPED_TICKS` ticks be skipped. */
 export async function blockingTickOf(
   database: WorkflowDatabase,
   name: string,
-  count: number,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const text = `select id from ${database.table} where mutex = $1`
-  const rows = await latestRows(database, name, count, signal)
-  if (rows.length < count || rows.some(({ outcome }) => outcome !== 'skipped')) return undefined
+  const rows = await latestRows(database, name, SKIPPED_TICKS, signal)
+  if (rows.length < SKIPPED_TICKS || rows.some(({ outcome }) => outcome !== 'skipped')) return undefined
   return (await database.query<{ id: string }>(text, [name], signal))[0]?.id
 }
 

@@ -82,8 +82,8 @@ describe.each(['postgres', 'mysql', 'sqlite'])('fenbu workflow on %s', (dialect)
     const { run, json, ids } = commandsOn(await readerUrl(dialect, runs))
 
     expect((await json('list')).counts).toEqual([
-      { name: 'fulfil', version: 1, unfinished: 2, stuck: 1, overdue: 0 },
-      { name: 'fulfil', version: 2, unfinished: 1, stuck: 0, overdue: 1 },
+      { name: 'fulfil', version: 1, unfinished: 2, stuck: 1, overdue: 0, perKey: 0, perSecond: 0 },
+      { name: 'fulfil', version: 2, unfinished: 1, stuck: 0, overdue: 1, perKey: 0, perSecond: 0 },
     ])
     expect(await ids()).toEqual(['stuck', 'overdue', 'unread', 'waiting', 'completed'])
     expect(await json('list', '--limit', '2')).toMatchObject({ runs: { length: 2 }, hasMore: true })
@@ -106,7 +106,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('fenbu workflow on %s', (dialect)
       stuck: ['retry', 'resolve'],
       overdue: ['cancel'],
       unread: ['resolve'],
-      waiting: ['signal'],
+      waiting: ['signal', 'cancel'],
       completed: [],
     }
     for (const [id, types] of Object.entries(next))

@@ -255,9 +255,8 @@ function commandsDone({ stderr }): readonly string[] {
   return stderr.flatMap((line) => /^\d{4}-\S+ done: fenbu (\w+ \w+) /.exec(line)?.[1] ?? [])
 }
 
-/** Runs a command that the console has shown. Its URLs have no credentials. */
+/** Runs a command that the console has shown. Its URLs have no passwords. */
 async function shell(command: string): Promise<string> {
   const script = `fenbu() { "$0" dist/cli/main.js "$@"; }; ${command}`
-  const env = { ...process.env, PGUSER: 'postgres' }
-  return (await promisify(execFile)('sh', ['-c', script, process.execPath], { env })).stdout
+  return (await promisify(execFile)('sh', ['-c', script, process.execPath])).stdout
 }

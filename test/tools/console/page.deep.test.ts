@@ -19,6 +19,8 @@ import {
   openPage,
   pressWithKeyboard,
   row,
+  showValue,
+  verdict,
   visit,
 } from './page.ts'
 import * as situations from './situations.ts'
@@ -145,6 +147,7 @@ describe.each([
     await situations.stuckStep(world)
     await followProblem(page, 'Transaction in doubt', 'not compensated')
     await page.getByText('the warehouse is closed').waitFor()
+    await showValue(page)
     await page.getByRole('region', { name: 'Inputs of the pending steps' }).getByText('<b>HHKB</b>').waitFor()
     await finish('Mark steps as resolved', '--steps-resolved')
     await page.getByText('Not found', { exact: true }).waitFor()
@@ -200,6 +203,7 @@ describe.each([
     await expectText(page.getByRole('heading', { level: 1 }))
     await button(page, 'Read and group by error').click()
     await page.locator('summary').click()
+    await showValue(page)
     await expectText(page.locator('.group .value'))
     await expectText(page.locator('.group dd'))
     expect(await page.locator('.group dd').allInnerTexts()).toContain(`Error: ${MARKUP}\\n  at line two`)
@@ -445,7 +449,7 @@ it('serves more windows than the browser has connections to a host', async () =>
   for (let windows = 1; windows < 8; windows++) {
     const next = await newPage(page.context())
     await next.goto(served.link)
-    await next.getByText('No problems found').waitFor()
+    await verdict(next).waitFor()
   }
   expect(page.context().pages()).toHaveLength(8)
 })
@@ -455,12 +459,12 @@ it('says so when its tunnel goes silent, and recovers with it', async () => {
   const served = await startConsole(world.flags, {}, main)
   const tunnel = await closing(startRelay(served.origin))
   const page = await visit(browser, served.link.replace(served.origin, tunnel.url))
-  await page.getByText('No problems found').waitFor()
+  await verdict(page).waitFor()
   tunnel.silence()
   await page.getByText('The console does not answer').waitFor()
-  expect(await page.getByText('No problems found').count()).toBe(0)
+  expect(await verdict(page).count()).toBe(0)
   tunnel.acceptConnections()
-  await page.getByText('No problems found').waitFor()
+  await verdict(page).waitFor()
 })
 
 it("measures ages on the console's clock, not on the browser's", async () => {

@@ -1,7 +1,17 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { launchChromium } from '../../pages/chromium.ts'
 import { startConsole } from './client.ts'
-import { button, followProblem, link, MARKUP, openPage, pressWithKeyboard, row, visit } from './page.ts'
+import {
+  button,
+  followProblem,
+  link,
+  MARKUP,
+  openPage,
+  pressWithKeyboard,
+  row,
+  showValue,
+  visit,
+} from './page.ts'
 import {
   deadLetters,
   openWorld,
@@ -27,6 +37,8 @@ it('in Chromium, markup stays text, and the keyboard alone leads to dead letters
   await press(button(page, 'Read and group by error'))
   const group = page.locator('.group').filter({ hasText: '<b>card declined</b>' })
   await press(group.locator('summary'))
+  expect(await group.textContent()).not.toContain('HHKB')
+  await press(button(group, 'Show').first())
   await group.getByText('"item":"HHKB键盘","password":"***"').first().waitFor()
   expect(await page.locator('main b').count()).toBe(0)
 
@@ -40,6 +52,7 @@ it('in Chromium, markup stays text, and the keyboard alone leads to dead letters
   expect(handled).toEqual([])
   await press(button(dialog, 'Replay'))
   await dialog.getByText('Replayed 2 messages and skipped 3.').waitFor()
+  expect(await dialog.getByRole('figure').textContent()).toContain('--limit 2')
   await expect.poll(() => served.stderr).toContainEqual(expect.stringMatching(/ done: .* --limit 2 /))
   await expect.poll(() => handled.toSorted()).toEqual([4, 5])
   await page.keyboard.press('Escape')
@@ -77,6 +90,9 @@ it('in Chromium, the overview leads to failing calls and to the payload of an ev
   expect(cells[5]).toMatch(/^≤ \d/)
 
   await followProblem(page, 'Outbox stuck', 'refused it')
+  await button(page, 'Show').waitFor()
+  expect(await page.locator('main').textContent()).not.toContain('filler')
+  await showValue(page)
   const payload = page.locator('pre')
   expect(await payload.textContent()).toContain(`{"note":"${MARKUP}","password":"***","filler":"键键`)
   expect(Buffer.byteLength(await payload.textContent())).toBeLessThanOrEqual(2_048)

@@ -48,10 +48,16 @@ export async function followProblem(page: Page, problem: string, cause: string |
   await row(page, problem).filter({ hasText: cause }).getByRole('link').click()
 }
 
+/** The headline of an overview that lists no problem. */
+export const verdict = (page: Page) => page.locator('.verdict')
+
 export async function expectAllClear(page: Page): Promise<void> {
   await openPage(page, 'Overview')
-  await page.getByText('No problems found').waitFor()
+  await verdict(page).filter({ hasNotText: 'Partly unknown' }).waitFor()
 }
+
+/** Asks for the first value of the application that is still hidden. */
+export const showValue = (within: Page | Locator) => button(within, 'Show').first().click()
 
 /** Presses Tab until the target has the focus. Fails after a whole round without it. */
 async function tabTo(page: Page, target: Locator): Promise<void> {

@@ -6,7 +6,7 @@ import { open } from '../../workflow/setup.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
 import { openFailures, openRuns, readerUrl } from '../workflow-runs.ts'
 import { startConsole } from './client.ts'
-import { button, followProblem, link, MARKUP, row, visit } from './page.ts'
+import { button, followProblem, link, MARKUP, row, showValue, visit } from './page.ts'
 
 it.each(['postgres', 'mysql', 'sqlite'])(
   'on %s, a role that may only select sees runs without their secrets',
@@ -89,6 +89,8 @@ it('in Chromium, the overview leads to a stuck run and its command, and the keyb
   })
 
   await followProblem(page, 'Run stuck', 'the bank is down')
+  await showValue(page)
+  await showValue(row(page, 'charge'))
   await page.getByText(`"note": "${MARKUP}", "password": "***"`).waitFor()
   await row(page, 'charge').getByText('{"receipt":"charge","token":"***"}').waitFor()
   await button(page.getByRole('figure').filter({ hasText: 'workflow retry' }), 'Copy').click()
@@ -167,6 +169,8 @@ it('in Chromium and the command line, a parent and its child lead to each other,
   const page = await visit(await closing(launchChromium()), served.link)
   await page.goto(`${served.origin}/workflows?id=whole`)
   await link(page, id).click()
+  await page.getByText('Parent run').waitFor()
+  await showValue(page)
   await page.getByText('{"rows":7,"token":"***"}').waitFor()
   await link(page, 'whole').click()
   await page.getByText('two', { exact: true }).waitFor()

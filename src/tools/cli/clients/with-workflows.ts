@@ -38,7 +38,8 @@ export async function withWorkflows(
   const target = targetOf(url, flags)
   checkSchemaFlag(schema, [target])
   const connection = {
-    ...targetFlags(target, schema),
+    // The URL of the target has the files of the `--tls-…` flags, which a command must not name twice.
+    ...targetFlags({ ...target, url }, schema),
     'tls-ca': tlsCa,
     'tls-cert': tlsCert,
     'tls-key': tlsKey,

@@ -11,6 +11,7 @@ import {
   parseDatabaseTarget,
 } from '../../inspect/transactions/index.ts'
 import { type CredentialFlags, readCredentials, withCredentialFlags } from '../clients/admin-credentials.ts'
+import { isDatabaseServer } from '../clients/database-tls.ts'
 import type { EngineFlags } from '../clients/engine-urls.ts'
 import { type AccessFlags, readDigest, withCredentialsFileFlag } from '../clients/with-coordination.ts'
 import { cliError } from '../errors.ts'
@@ -56,7 +57,10 @@ Each action is logged to stderr. All local users can read a command line, so put
 export function consoleCommand(): Command {
   const verb = new Command('console')
     .description('Serve a web console for services, queues, transactions, workflows, locks and the cluster.')
-    .option('--write', 'allow actions: call, read dead letters, replay, resolve, retry, restart and trigger')
+    .option(
+      '--write',
+      'allow actions: call, read dead letters, replay, resolve, retry, restart, cancel and trigger',
+    )
     .option(
       '--port <port>',
       `port on 127.0.0.1; 0 picks a free port (default: ${PORT_DEFAULT} if it is free)`,
@@ -176,6 +180,9 @@ async function settingsOf(flags: ConsoleFlags): Promise<InspectSettings> {
       cluster: cluster === undefined ? [] : serverAddresses(cluster),
     },
     ...{ rules: rules[0], databases, outboxes, workflows, schema, timeoutMs },
+    engineDatabases: [...urls.registry, ...urls.lock]
+      .filter(isDatabaseServer)
+      .map((url) => parseDatabaseTarget('--url', url)),
     isDubbo: flags.dubbo,
     tls: readTls(flags),
     hasTlsProviders: flags.tlsProviders,

@@ -12,7 +12,7 @@ interface ReadFlags extends WorkflowFlags {
   readonly json?: true
 }
 
-const COUNT_COLUMNS = ['WORKFLOW', 'VERSION', 'UNFINISHED', 'STUCK', 'OVERDUE']
+const COUNT_COLUMNS = ['WORKFLOW', 'VERSION', 'UNFINISHED', 'STUCK', 'OVERDUE', 'PER KEY', 'PER SECOND']
 const RUN_COLUMNS = [
   'ID',
   'WORKFLOW',
@@ -145,8 +145,16 @@ function childrenText({ name, ids }: NonNullable<OperationStatus['children']>): 
   return `${range} of ${name}`
 }
 
-function countRow({ name, version, unfinished, stuck, overdue }: VersionCount): readonly string[] {
-  return [name, version, unfinished, stuck, overdue].map(String)
+function countRow({
+  name,
+  version,
+  unfinished,
+  stuck,
+  overdue,
+  perKey,
+  perSecond,
+}: VersionCount): readonly string[] {
+  return [name, version, unfinished, stuck, overdue, perKey, perSecond].map(String)
 }
 
 function runRow(run: RunSummary): readonly string[] {

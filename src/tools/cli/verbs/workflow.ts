@@ -9,6 +9,8 @@ const STATES = [
   'overdue',
   'unread',
   'queued',
+  'perKey',
+  'perSecond',
   'running',
   'waiting',
   'compensating',
@@ -45,7 +47,12 @@ export function workflowCommand(): Command {
         'Count the unfinished runs of each version, and list runs, those with a problem first.',
       )
         .option('--workflow <name>', 'only this workflow or schedule')
-        .addOption(new Option('--state <state>', 'list only the runs in this state').choices(STATES))
+        .addOption(
+          new Option(
+            '--state <state>',
+            'list only the runs in this state, or those that wait for this limit',
+          ).choices(STATES),
+        )
         .option('--limit <count>', 'most runs to list', wholeNumber(1, 1_000), 50)
         .option('--json', 'print JSON')
         .action(async (flags) => (await reads()).list(flags)),

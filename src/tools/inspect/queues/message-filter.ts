@@ -14,8 +14,9 @@ export interface MessageFilter {
   readonly errorGroup?: string
 }
 
-/** A UUID, a hexadecimal id with a digit, or a number. */
-const VARIABLE_PART = /\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b|\b(?=[a-f]*\d)[\da-f]{8,}\b|\d+/gi
+/** An HTTP status, which is a part of the cause, and is therefore captured. Otherwise a UUID, a hexadecimal id with a digit, or a number. */
+const VARIABLE_PART =
+  /(\b(?:HTTP|status(?: ?code)?|response code)[ :=]{1,2}[1-5]\d\d\b)|\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b|\b(?=[a-f]*\d)[\da-f]{8,}\b|\d+/gi
 
 /** Undefined if the filter selects all messages. */
 export function filterOf({
@@ -44,5 +45,8 @@ export function filterOf({
 
 /** The handler's error without the parts that differ from message to message. */
 export function errorGroupOf({ properties }: Read): string {
-  return shortText(textOf(properties.headers?.get(HEADER.ERROR)) ?? '').replace(VARIABLE_PART, '#')
+  return shortText(textOf(properties.headers?.get(HEADER.ERROR)) ?? '').replace(
+    VARIABLE_PART,
+    (_, status = '#') => status,
+  )
 }

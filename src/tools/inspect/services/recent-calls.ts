@@ -3,7 +3,7 @@ import { isFenbuError } from '../../../platform/base/index.ts'
 import { formatAddress } from '../../../platform/host/index.ts'
 import type { Instance } from '../../../registry/index.ts'
 import { type CallSummary, type RecentStatistics, STATISTICS_SERVICE } from '../../../rpc/internal.ts'
-import type { UnreadInstances, UnreadReason } from '../types.ts'
+import type { UnreachableService, UnreadInstances, UnreadReason } from '../types.ts'
 import { shortText } from '../values.ts'
 import { type ProviderAccess, withBuiltInService } from './provider-access.ts'
 
@@ -65,6 +65,17 @@ export async function readRecentCalls(
   await Promise.all(Array.from({ length: REQUESTS_MAX }, work))
 
   return [...addresses].map(([service, own]) => readingOf(service, own, answers))
+}
+
+/** Undefined if any instance has answered, even with a refusal, or was not asked. */
+export function unreachableService({
+  service,
+  reports,
+  unread,
+}: ServiceReading): UnreachableService | undefined {
+  const [only, another] = unread
+  if (reports.length > 0 || another || only?.reason !== 'unreachable') return undefined
+  return { code: 'providers-unreachable', service, count: only.count, error: only.problem }
 }
 
 async function ask(instance: Instance, access: ProviderAccess): Promise<RecentStatistics | Unread> {

@@ -1,6 +1,6 @@
 // The entries of workflows and schedules in the overview.
 import { problem, sourceProblem } from '../overview.ts'
-import type { Answers, Problem, RunGroup, ScheduleRow } from '../types.ts'
+import type { Answers, Problem, RunGroup, ScheduleRow, StalledRuns } from '../types.ts'
 
 /** A bad deploy makes thousands of runs stuck. They are one problem, so that they do not hide the others. */
 export function runProblems({ items, failure }: Answers<RunGroup>): readonly Problem[] {
@@ -15,11 +15,32 @@ export function runProblems({ items, failure }: Answers<RunGroup>): readonly Pro
   return failure ? [sourceProblem('workflows', failure), ...problems] : problems
 }
 
-/** `runProblems` reports a database that does not answer. */
-export function scheduleProblems({ items }: Answers<ScheduleRow>): readonly Problem[] {
-  return items.flatMap(({ failed }) => {
-    if (failed === undefined) return []
-    const run = { database: failed.database, workflow: failed.workflow, id: failed.id }
-    return problem({ code: 'schedule-failed', ...run, problem: failed.problem }, { view: 'run', ...run })
-  })
+export function stallProblems({ items, failure }: Answers<StalledRuns>): readonly Problem[] {
+  const problems = items.map((group) =>
+    problem(
+      { code: 'runs-stalled', ...group },
+      { view: 'runs', workflow: group.workflow, state: group.limit },
+    ),
+  )
+  return failure ? [sourceProblem('workflows', failure), ...problems] : problems
+}
+
+export function scheduleProblems({ items, failure }: Answers<ScheduleRow>): readonly Problem[] {
+  const problems = failure ? [sourceProblem('workflows', failure)] : []
+  for (const { latest, failed, nextMs, isMissed, blockedBy } of items) {
+    const schedule = { database: latest.database, workflow: latest.workflow }
+    if (isMissed && nextMs !== undefined)
+      problems.push(problem({ code: 'schedule-missed', ...schedule, dueMs: nextMs }, { view: 'schedules' }))
+    if (blockedBy !== undefined) {
+      const run = { ...schedule, id: blockedBy }
+      problems.push(problem({ code: 'schedule-blocked', ...run }, { view: 'run', ...run }))
+    }
+    if (failed !== undefined) {
+      const run = { ...schedule, id: failed.id }
+      problems.push(
+        problem({ code: 'schedule-failed', ...run, problem: failed.problem }, { view: 'run', ...run }),
+      )
+    }
+  }
+  return problems
 }

@@ -52,10 +52,13 @@ export async function searchRuns(
   signal: AbortSignal,
 ): Promise<RunSearch> {
   const workflows = await operator.names(signal)
-  if (query.workflow !== undefined && !workflows.includes(query.workflow))
-    return { runs: [], isPartial: false, workflows }
+  const isKnown = query.workflow === undefined || workflows.includes(query.workflow)
 
-  const { runs, isPartial } = await operator.search(query, LISTED_MAX, signal)
+  // No id contains a text that cannot be stored.
+  const found = isKnown
+    ? await unlessCode(operator.search(query, LISTED_MAX, signal), 'OPTION_INVALID')
+    : undefined
+  const { runs = [], isPartial = false } = found ?? {}
   return { runs: runs.map((run) => rowOf(database, run)), isPartial, workflows }
 }
 
@@ -64,10 +67,10 @@ export async function readSchedules(
   operator: WorkflowOperator,
   signal: AbortSignal,
 ): Promise<readonly ScheduleRow[]> {
-  return (await operator.schedules(signal)).map(({ latest, failed, lastSuccessMs }) => ({
+  return (await operator.schedules(signal)).map(({ latest, failed, ...times }) => ({
     latest: rowOf(database, latest),
     failed: failed && rowOf(database, failed),
-    lastSuccessMs,
+    ...times,
   }))
 }
 
@@ -110,6 +113,7 @@ function detailOf(database: string, run: RunReport, flags: CommandFlags): RunDet
   return {
     ...rowOf(database, { ...run, error: undefined }),
     parent: run.parent && { workflow: run.parent.name, id: run.parent.id },
+    key: run.key === undefined ? undefined : shownValue(run.key),
     holders: run.holders?.slice(0, EXAMPLES_MAX),
     continuations: run.continuations,
     delayedUntilMs: run.delayedUntil?.getTime(),

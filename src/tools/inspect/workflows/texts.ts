@@ -1,8 +1,9 @@
 // The texts about a run that the command line and the console have in common.
-import { describeError, stringifyExactJson, withoutCredentials } from '../../../platform/base/index.ts'
+import { describeError, stringifyExactJson } from '../../../platform/base/index.ts'
 import { type CommandFlags, commandHint } from '../../../platform/base/internal.ts'
 import type { RunError } from '../../../workflow/index.ts'
 import type { RunAction, RunKey, RunSummary } from '../../../workflow/internal.ts'
+import { commandUrlOf } from '../command-url.ts'
 import type { DatabaseTarget } from '../transactions/index.ts'
 import { readable } from '../values.ts'
 
@@ -21,15 +22,16 @@ export function isDelayed({ state, delayedUntil, dueAt }: RunSummary): boolean {
   return state === 'waiting' && delayedUntil !== undefined && delayedUntil.getTime() === dueAt?.getTime()
 }
 
-/** The flags that name a database in a command, without its credentials. */
+/** The flags that name a database in a command, without its password. */
 export function targetFlags({ url, dialect }: DatabaseTarget, schema: string | undefined): CommandFlags {
-  return { url: withoutCredentials(url), schema: dialect === 'postgres' ? schema : undefined }
+  return { url: commandUrlOf(url), schema: dialect === 'postgres' ? schema : undefined }
 }
 
 /** The placeholder for the value of a signal is not valid JSON, so the command sends nothing until it is replaced. */
 export function commandOf({ name, id }: RunKey, action: RunAction, flags: CommandFlags): string {
   const operands = action.type === 'signal' ? [id, action.signal, 'JSON'] : [id]
-  return commandHint(`fenbu workflow ${action.type}`, operands, { workflow: name, ...flags })
+  const confirmation = action.type === 'cancel' && { yes: true }
+  return commandHint(`fenbu workflow ${action.type}`, operands, { workflow: name, ...flags, ...confirmation })
 }
 
 function replacer(this: unknown, key: string, value: unknown): unknown {

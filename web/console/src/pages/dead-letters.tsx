@@ -4,7 +4,7 @@ import type { DeadLetterGroup, DeadLetters } from '../../../../src/tools/console
 import { pageOf } from '../../../../src/tools/inspect/paging.ts'
 import { Action, dialogButton, Field } from '../parts/action.tsx'
 import { Card, Facts, Pager, Search } from '../parts/layout.tsx'
-import { Notice, names, ValueText } from '../parts/text.tsx'
+import { Notice, names, PrivateValue } from '../parts/text.tsx'
 import { listQuery } from '../route.ts'
 import { number } from '../words/format.ts'
 import { t } from '../words/language.ts'
@@ -72,8 +72,8 @@ function Groups({ letters, ...replay }: ReplayProps & { readonly letters: DeadLe
                   [words.type, type],
                   [words.key, key],
                   [words.error, error],
-                  [words.body, <ValueText key="body" value={body} />],
-                  [words.headers, <ValueText key="headers" value={headers} />],
+                  [words.body, <PrivateValue key="body" value={body} />],
+                  [words.headers, <PrivateValue key="headers" value={headers} />],
                 ]}
               />
             ))}

@@ -1,43 +1,36 @@
 import type { ComponentChildren, VNode } from 'preact'
-import type { Problem, Source } from '../../../../src/tools/console/api.ts'
+import type { Overview, Page, Problem, Source } from '../../../../src/tools/console/api.ts'
 import { useView } from '../client.ts'
 import { Card, Facts, List, Table, View } from '../parts/layout.tsx'
-import { badge, engineUrl, link, Notice, names, prose } from '../parts/text.tsx'
-import { listQuery, urlOf, urlOfRun } from '../route.ts'
+import { badge, detail, engineUrl, link, Notice, names, prose } from '../parts/text.tsx'
+import { listQuery, queryString, urlOf, urlOfRun } from '../route.ts'
 import { state } from '../state.ts'
-import { bytes, clock, duration, number } from '../words/format.ts'
+import { bytes, clock, dateTime, duration, number } from '../words/format.ts'
 import { t } from '../words/language.ts'
 import { codesText } from './calls.tsx'
+import { destinationOf } from './transactions.tsx'
 
 export function OverviewView(): VNode {
   const event = useView('overview', listQuery())
   const { sources = {}, actions = [] } = state.session ?? {}
   return (
     <View title={t.pages.overview} event={event}>
-      {({ problems, unchecked, pending, unreadServices, undecidedQueues }) => (
+      {(overview) => (
         <>
-          {pending.length > 0 && (
-            <Notice tone="neutral">{t.overview.pending(pending.map((source) => t.sources[source]))}</Notice>
-          )}
-          {unreadServices.total > 0 && (
+          {overview.pending.length > 0 && (
             <Notice tone="neutral">
-              {t.overview.unread(number(unreadServices.total))}{' '}
-              {unreadServices.items.map((name, at) => [at > 0 && ', ', link('service', name)])}
-              {unreadServices.pages > 1 && ', …'}
+              {t.overview.pending(overview.pending.map((source) => t.sources[source]))}
             </Notice>
           )}
-          {undecidedQueues.total > 0 && (
-            <Notice tone="neutral">
-              {t.overview.undecided(number(undecidedQueues.total))}{' '}
-              {undecidedQueues.items.map((name, at) => [at > 0 && ', ', link('queue', name)])}
-              {undecidedQueues.pages > 1 && ', …'}
-            </Notice>
-          )}
+          {unknown(t.overview.unread, overview.unreadServices, (name) => link('service', name))}
+          {unknown(t.overview.undecided, overview.undecidedQueues, (name) => link('queue', name))}
+          {unknown(t.overview.untimed, overview.untimedSchedules, names)}
           <List
             title={t.overview.problems}
-            page={problems}
+            page={overview.problems}
+            isStacked
             keyOf={(problem) => `${problem.code} ${describe(problem)[0]} ${linkOf(problem)}`}
-            empty={pending.length > 0 ? t.loading : verdict(unreadServices.total + undecidedQueues.total)}
+            empty={overview.pending.length > 0 ? t.loading : verdict(overview)}
             columns={[
               [t.overview.severity, ({ severity }) => badge(severity, t.overview[severity])],
               [t.overview.problem, ({ code }) => <strong>{t.problems[code]}</strong>],
@@ -66,7 +59,7 @@ export function OverviewView(): VNode {
           <Card title={t.overview.engines}>
             <Facts
               of={(Object.keys(t.sources) as Source[]).map((source) => {
-                const flag = unchecked.find((each) => each.source === source)?.flag
+                const flag = overview.unchecked.find((each) => each.source === source)?.flag
                 const absent = flag && <span class="quiet">{prose(t.overview.unchecked(flag))}</span>
                 const url = sources[source]
                 return [t.sources[source], url ? engineUrl(url) : absent]
@@ -92,8 +85,40 @@ export function OverviewView(): VNode {
   )
 }
 
-function verdict(unknown: number): VNode {
-  return unknown > 0 ? badge('neutral', t.overview.partlyUnknown) : badge('ok', t.overview.allClear)
+/** Names the things whose problems may be missing from the list. */
+function unknown(
+  text: (count: string) => string,
+  { items, total, pages }: Page<string>,
+  show: (name: string) => ComponentChildren,
+): ComponentChildren {
+  return (
+    total > 0 && (
+      <Notice tone="neutral">
+        {text(number(total))} {items.map((name, at) => [at > 0 && ', ', show(name)])}
+        {pages > 1 && ', …'}
+      </Notice>
+    )
+  )
+}
+
+/** The headline of an empty list of problems. It is green only if nothing was left out. */
+function verdict(overview: Overview): VNode {
+  const { unchecked, isRegistryEmpty, unreadServices, undecidedQueues, untimedSchedules } = overview
+  const words = t.overview
+  // The console finds the cluster of any fenbu:// engine, so a deployment without that URL has none.
+  const absent = unchecked.flatMap(({ source }) => (source === 'cluster' ? [] : t.sources[source]))
+  const hasUnknown = [unreadServices, undecidedQueues, untimedSchedules].some(({ total }) => total > 0)
+  const gaps = [
+    isRegistryEmpty && words.emptyRegistry,
+    hasUnknown && words.partlyUnknown,
+    absent.length > 0 && words.notChecked(absent),
+  ].filter((gap) => gap !== false)
+  return (
+    <div class="verdict">
+      {gaps.length === 0 ? badge('ok', words.allClear) : gaps.map((gap) => badge('neutral', gap))}
+      {detail(gaps.length > 0 && words.restIsClear)}
+    </div>
+  )
 }
 
 function outcomeOf(outcome: string): VNode {
@@ -103,6 +128,7 @@ function outcomeOf(outcome: string): VNode {
 
 function linkOf({ link: to }: Problem): string {
   if (to.view === 'run') return urlOfRun(to)
+  if (to.view === 'runs') return urlOf('runs') + queryString({ workflow: to.workflow, state: to.state })
   return urlOf(to.view, 'name' in to ? to.name : 'id' in to ? to.id : to.view)
 }
 
@@ -131,6 +157,8 @@ function describe(problem: Problem): readonly [string, ComponentChildren, (strin
       return [problem.id, t.reasons[problem.reason][1]]
     case 'no-provider':
       return [problem.service, problem.draining > 0 ? causes.draining(problem.draining) : causes.noInstance]
+    case 'providers-unreachable':
+      return [problem.service, prose(causes.unreachable(problem.count)), problem.error]
     case 'calls-failing':
     case 'calls-rejected':
       return [
@@ -144,10 +172,18 @@ function describe(problem: Problem): readonly [string, ComponentChildren, (strin
       return [problem.address, causes.memberDown]
     case 'outbox-stuck':
       return [
-        `${problem.database} → ${problem.topic}`,
+        `${problem.database} → ${destinationOf(problem.topic)}`,
         causes.outbox(number(problem.count), duration(problem.ageMs)),
         problem.error,
       ]
+    case 'runs-stalled': {
+      const { database, workflow, version, limit, lack, count } = problem
+      return [`${database} → ${workflow} v${version}`, causes.stalled[lack](number(count), limit)]
+    }
+    case 'schedule-missed':
+      return [`${problem.database} → ${problem.workflow}`, causes.missed(dateTime(problem.dueMs))]
+    case 'schedule-blocked':
+      return [`${problem.workflow} → ${problem.id}`, causes.blocked]
     case 'schedule-failed':
       return [`${problem.workflow} → ${problem.id}`, t.workflows.tickFailed, problem.problem]
     case 'run-failed':

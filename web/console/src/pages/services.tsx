@@ -15,6 +15,7 @@ import {
   link,
   Notice,
   names,
+  prose,
   ValueText,
 } from '../parts/text.tsx'
 import { listQuery } from '../route.ts'
@@ -139,7 +140,11 @@ export function ServiceView({ subject: name }: { readonly subject: string }): VN
           >
             {'failure' in rules ? (
               <div class="body">
-                <FailureNotice failure={rules.failure} />
+                {rules.failure.code === 'INSPECT_NOT_CONFIGURED' ? (
+                  <p class="quiet">{prose(words.noRuleStore)}</p>
+                ) : (
+                  <FailureNotice failure={rules.failure} />
+                )}
               </div>
             ) : rules.items.length === 0 ? (
               <p class="empty">{words.noRules}</p>

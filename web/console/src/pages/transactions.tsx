@@ -17,8 +17,8 @@ import {
   link,
   Notice,
   names,
+  PrivateValue,
   prose,
-  ValueText,
 } from '../parts/text.tsx'
 import { listQuery } from '../route.ts'
 import { duration, number } from '../words/format.ts'
@@ -85,7 +85,7 @@ export function TransactionView({ subject: id }: { readonly subject: string }): 
                 keyOf={(row) => String(row.number)}
                 columns={[
                   [words.step, (row) => names(`${row.number}. ${row.step}`)],
-                  [words.input, ({ input }) => <ValueText value={input} />, 'text'],
+                  [words.input, ({ input }) => <PrivateValue value={input} />, 'text'],
                 ]}
               />
             </Card>
@@ -144,12 +144,16 @@ export function OutboxView(): VNode {
               <Facts
                 of={[
                   [t.transactions.lastError, error],
-                  [words.payload, <ValueText value={payload} />],
+                  [words.payload, <PrivateValue value={payload} />],
                 ]}
               />
             )}
             columns={[
-              [words.event, ({ topic, key, messageId }) => [names(topic, key), detail(messageId)], 'text'],
+              [
+                words.event,
+                ({ topic, key, messageId }) => [names(destinationOf(topic), key), detail(messageId)],
+                'text',
+              ],
               [t.transactions.database, ({ database }) => names(database)],
               [words.attempts, ({ attempts }) => count(attempts), 'number'],
               [words.age, ({ ageMs }) => duration(ageMs), 'number'],
@@ -165,6 +169,12 @@ export function OutboxView(): VNode {
       )}
     </View>
   )
+}
+
+/** The outbox stores the events for a queue under the topic `#.queue.NAME`. */
+export function destinationOf(topic: string): string {
+  const queue = /^#\.queue\.(.*)/s.exec(topic)?.[1]
+  return queue === undefined ? topic : t.outbox.queue(queue)
 }
 
 function stateOf({ reason, resolutions }: TransactionRow): VNode {

@@ -1,10 +1,10 @@
-import type { VNode } from 'preact'
-import { RUN_STATES, type RunRow } from '../../../../src/tools/console/api.ts'
+import type { ComponentChildren, VNode } from 'preact'
+import { RUN_STATES, type RunRow, type ScheduleRow } from '../../../../src/tools/console/api.ts'
 import { pageOf } from '../../../../src/tools/inspect/paging.ts'
 import { useView } from '../client.ts'
 import { Action, dialogButton, Field } from '../parts/action.tsx'
 import { Facts, List, View } from '../parts/layout.tsx'
-import { ago, detail, FailureNotice, NONE, Notice, names, prose } from '../parts/text.tsx'
+import { ago, badge, detail, FailureNotice, NONE, Notice, names, prose } from '../parts/text.tsx'
 import { listQuery, navigate, parameter, queryString, urlOf, urlOfRun, urlWith } from '../route.ts'
 import { dateTime } from '../words/format.ts'
 import { t } from '../words/language.ts'
@@ -12,11 +12,12 @@ import { runColumns, stateOfRun, WORKFLOW_TABS } from './workflows.tsx'
 
 export function RunsView(): VNode {
   const words = t.workflows
-  const labels = { ...words.attention, ...words.states }
+  const labels = { ...words.attention, ...words.states, ...words.waitingFor }
   const workflow = parameter('workflow')
   const state = RUN_STATES.find((each) => each === parameter('state'))
+  const search = listQuery().search?.trim() || undefined
   return (
-    <View title={t.pages.workflows} tabs={WORKFLOW_TABS} event={useView('runs', { workflow, state })}>
+    <View title={t.pages.workflows} tabs={WORKFLOW_TABS} event={useView('runs', { workflow, state, search })}>
       {({ items, failure }) => {
         const workflows = new Set(items.flatMap((each) => each.workflows).concat(workflow ?? []))
         const runs = items.flatMap((each) => each.runs)
@@ -28,13 +29,14 @@ export function RunsView(): VNode {
             </div>
             {failure && <FailureNotice failure={failure} />}
             {items.some(({ isPartial }) => isPartial) && (
-              <Notice tone="neutral">{prose(words.partial)}</Notice>
+              <Notice tone="neutral">{prose(search ? words.partialSearch : words.partial)}</Notice>
             )}
             <List
               title={t.tabs.runs}
-              page={pageOf(runs, listQuery(), ({ id, problem = '' }) => `${id} ${problem}`)}
+              page={pageOf(runs, { ...listQuery(), search: '' }, ({ id }) => id)}
               keyOf={urlOfRun}
               empty={words.noRuns}
+              isStacked
               columns={runColumns()}
             />
           </>
@@ -63,6 +65,7 @@ export function SchedulesView(): VNode {
                 ({ latest }) => <a href={urlOfRun(latest)}>{dateTime(Date.parse(latest.id))}</a>,
               ],
               [words.state, ({ latest }) => stateOfRun(latest)],
+              [words.nextTick, nextTickOf],
               [words.lastSuccess, ({ lastSuccessMs }) => ago(lastSuccessMs)],
               [words.error, ({ latest, failed }) => latest.problem ?? failed?.problem ?? NONE, 'text'],
               [words.action, ({ latest }) => triggerButton(latest)],
@@ -98,6 +101,11 @@ function Filter({ name, choices }: FilterProps): VNode {
       </select>
     </Field>
   )
+}
+
+function nextTickOf({ nextMs, isMissed }: ScheduleRow): ComponentChildren {
+  if (nextMs === undefined) return NONE
+  return [dateTime(nextMs), isMissed && detail(badge('warning', t.workflows.missed))]
 }
 
 function linkToRuns({ workflow }: RunRow): VNode {

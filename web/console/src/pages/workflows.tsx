@@ -13,9 +13,9 @@ import {
   NONE,
   Notice,
   names,
+  PrivateValue,
   prose,
   type Tone,
-  ValueText,
 } from '../parts/text.tsx'
 import { listQuery, navigate, parameter, urlOfRun } from '../route.ts'
 import { dateTime, duration, number } from '../words/format.ts'
@@ -49,6 +49,7 @@ export function WorkflowsView(): VNode {
               page={runs}
               keyOf={(run) => `${run.attention} ${urlOfRun(run)}`}
               empty={words.allClear}
+              isStacked
               columns={runColumns()}
             />
           )}
@@ -96,7 +97,7 @@ function hasDetails(run: RunRow): run is RunDetail {
 function FindRun(): VNode {
   const find = (event: Event): void => {
     event.preventDefault()
-    navigate(urlOfRun({ id: String(new FormData(event.target as HTMLFormElement).get('search')) }))
+    navigate(urlOfRun({ id: String(new FormData(event.target as HTMLFormElement).get('search')).trim() }))
   }
   return (
     <form class="find" onSubmit={find}>
@@ -136,6 +137,8 @@ function Counts({ counts }: { readonly counts: readonly VersionRow[] }): VNode {
         [words.unfinished, ({ unfinished }) => count(unfinished), 'number'],
         [words.attention.stuck, ({ stuck }) => count(stuck, 'critical'), 'number'],
         [words.attention.overdue, ({ overdue }) => count(overdue, 'warning'), 'number'],
+        [words.waitingFor.perKey, ({ perKey }) => count(perKey), 'number'],
+        [words.waitingFor.perSecond, ({ perSecond }) => count(perSecond), 'number'],
       ]}
     />
   )
@@ -154,17 +157,18 @@ function Run({ run }: { readonly run: RunDetail }): VNode {
             [t.transactions.database, names(run.database)],
             [words.parent, run.parent && linkTo({ ...run.parent, database: run.database })],
             [words.waitsFor, run.waitsFor && words.limits[run.waitsFor]],
+            [words.key, run.key && <PrivateValue value={run.key} />],
             [words.holders, run.holders?.map((id) => [linkTo({ ...run, id }), ' '])],
             [words.continuations, run.continuations],
-            [words.progress, progress && <ValueText value={progress} />],
+            [words.progress, progress && <PrivateValue value={progress} />],
             [t.overview.problem, causeOf(run)],
             [words.started, run.startedMs && dateTime(run.startedMs)],
             [words.delayedUntil, run.delayedUntilMs && dateTime(run.delayedUntilMs)],
             [words.due, run.dueMs && dateTime(run.dueMs)],
             [words.deadline, run.deadlineMs && dateTime(run.deadlineMs)],
             [words.ended, run.endedMs && dateTime(run.endedMs)],
-            [words.input, <ValueText key="input" value={run.input} />],
-            [words.result, run.result && <ValueText value={run.result} />],
+            [words.input, <PrivateValue key="input" value={run.input} />],
+            [words.result, run.result && <PrivateValue value={run.result} />],
             [words.error, run.error],
           ]}
         />
@@ -175,7 +179,9 @@ function Run({ run }: { readonly run: RunDetail }): VNode {
       {run.commands.length > 0 && (
         <Card
           title={words.commands}
-          tools={run.commands.some(({ action }) => action === 'restart') && restartButton(run)}
+          tools={run.commands.map(
+            ({ action }) => (action === 'restart' || action === 'cancel') && changeButton(action, run),
+          )}
         >
           <div class="body">
             {run.commands.map(({ action, command }) => (
@@ -188,17 +194,18 @@ function Run({ run }: { readonly run: RunDetail }): VNode {
   )
 }
 
-function restartButton({ database, workflow, id }: RunRow): VNode {
+function changeButton(action: 'restart' | 'cancel', { database, workflow, id }: RunRow): VNode {
   const words = t.workflows
+  const { label, means, done } = words.changes[action]
   return dialogButton(
-    words.restart,
+    label,
     <Action
-      name="restart"
-      label={words.restart}
+      name={action}
+      label={label}
       request={{ database, workflow, id }}
-      result={() => <Notice tone="ok">{words.restarted}</Notice>}
+      result={() => <Notice tone="ok">{done}</Notice>}
     >
-      <p>{words.restartMeans}</p>
+      <p>{means}</p>
       <Facts
         of={[
           [words.workflow, names(workflow)],
@@ -229,7 +236,7 @@ function Timeline({ operations }: Pick<RunDetail, 'operations'>): VNode {
         [words.compensation, ({ compensation }) => (compensation ? words.compensations[compensation] : NONE)],
         [
           words.resultOrError,
-          ({ result, error }) => (result ? <ValueText value={result} /> : (error ?? NONE)),
+          ({ result, error }) => (result ? <PrivateValue value={result} /> : (error ?? NONE)),
           'text',
         ],
       ]}
@@ -274,7 +281,7 @@ function Signals({ signals }: Pick<RunDetail, 'signals'>): VNode {
         [words.signal, ({ name, key }) => [names(name), detail(key && names(key))], 'text'],
         [words.state, ({ isRead }) => (isRead ? badge('ok', words.read) : badge('warning', words.notRead))],
         [words.sent, ({ sentMs }) => dateTime(sentMs)],
-        [words.value, ({ value }) => <ValueText value={value} />, 'text'],
+        [words.value, ({ value }) => <PrivateValue value={value} />, 'text'],
       ]}
     />
   )

@@ -21,12 +21,16 @@ interface ActionProps<Name extends ActionName> {
   readonly onEnd?: () => void
 }
 
-/** A form that shows the equivalent command of an action, runs the action, and shows its progress and result. */
+/**
+ * A form that shows the equivalent command of an action, runs the action, and shows its progress and result. Its buttons then stay
+ * disabled until the user changes the request or starts over, so that a further click neither repeats it nor replaces its result.
+ */
 export function Action<Name extends ActionName>(props: ActionProps<Name>): VNode {
   const { name, request, label, children, result, limitedTo = () => request, onEnd } = props
   const body = JSON.stringify(request)
   const [run, setRun] = useState<{
     body: string
+    sent: object
     isDry: boolean
     event: ActionEvent<Name> | { type: 'stopped' }
   }>()
@@ -36,18 +40,27 @@ export function Action<Name extends ActionName>(props: ActionProps<Name>): VNode
   const event = run?.event
   const hasDryRun = 'dryRun' in request
   const isRunning = event?.type === 'started' || event?.type === 'progress'
-  const canStart = state.session?.canWrite === true && !isRunning
+  const hasRun = run?.body === body && !run.isDry
+  const canStart = state.session?.canWrite === true && !isRunning && !hasRun
   const checked =
     run?.body === body && run.isDry && event?.type === 'done' ? limitedTo(event.result) : undefined
   const canRun = canStart && (!hasDryRun || checked !== undefined)
 
   async function start(isDry: boolean): Promise<void> {
+    // A second click can come before the buttons are rendered as disabled.
+    if (running.current) return
     const sent = isDry ? { ...request, dryRun: true } : (checked ?? request)
     running.current = new AbortController()
     const { signal } = running.current
-    setRun({ body, isDry, event: { type: 'started', command: '' } })
+    setRun({ body, sent, isDry, event: { type: 'started', command: '' } })
     for await (const event of runAction(name, sent, signal))
-      setRun({ body, isDry, event: signal.aborted && event.type === 'failed' ? { type: 'stopped' } : event })
+      setRun({
+        body,
+        sent,
+        isDry,
+        event: signal.aborted && event.type === 'failed' ? { type: 'stopped' } : event,
+      })
+    running.current = undefined
     if (!isDry) onEnd?.()
   }
 
@@ -60,7 +73,7 @@ export function Action<Name extends ActionName>(props: ActionProps<Name>): VNode
     <div class="action">
       <form onSubmit={submit}>
         {children}
-        <Command name={name} body={JSON.stringify(checked ?? request)} />
+        <Command name={name} body={JSON.stringify(hasRun ? run.sent : (checked ?? request))} />
         {state.session?.canWrite === false && <Notice tone="neutral">{prose(t.action.needsWrite)}</Notice>}
         <div class="buttons">
           <button type="submit" class={canRun && hasDryRun ? '' : 'primary'} aria-disabled={!canStart}>
@@ -79,6 +92,11 @@ export function Action<Name extends ActionName>(props: ActionProps<Name>): VNode
           {isRunning && (name === 'replay' || name === 'call') && (
             <button type="button" onClick={() => running.current?.abort()}>
               {t.action.stop}
+            </button>
+          )}
+          {hasRun && !isRunning && (
+            <button type="button" class="reset" onClick={() => setRun(undefined)}>
+              {t.action.reset}
             </button>
           )}
           {event?.type === 'started' && <progress aria-label={t.action.progress} />}

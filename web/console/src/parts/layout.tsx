@@ -96,6 +96,8 @@ interface TableProps<Row> {
   readonly empty?: ComponentChildren
   /** Content that is too long for a column. It gets the whole width, below its row. */
   readonly below?: (row: Row) => ComponentChildren
+  /** On a phone, puts the cells of a row below each other, so that none is off the screen. */
+  readonly isStacked?: boolean
 }
 
 export function Table<Row>({
@@ -104,11 +106,12 @@ export function Table<Row>({
   keyOf,
   empty,
   below,
+  isStacked,
 }: TableProps<Row> & { readonly rows: readonly Row[] }): VNode {
   if (rows.length === 0) return <div class="empty">{empty}</div>
   return (
     <div class="scroll">
-      <table>
+      <table class={isStacked ? 'stacked' : undefined}>
         <thead>
           <tr>
             {columns.map(([heading, , kind], at) => (
@@ -122,8 +125,8 @@ export function Table<Row>({
           {rows.map((row) => (
             <Fragment key={keyOf(row)}>
               <tr>
-                {columns.map(([, cell, kind], at) => (
-                  <td key={at} class={kind}>
+                {columns.map(([heading, cell, kind], at) => (
+                  <td key={at} class={kind} data-heading={isStacked && heading}>
                     {cell(row)}
                   </td>
                 ))}

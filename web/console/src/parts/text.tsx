@@ -1,4 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact'
+import { useState } from 'preact/hooks'
 import type { Failure, Value, ViewName } from '../../../../src/tools/console/api.ts'
 import { UNREACHABLE } from '../client.ts'
 import { urlOf } from '../route.ts'
@@ -96,6 +97,19 @@ export function FailureNotice({ failure }: { readonly failure: Failure }): VNode
         <code>{code}</code> <bdi>{message}</bdi>
       </p>
     </Notice>
+  )
+}
+
+/** Data of the application's users, which stays off the screen until the operator asks for it. */
+export function PrivateValue({ value }: { readonly value: Value }): VNode {
+  const [isShown, setShown] = useState(false)
+  return (
+    <div class="private">
+      <button type="button" aria-expanded={isShown} onClick={() => setShown(!isShown)}>
+        {isShown ? t.value.hide : t.value.show}
+      </button>
+      {isShown ? <ValueText value={value} /> : aside(bytes(value.bytes))}
+    </div>
   )
 }
 

@@ -69,6 +69,8 @@ export const ENGLISH = {
     hex: 'Not UTF-8, so shown in hexadecimal.',
     hidden: 'Secrets are replaced by ***.',
     empty: '(empty)',
+    show: 'Show',
+    hide: 'Hide',
   },
   failure: {
     token: [
@@ -109,6 +111,7 @@ export const ENGLISH = {
     progress: 'Progress',
     stop: 'Stop',
     stopped: 'Stopped. Work that was already done is not undone.',
+    reset: 'Start over',
     close: 'Close',
   },
   overview: {
@@ -119,7 +122,12 @@ export const ENGLISH = {
       `Failing calls may go unnoticed in ${some(count, 'service')}, because not every instance reports its calls:`,
     undecided: (count: string) =>
       `It is unknown whether the consumers of ${some(count, 'queue')} are failing. Check their log or metrics:`,
+    untimed: (count: string) =>
+      `Missed ticks would go unnoticed in ${some(count, 'schedule')}, whose stored ticks do not have its times:`,
     partlyUnknown: 'Partly unknown',
+    emptyRegistry: 'No service is registered',
+    notChecked: (sources: string[]) => `Not checked: ${sources.join(', ')}`,
+    restIsClear: 'Nothing else needs attention.',
     severity: 'Severity',
     critical: 'Critical',
     warning: 'Warning',
@@ -142,6 +150,7 @@ export const ENGLISH = {
     'queue-unavailable': 'Queue unavailable',
     'transaction-in-doubt': 'Transaction in doubt',
     'no-provider': 'No provider',
+    'providers-unreachable': 'Providers unreachable',
     'calls-failing': 'Calls failing',
     'consumer-failing': 'Consumer failing',
     'member-down': 'Member down',
@@ -149,6 +158,9 @@ export const ENGLISH = {
     'outbox-stuck': 'Outbox stuck',
     'run-stuck': 'Run stuck',
     'run-overdue': 'Run overdue',
+    'runs-stalled': 'Runs stalled',
+    'schedule-missed': 'Tick missed',
+    'schedule-blocked': 'Ticks skipped',
     'run-unread': 'Signal unread',
     'run-failed': 'Run failed',
     'schedule-failed': 'Scheduled job failed',
@@ -176,6 +188,17 @@ export const ENGLISH = {
       `${errors} of ${calls} recent calls${methods.length > 0 ? ` of ${methods.join(', ')}` : ''} ended with an error.`,
     deliveries: (errors: string, deliveries: string) =>
       `${errors} of ${deliveries} recent deliveries went to a retry or dead-letter queue. Check the consumer's log.`,
+    unreachable: (count: number) =>
+      `The registry lists ${some(count, 'instance')}, and none answers the console. Providers with TLS need \`--tls-providers\`.`,
+    stalled: {
+      worker: (count: string, limit: string) =>
+        `${some(count, 'run')} waiting for ${limit}, and no worker for over a minute. Check that a running process defines this version.`,
+      slot: (count: string, limit: string) =>
+        `${some(count, 'run')} waiting, and none has begun for a minute, although ${limit} permits it. Check that a process has a free slot.`,
+    },
+    missed: (time: string) =>
+      `No process has started the tick of ${time}. Check that one is running with this schedule, unless you have changed or removed it.`,
+    blocked: 'This tick is unfinished, so the later ones are skipped. Repair or cancel it.',
     memberDown: 'This member does not answer.',
     outbox: (count: string, age: string) => `${some(count, 'event')} unpublished, the oldest for ${age}.`,
     noConsumer: (ready: string) => `${some(ready, 'message')} ready, and no consumer is connected.`,
@@ -229,6 +252,8 @@ export const ENGLISH = {
     errors: 'Errors',
     rules: 'Rules in force',
     noRules: 'No rule applies to this service.',
+    noRuleStore:
+      'This registry stores no rules. If the application also uses ZooKeeper or a fenbu server, pass that as `--coordination`.',
     call: 'Call',
     callByName: 'Call by name',
     versionOrAny: 'Version, or empty for any',
@@ -376,6 +401,7 @@ export const ENGLISH = {
     waiting: (count: string) => `${some(count, 'event')} unpublished`,
     unlisted: (count: string) => `Stuck events beyond the limit of this list: ${count}.`,
     event: 'Event',
+    queue: (name: string) => `queue ${name}`,
     payload: 'Payload',
     attempts: 'Attempts',
     age: 'Age',
@@ -418,6 +444,8 @@ export const ENGLISH = {
     children: 'Child runs',
     waitsFor: 'Waits for',
     limits: { perKey: 'A place of its key', perSecond: 'The rate limit of its workflow' },
+    waitingFor: { perKey: 'Waiting for perKey', perSecond: 'Waiting for perSecond' },
+    key: 'Key',
     holders: 'Places taken by',
     continuations: 'Continuations',
     priority: 'Priority',
@@ -441,16 +469,29 @@ export const ENGLISH = {
     all: 'All',
     noRuns: 'No such run was found.',
     partial: 'Further runs may match. Narrow the filters, or search all runs with `fenbu workflow list`.',
+    partialSearch: 'Further ids may contain this text. Enter the beginning of an id to search all runs.',
     schedule: 'Schedule',
     noSchedules: 'No tick is stored. A schedule appears here after its first tick.',
     lastTick: 'Last tick',
+    nextTick: 'Next tick',
+    missed: 'Missed',
     lastSuccess: 'Last success',
     tickFailed: 'The latest tick that has run to its end has failed.',
     action: 'Action',
-    restart: 'Restart',
-    restartMeans:
-      'The run continues at its failed operation, with fresh attempts. Completed operations are not repeated, and neither are the failed children of flow.all. A job without steps runs again from its beginning.',
-    restarted: 'The run was restarted. A worker continues it at its next poll.',
+    changes: {
+      restart: {
+        label: 'Restart',
+        means:
+          'The run continues at its failed operation, with fresh attempts. Completed operations are not repeated, and neither are the failed children of flow.all. A job without steps runs again from its beginning.',
+        done: 'The run was restarted. A worker continues it at its next poll.',
+      },
+      cancel: {
+        label: 'Cancel run',
+        means:
+          'The run ends for good, and a worker executes its compensations. A cancelled run cannot be restarted.',
+        done: 'The run was cancelled. It ends when its compensations have run.',
+      },
+    },
     trigger: 'Run now',
     triggerMeans:
       'This starts an additional tick with the version of the last one. A running process must still define that version.',

@@ -62,6 +62,8 @@ export const CHINESE: Words = {
     hex: '内容不是 UTF-8，以十六进制显示。',
     hidden: '敏感信息已替换为 ***。',
     empty: '（空）',
+    show: '显示',
+    hide: '隐藏',
   },
   failure: {
     token: ['此浏览器没有有效的令牌', '请打开 `fenbu console` 打印的链接。每次启动都会生成新链接。'],
@@ -83,6 +85,7 @@ export const CHINESE: Words = {
     progress: '进度',
     stop: '停止',
     stopped: '已停止。已完成的部分不会撤销。',
+    reset: '重新开始',
     close: '关闭',
   },
   overview: {
@@ -91,7 +94,11 @@ export const CHINESE: Words = {
     pending: (sources) => `尚未完成检查：${sources.join('、')}。`,
     unread: (count) => `${count} 个服务有实例未上报调用统计，其调用失败可能无法发现：`,
     undecided: (count) => `无法判断 ${count} 个队列的消费者是否处理失败，请查看消费者的日志或指标：`,
+    untimed: (count) => `${count} 个定时任务的触发记录中没有时间表，漏触发可能无法发现：`,
     partlyUnknown: '部分状态未知',
+    emptyRegistry: '没有已注册的服务',
+    notChecked: (sources) => `未检查：${sources.join('、')}`,
+    restIsClear: '其余部分没有待处理的问题。',
     severity: '级别',
     critical: '严重',
     warning: '警告',
@@ -114,6 +121,7 @@ export const CHINESE: Words = {
     'queue-unavailable': '队列不可用',
     'transaction-in-doubt': '存疑事务',
     'no-provider': '无提供者',
+    'providers-unreachable': '提供者不可达',
     'calls-failing': '调用失败',
     'consumer-failing': '消费失败',
     'member-down': '成员离线',
@@ -121,6 +129,9 @@ export const CHINESE: Words = {
     'outbox-stuck': '事件发布受阻',
     'run-stuck': '工作流卡住',
     'run-overdue': '工作流逾期',
+    'runs-stalled': '工作流停滞',
+    'schedule-missed': '定时任务漏触发',
+    'schedule-blocked': '定时任务被跳过',
     'run-unread': '信号未读',
     'run-failed': '工作流失败',
     'schedule-failed': '定时任务失败',
@@ -147,6 +158,17 @@ export const CHINESE: Words = {
       `${methods.length > 0 ? `${methods.join('、')} ` : ''}最近 ${calls} 次调用中有 ${errors} 次出错。`,
     deliveries: (errors, deliveries) =>
       `最近 ${deliveries} 次投递中有 ${errors} 次进入了重试队列或死信队列。请查看消费者的日志。`,
+    unreachable: (count) =>
+      `注册中心有 ${count} 个实例，但都不响应控制台。启用了 TLS 的提供者需要 \`--tls-providers\`。`,
+    stalled: {
+      worker: (count, limit) =>
+        `${count} 个实例在等待 ${limit}，已超过一分钟没有工作进程处理。请确认有运行中的进程定义了该版本。`,
+      slot: (count, limit) =>
+        `${count} 个实例在等待，${limit} 仍有配额，但一分钟内没有实例开始执行。请确认有进程的并发数未满。`,
+    },
+    missed: (time) =>
+      `${time} 的触发没有任何进程执行。如果该定时任务未被修改或删除，请确认有定义了它的进程在运行。`,
+    blocked: '这次执行尚未结束，后续触发都被跳过。请修复或取消它。',
     memberDown: '该成员没有响应。',
     outbox: (count, age) => `${count} 个事件未发布，最早的已等待 ${age}。`,
     noConsumer: (ready) => `${ready} 条消息待消费，但没有消费者连接。`,
@@ -198,6 +220,8 @@ export const CHINESE: Words = {
     errors: '错误码',
     rules: '生效的规则',
     noRules: '没有适用于该服务的规则。',
+    noRuleStore:
+      '该注册中心不存储规则。如果应用还使用了 ZooKeeper 或 fenbu 服务器，请用 `--coordination` 指定。',
     call: '调用',
     callByName: '按名称调用',
     versionOrAny: '版本（留空表示任意版本）',
@@ -315,6 +339,7 @@ export const CHINESE: Words = {
     waiting: (count) => `${count} 个事件未发布`,
     unlisted: (count) => `另有 ${count} 个积压事件超出列表上限，未显示。`,
     event: '事件',
+    queue: (name) => `队列 ${name}`,
     payload: '消息体',
     attempts: '尝试次数',
     age: '已等待',
@@ -354,6 +379,8 @@ export const CHINESE: Words = {
     children: '子实例',
     waitsFor: '等待',
     limits: { perKey: '所属键的许可', perSecond: '工作流的限流配额' },
+    waitingFor: { perKey: '等待 perKey', perSecond: '等待 perSecond' },
+    key: '键',
     holders: '持有许可的实例',
     continuations: '续接次数',
     priority: '优先级',
@@ -377,16 +404,28 @@ export const CHINESE: Words = {
     all: '全部',
     noRuns: '未找到符合条件的实例。',
     partial: '可能还有其他符合条件的实例。请缩小筛选范围，或用 `fenbu workflow list` 搜索全部实例。',
+    partialSearch: '可能还有其他 ID 包含该文本。输入 ID 的开头部分即可搜索全部实例。',
     schedule: '定时任务',
     noSchedules: '没有触发记录。定时任务首次触发后才会显示在这里。',
     lastTick: '最近触发',
+    nextTick: '下次触发',
+    missed: '已错过',
     lastSuccess: '最近成功',
     tickFailed: '最近一次已结束的执行失败了。',
     action: '操作',
-    restart: '重启',
-    restartMeans:
-      '实例将从失败的操作继续，重试次数重新计算，已完成的操作和 flow.all 中失败的子实例都不会重新执行。不含步骤的任务会从头执行。',
-    restarted: '实例已重启，工作进程将在下次轮询时继续执行。',
+    changes: {
+      restart: {
+        label: '重启',
+        means:
+          '实例将从失败的操作继续，重试次数重新计算，已完成的操作和 flow.all 中失败的子实例都不会重新执行。不含步骤的任务会从头执行。',
+        done: '实例已重启，工作进程将在下次轮询时继续执行。',
+      },
+      cancel: {
+        label: '取消实例',
+        means: '实例将永久终止，并由工作进程执行补偿。已取消的实例不能重启。',
+        done: '实例已取消，补偿执行完毕后结束。',
+      },
+    },
     trigger: '立即执行',
     triggerMeans: '按最近一次触发的版本额外执行一次。请确认仍有运行中的进程定义了该版本。',
     triggered: '已触发：',
