@@ -52,6 +52,8 @@ import { encode, errorOf } from './values.ts'
 import { isAnswer } from './worker/failures.ts'
 
 const WHERE = 'fenbu workflow'
+/** Number of ticks that a poll searches for the timetable of a schedule. */
+const TIMETABLE_TICKS_MAX = 20
 /** The errors that concern only one run of many. */
 const REFUSALS: readonly string[] = [
   'WORKFLOW_NOT_RESTARTABLE',
@@ -296,7 +298,7 @@ export class WorkflowOperator {
   async #nextTickMs(latest: Run, signal: AbortSignal): Promise<number | undefined> {
     const regular = latest.record.timetable
       ? latest
-      : await latestRegularTickOf(this.#database, latest.name, signal)
+      : await latestRegularTickOf(this.#database, latest.name, signal, TIMETABLE_TICKS_MAX)
     const timetable = regular?.record.timetable
     if (timetable === undefined) return undefined
 

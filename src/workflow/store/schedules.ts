@@ -37,16 +37,15 @@ export async function latestTickOf(
   return latest && readTick(database, name, latest.id, signal)
 }
 
-/** The latest tick that a scheduler has started or skipped, unlike one that was triggered. */
+/** The latest tick that a scheduler has started or skipped, unlike one that was triggered. It is looked for among the last `searched`. */
 export async function latestRegularTickOf(
   database: WorkflowDatabase,
   name: string,
   signal: AbortSignal,
+  searched: number = TRIGGERED_MAX,
 ): Promise<Run | undefined> {
   // An expression gives whole seconds.
-  const rows = (await latestRows(database, name, TRIGGERED_MAX, signal)).filter(({ id }) =>
-    id.endsWith('.000Z'),
-  )
+  const rows = (await latestRows(database, name, searched, signal)).filter(({ id }) => id.endsWith('.000Z'))
   for (const { id } of rows) {
     const tick = await readTick(database, name, id, signal)
     if (tick && (tick.record.timetable !== undefined || !tick.record.isOutOfOrder)) return tick

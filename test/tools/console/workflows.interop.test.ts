@@ -1,10 +1,10 @@
 // The MySQL case uses sharedMariaDb, so the deep run repeats this file on MySQL.
 import { expect, it } from 'vitest'
 import { launchChromium } from '../../pages/chromium.ts'
-import { closing, openDatabase, openShop } from '../../platform/orm/databases.ts'
+import { closing, openDatabase } from '../../platform/orm/databases.ts'
 import { open } from '../../workflow/setup.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
-import { openFailures, openRuns, readerUrl } from '../workflow-runs.ts'
+import { openDriver, openFailures, openRuns, readerUrl } from '../workflow-runs.ts'
 import { startConsole } from './client.ts'
 import { button, followProblem, link, MARKUP, row, showValue, visit } from './page.ts'
 
@@ -145,8 +145,8 @@ it('in Chromium, an operator finds the failures, restarts a run and triggers a j
 })
 
 it('in Chromium and the command line, a parent and its child lead to each other, and progress and keys are shown', async () => {
-  const { url, client } = await openShop('driver', 'sqlite')
-  const workflows = await open(client)
+  const { url } = await openDatabase('sqlite')
+  const workflows = await open(await openDriver(url))
   const action = ({ progress }) => {
     progress({ rows: 7, token: 'secret' })
     throw new Error('down')

@@ -60,11 +60,7 @@ export function SchedulesView(): VNode {
             empty={words.noSchedules}
             columns={[
               [words.schedule, ({ latest }) => [linkToRuns(latest), detail(names(latest.database))], 'text'],
-              [
-                words.lastTick,
-                ({ latest }) => <a href={urlOfRun(latest)}>{dateTime(Date.parse(latest.id))}</a>,
-              ],
-              [words.state, ({ latest }) => stateOfRun(latest)],
+              [words.lastTick, lastTickOf],
               [words.nextTick, nextTickOf],
               [words.lastSuccess, ({ lastSuccessMs }) => ago(lastSuccessMs)],
               [words.error, ({ latest, failed }) => latest.problem ?? failed?.problem ?? NONE, 'text'],
@@ -100,6 +96,15 @@ function Filter({ name, choices }: FilterProps): VNode {
         ))}
       </select>
     </Field>
+  )
+}
+
+function lastTickOf({ latest }: ScheduleRow): VNode {
+  return (
+    <>
+      <a href={urlOfRun(latest)}>{dateTime(Date.parse(latest.id))}</a>
+      {detail(stateOfRun(latest))}
+    </>
   )
 }
 
