@@ -13,8 +13,8 @@ const REQUESTS_MS = 10_000
 export class HttpRequests {
   readonly drainTimeoutMs: number
   readonly #http: HttpAdapterHost
-  /** Each resolves when the response to a request in flight has ended, or its connection has closed. */
-  readonly #responses = new Set<Promise<void>>()
+  /** Each promise resolves when its response has ended, or its connection has closed. */
+  readonly #responses = new Map<ServerResponse, Promise<void>>()
 
   constructor(http: HttpAdapterHost, drainTimeoutMs: number = REQUESTS_MS) {
     this.#http = http
@@ -24,24 +24,31 @@ export class HttpRequests {
   track(): void {
     // An application context has no adapter.
     const server: Server | undefined = this.#http.httpAdapter?.getHttpServer()
-    server?.on('request', (request, response) => {
-      // Applications end their event streams in `onModuleDestroy`, which follows this wait.
-      if (request.headers.accept !== 'text/event-stream') this.#add(response)
-    })
+    server?.on('request', (_request, response) => this.#add(response))
   }
 
   /** Waits for the tracked requests that are in flight now, within the drain time. */
   async finished(): Promise<void> {
-    await withTimeout<unknown>(nodeTimers, this.drainTimeoutMs, Promise.all(this.#responses), () => {})
+    // Applications end their event streams in `onModuleDestroy`, which follows this wait.
+    const ends = [...this.#responses]
+      .filter(([response]) => !isEventStream(response))
+      .map(([, ended]) => ended)
+    await withTimeout<unknown>(nodeTimers, this.drainTimeoutMs, Promise.all(ends), () => {})
   }
 
   #add(response: ServerResponse): void {
     const ended = new Promise<void>((resolve) => {
       response.once('close', () => {
-        this.#responses.delete(ended)
+        this.#responses.delete(response)
         resolve()
       })
     })
-    this.#responses.add(ended)
+    this.#responses.set(response, ended)
   }
+}
+
+/** `getHeader` may not see the headers of `writeHead`, and a stream may not have sent them yet. */
+function isEventStream(response: ServerResponse): boolean {
+  const types = [response.req.headers.accept, response.getHeader('content-type')]
+  return types.some((type) => String(type).startsWith('text/event-stream'))
 }

@@ -75,6 +75,15 @@ describe('a call that arrives during the start', () => {
     expect((await post('/typo/current')).status).toBe(404)
   })
 
+  it('waits for its own version', async () => {
+    const { app, post } = await open()
+    const early = post('/prices/current', { 'service-version': '^2' })
+    await expect.poll(() => hasConnection(app)).toBe(true)
+    await app.provide('prices', prices, { version: '1.0.0' })
+    await app.provide('prices', { current: () => 43 }, { version: '2.0.0' })
+    expect(await (await early).json()).toBe(43)
+  })
+
   it('is refused at its timeout', async () => {
     const { post } = await open('static:', { provide: { http: { timeoutMs: 20 } } })
     expect(await (await post('/prices/current')).json()).toMatchObject({ code: 'RPC_NO_SUCH_SERVICE' })

@@ -70,6 +70,21 @@ describe('at shutdown, an HTTP request', () => {
     expect(await stream.text()).toMatch(/ WORKFLOW_CLOSED$/)
   })
 
+  it('that is an event stream delays no drain, so that a provider can end it', async () => {
+    const { client } = await openShop('typeorm', 'postgres')
+    const destroyed = latch()
+    const ender = { provide: 'ender', useValue: { onModuleDestroy: () => destroyed.resolve() } }
+    const { nest } = await boot(client, { drainTimeoutMs: 3_600_000 }, [ender])
+    nest.use((_request, response) => {
+      response.set({ connection: 'close', 'content-type': 'text/event-stream' }).flushHeaders()
+      void destroyed.then(() => response.end('ended'))
+    })
+    await nest.listen(0, '127.0.0.1')
+    const stream = await fetch(await nest.getUrl())
+    await nest.close()
+    expect(await stream.text()).toBe('ended')
+  })
+
   it('that is in flight starts, signals and awaits a run in the only process', async () => {
     const { client } = await openShop('typeorm', 'postgres')
     const booted = await boot(client, { drainTimeoutMs: 60_000 })

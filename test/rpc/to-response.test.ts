@@ -189,6 +189,12 @@ it.each([
     500,
     'RPC_INTERNAL',
   ],
+  [
+    'a plain error of an SDK',
+    () => Object.assign(new Error(secret), { statusCode: 401, reason: secret }),
+    500,
+    'RPC_INTERNAL',
+  ],
   ['a string', () => secret, 500, 'RPC_INTERNAL'],
   ['undefined', () => undefined, 500, 'RPC_INTERNAL'],
   ['a value whose getters throw', () => new Proxy(new Error(secret), { get: throwing }), 500, 'RPC_INTERNAL'],

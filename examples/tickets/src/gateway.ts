@@ -32,6 +32,11 @@ const orders = app.service(Orders)
 const purchase = workflows.handle(Purchase)
 
 const web = new Hono<{ Variables: { session: Session<{ userId: string }>; user: string } }>()
+web.use(async (c, next) => {
+  await next()
+  // Node's `server.close()` waits for ever for a connection that a client keeps busy.
+  if (!server.listening) c.header('Connection', 'close')
+})
 web.use(bodyLimit({ maxSize: 4_096 }), sessions.hono())
 web.onError((error) => {
   const { body, ...init } = toResponse(error)
@@ -70,7 +75,7 @@ web.get('/orders/:id/events', async (c) => {
   // This refuses the order of another user.
   const { id } = await orders.get({ user: c.var.user, id: c.req.param('id') })
   const { signal } = c.req.raw
-  const response = streamSSE(c, async (stream) => {
+  return streamSSE(c, async (stream) => {
     try {
       for await (const { state } of purchase.watch(id, { signal })) await stream.writeSSE({ data: state })
     } catch (error) {
@@ -78,10 +83,6 @@ web.get('/orders/:id/events', async (c) => {
       if (!signal.aborted && !isFenbuError(error, 'WORKFLOW_CLOSED')) throw error
     }
   })
-
-  // Otherwise the EventSource would reconnect on this connection, and keep a stopping gateway open.
-  response.headers.set('Connection', 'close')
-  return response
 })
 
 // A repeated webhook changes nothing. One after the deadline gets 409, and the purchase refunds its charge.

@@ -44,9 +44,10 @@ export function clientErrorOf(thrown: unknown): ClientError | undefined {
 
 /**
  * True for the errors of `sendFile` and of express's router, and for those of Fastify's plugins, which give a plain error a
- * `statusCode`. The errors of API clients have a class or a `code` of their own.
+ * `statusCode`. The errors of API clients have a class or further members.
  */
 function hasStatusOfMiddleware(error: FrameworkError): boolean {
   if (error.expose === false || error instanceof URIError) return true
-  return error.constructor === Error && error.statusCode !== undefined && error.code === undefined
+  const members = Object.keys(error).filter((name) => name !== 'headers')
+  return error.constructor === Error && members.join() === 'statusCode'
 }

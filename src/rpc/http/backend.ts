@@ -62,10 +62,10 @@ export interface ProcessHealth {
 /** The state of the process behind the HTTP endpoint. */
 export interface Lifecycle {
   health(): ProcessHealth
-  /** True if the service is missing, but the process is still starting and may provide it. */
-  expects(service: string): boolean
+  /** True if the call's service is missing in its group and version, but the process is still starting and may provide it. */
+  expects(head: CallHead): boolean
   /** Waits while the service is expected, at most `timeoutMs`. Resolves with the rest of that time, at least 1 ms. */
-  awaitService(service: string, timeoutMs: number): Promise<number>
+  awaitService(head: CallHead, timeoutMs: number): Promise<number>
 }
 
 /** The provider behind the HTTP endpoint. */

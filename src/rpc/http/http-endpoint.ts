@@ -152,8 +152,8 @@ export class HttpEndpoint {
     checkContentType(request)
 
     // The port opens before the services are provided, and a proxy would pass a refusal on to its user.
-    if (this.#lifecycle.expects(head.service)) {
-      head = { ...head, timeoutMs: await this.#lifecycle.awaitService(head.service, head.timeoutMs) }
+    if (this.#lifecycle.expects(head)) {
+      head = { ...head, timeoutMs: await this.#lifecycle.awaitService(head, head.timeoutMs) }
       if (request.socket.destroyed) return
     }
     await new Exchange(request, response, this.#limits).run(this.#backend, head, this.#bodies)

@@ -1,5 +1,5 @@
 import { onAbort, withTimeout } from '../../../platform/base/index.ts'
-import type { ServiceTable } from '../../core/index.ts'
+import { type MethodNames, recentCallsOf, type ServiceTable } from '../../core/index.ts'
 import type { Lifecycle, ProcessHealth } from '../../http/index.ts'
 import type { RpcWorld } from '../../world.ts'
 
@@ -36,18 +36,19 @@ export class ServingState implements Lifecycle {
     this.changed()
   }
 
-  expects(service: string): boolean {
+  expects(names: MethodNames): boolean {
+    // Only a service that is provided, in that group and version, has recent calls.
     return (
       this.#world.clock.monotonicMs() < this.#startEndsMs &&
       !this.#draining &&
-      !this.#services.hasAny(service)
+      recentCallsOf(this.#services, names) === undefined
     )
   }
 
-  async awaitService(service: string, timeoutMs: number): Promise<number> {
+  async awaitService(names: MethodNames, timeoutMs: number): Promise<number> {
     const { clock, timers } = this.#world
     const dueMs = clock.monotonicMs() + timeoutMs
-    while (this.expects(service) && clock.monotonicMs() < dueMs) {
+    while (this.expects(names) && clock.monotonicMs() < dueMs) {
       const waitMs = Math.ceil(Math.min(dueMs, this.#startEndsMs) - clock.monotonicMs())
       let wake = (): void => {}
       const changed = new Promise<void>((resolve) => {
