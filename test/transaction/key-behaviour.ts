@@ -48,7 +48,7 @@ export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
     await expect(transactions.run({ key: 'a', request: 20 }, work)).rejects.toMatchObject({
       code: 'TX_KEY_REUSED',
       outcome: 'not-executed',
-      message: expect.stringMatching(`^${gid} .* the key a in (left|right): give this request a unique key`),
+      message: expect.stringMatching(`^${gid} .* the key a: give this request a unique key`),
     })
     for (const key of ['A', 'a ', '😀'.repeat(200)])
       expect(await transactions.run({ key }, async () => key)).toBe(key)

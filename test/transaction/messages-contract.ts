@@ -168,7 +168,7 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
       await handle(10, { messageId: 'bill-1' })
       await expect(handle(20, { messageId: 'bill-1' })).rejects.toMatchObject({
         code: 'TX_KEY_REUSED',
-        message: expect.stringContaining('bill-1 in database'),
+        message: expect.stringContaining('with the id bill-1'),
       })
     }
     expect(handled).toEqual([10])

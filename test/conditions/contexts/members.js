@@ -4,6 +4,6 @@ export const MESSAGE =
   'signal redelivered attempt messageId sentAt application type routingKey exchange key subscription headers'
 
 export const CALL =
-  'service method group version attempt idempotent metadata idempotencyKey principal peer signal deadline remainingMs'
+  'service method group version attempt idempotent metadata idempotencyKey principal peer signal drainSignal deadline remainingMs'
 
 export const IN_GATE = ['is copied and logged']
