@@ -366,7 +366,8 @@ describe('a server that drains', () => {
     await server.drain({ timeoutMs: 50 })
     await source.ended.opened
     await expect(collect({ [Symbol.asyncIterator]: () => iterator })).rejects.toMatchObject({
-      code: 'RPC_CONNECTION_LOST',
+      code: 'RPC_DRAINING',
+      outcome: 'unknown',
     })
   })
 })
