@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import {
   booleanOption,
   boundedWait,
@@ -149,6 +149,8 @@ function waitFor<Result>(
   { signal, timeoutMs = Number.POSITIVE_INFINITY }: RateLimiterCallOptions,
   request: () => Promise<Result>,
 ): Promise<Result> {
+  if (signal === undefined && timeoutMs === Number.POSITIVE_INFINITY) return request()
+
   const timedOut = (): Error =>
     governanceError('GOVERNANCE_TIMEOUT', `limiter ${name}: the store did not answer within ${timeoutMs} ms`)
   return boundedWait(peerTimers, { signal, timeoutMs, timedOut }, (resolve, reject) => {
@@ -174,5 +176,5 @@ function checkCall(where: string, key: unknown, options: RateLimiterCallOptions)
  * surrogates the same bytes.
  */
 function digestOf(key: string): string {
-  return createHash('sha256').update(key, 'utf16le').digest('base64url').slice(0, 22)
+  return hash('sha256', Buffer.from(key, 'utf16le'), 'base64url').slice(0, 22)
 }

@@ -12,7 +12,7 @@ export const WINDOW_BACKLOG_MAX = 10_000
  * queue such a flood would make the requests of all other keys time out.
  */
 export class WindowQueues {
-  readonly #queues = new Map<string, { readonly permits: Semaphore; length: number }>()
+  readonly #queues = new Map<string, { permits: Semaphore | undefined; length: number }>()
 
   isFull(window: string): boolean {
     return this.#queues.get(window)?.length === WINDOW_BACKLOG_MAX
@@ -20,18 +20,17 @@ export class WindowQueues {
 
   /** The wait needs no timeout, because each request before it has one. */
   async run<Result>(window: string, request: () => Promise<Result>): Promise<Result> {
-    const queue = this.#queues.get(window) ?? {
-      permits: new Semaphore(nodeTimers, WINDOW_REQUESTS_MAX),
-      length: 0,
-    }
+    const queue = this.#queues.get(window) ?? { permits: undefined, length: 0 }
     this.#queues.set(window, queue)
-    queue.length++
-    if (!queue.permits.tryAcquire()) await queue.permits.acquire(Number.POSITIVE_INFINITY)
+
+    // Most windows never have a queue. When one begins, the requests in flight hold all permits.
+    if (++queue.length > WINDOW_REQUESTS_MAX) queue.permits ??= new Semaphore(nodeTimers, 0)
+    if (queue.permits) await queue.permits.acquire(Number.POSITIVE_INFINITY)
 
     try {
       return await request()
     } finally {
-      queue.permits.release()
+      queue.permits?.release()
       if (--queue.length === 0) this.#queues.delete(window)
     }
   }
