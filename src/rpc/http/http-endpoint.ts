@@ -18,6 +18,9 @@ import { requestInvalid } from './request-invalid.ts'
 import { answer, answerJson, answerRefusal } from './response.ts'
 import type { ResponseLimits } from './response-limits.ts'
 
+/** Time without a request after which a stopping application closes idle connections, in ms. It outlasts the pauses of a busy proxy. */
+const PROXY_QUIET_MS = 300
+
 /** Limits that the endpoint shares with the binary protocol. */
 export interface SharedLimits extends ResponseLimits {
   readonly maxFrameBytes: number
@@ -91,7 +94,7 @@ export class HttpEndpoint {
 
   /** Closes the port, so that a proxy uses another instance. Open connections end after their next response. */
   stopAccepting(): void {
-    void this.#listener!.stopAccepting()
+    void this.#listener!.stopAccepting(PROXY_QUIET_MS)
   }
 
   close(drainTimeoutMs: number): Promise<void> {

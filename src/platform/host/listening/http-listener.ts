@@ -37,7 +37,7 @@ const RESERVED_SOCKETS = 8
 /** Longest time for which a listener that stops goes on accepting, while connections or requests arrive without a pause, in ms. */
 const ACCEPT_MS_MAX = 1_000
 
-/** Time without a request after which a listener that stops closes its idle connections, in ms. */
+/** Default time without a request after which a listener that stops closes its idle connections, in ms. */
 const QUIET_MS = 50
 
 /** Limits that apply to a request before the handler gets it. Times are in ms. */
@@ -137,8 +137,8 @@ export class HttpListener {
   }
 
   /** The first half of `close`: closes the port, and each connection once it is idle. Resolves when none is left. */
-  stopAccepting(): Promise<void> {
-    this.#stopping ??= this.#stop()
+  stopAccepting(quietMs: number = QUIET_MS): Promise<void> {
+    this.#stopping ??= this.#stop(quietMs)
     return this.#stopping
   }
 
@@ -152,7 +152,7 @@ export class HttpListener {
   }
 
   /** A proxy does not repeat a POST that it has sent, so no connection is closed while a request is likely to be on its way. */
-  async #stop(): Promise<void> {
+  async #stop(quietMs: number): Promise<void> {
     this.#admission.reserve.close()
 
     // The kernel resets the connections that wait to be accepted, and Node accepts one in each iteration of the event loop.
@@ -165,7 +165,7 @@ export class HttpListener {
     const closed = this.#closePort()
 
     // A busy proxy soon uses each connection that it keeps, and the response then closes it.
-    for (let seen = this.#arrivals; !(await withTimeout(nodeTimers, QUIET_MS, closed, () => false)); ) {
+    for (let seen = this.#arrivals; !(await withTimeout(nodeTimers, quietMs, closed, () => false)); ) {
       if (seen === this.#arrivals) this.#closeIdle()
       seen = this.#arrivals
     }
