@@ -1,5 +1,6 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { expect, it } from 'vitest'
-import { connect } from '../../src/index.ts'
 import { atEnd, gate, serve } from './fixture.ts'
 import { nginxBefore } from './nginx.ts'
 
@@ -28,40 +29,43 @@ it.each([
   expect(text).toContain('shipped')
 })
 
+/** A provider in a process of its own, so that the callers do not share its event loop. Its stream ends with its input. */
+async function startProvider() {
+  const program = `
+    import { once } from 'node:events'
+    import { connect } from 'fenbu'
+    const app = await connect('static:', { provide: { http: {} }, drainTimeoutMs: 120_000 })
+    await app.provide('prices', {
+      current: () => 42,
+      async *follow() {
+        yield 42
+        await once(process.stdin.resume(), 'end')
+      },
+    })
+    app.closeOnSignal()
+    console.log(app.status.provider.http.split(':')[1])`
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', program])
+  atEnd(() => child.kill('SIGKILL'))
+  return { child, port: Number(await once(child.stdout, 'data')) }
+}
+
 it.each([false, true])(
   'a deploy with an open stream loses no call behind nginx (keepalive: %s)',
   async (keepAlive) => {
-    const [leaving, staying] = await Promise.all(
-      [1, 2].map(() => connect('static:', { provide: { http: {} } })),
-    )
-    const ends = gate()
-    for (const app of [leaving, staying]) {
-      atEnd(() => app.close({ timeoutMs: 0 }))
-      await app.provide('prices', {
-        current: () => 42,
-        async *follow() {
-          yield 42
-          await ends.opened
-        },
-      })
-    }
-    const addresses = [leaving, staying].map((app) => app.status.provider.http)
-    const url = await nginxBefore(
-      addresses.map((address) => address.split(':')[1]),
-      { keepAlive },
-    )
-    const stream = await fetch(`http://${addresses[0]}/prices/follow`, { method: 'POST' })
+    const [leaving, staying] = await Promise.all([startProvider(), startProvider()])
+    const url = await nginxBefore([leaving.port, staying.port], { keepAlive })
+    const stream = await fetch(`http://127.0.0.1:${leaving.port}/prices/follow`, { method: 'POST' })
 
     const statuses = []
     async function caller() {
       while (statuses.length < 2_000) {
         const response = await fetch(`${url}/prices/current`, { method: 'POST' })
         await response.text()
-        if (statuses.push(response.status) === 500) void leaving.close({ timeoutMs: 120_000 })
+        if (statuses.push(response.status) === 500) leaving.child.kill('SIGTERM')
       }
     }
     await Promise.all(Array.from({ length: 8 }, caller))
-    ends.open()
+    leaving.child.stdin.end()
     expect(statuses.filter((status) => status !== 200)).toEqual([])
     expect(await stream.text()).toContain('{"end":true}')
   },

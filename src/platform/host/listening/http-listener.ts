@@ -37,9 +37,6 @@ const RESERVED_SOCKETS = 8
 /** Longest time for which a listener that stops goes on accepting, while connections or requests arrive without a pause, in ms. */
 const ACCEPT_MS_MAX = 1_000
 
-/** An iteration of the event loop that takes longer has done other work or was preempted, in ms. */
-const IDLE_ITERATION_MS = 0.25
-
 /** Default time without a request after which a listener that stops closes its idle connections, in ms. */
 const QUIET_MS = 50
 
@@ -161,7 +158,10 @@ export class HttpListener {
     // The kernel resets the connections that wait to be accepted, and Node accepts one in each iteration of the event loop.
     const dueMs = nodeClock.monotonicMs() + ACCEPT_MS_MAX
     await nextIteration()
-    while (!(await this.#isIterationQuiet()) && nodeClock.monotonicMs() < dueMs);
+    for (let seen = -1; seen !== this.#arrivals && nodeClock.monotonicMs() < dueMs; ) {
+      seen = this.#arrivals
+      await nextIteration()
+    }
     const closed = this.#closePort()
 
     // A busy proxy soon uses each connection that it keeps, and the response then closes it.
@@ -171,14 +171,6 @@ export class HttpListener {
     }
     // Stops Node's timer for the request timeouts.
     this.#server.close()
-  }
-
-  /** True if nothing has arrived in the next iteration of the event loop, and little time has passed since its poll. */
-  async #isIterationQuiet(): Promise<boolean> {
-    const arrivals = this.#arrivals
-    const startMs = nodeClock.monotonicMs()
-    await nextIteration()
-    return arrivals === this.#arrivals && nodeClock.monotonicMs() - startMs < IDLE_ITERATION_MS
   }
 
   /** Resolves when the last connection has closed. */
