@@ -42,13 +42,15 @@ export function priorityQueuesOf(version: Version): readonly string[] {
 }
 
 /**
- * The condition for the one range of an index that has all priority queues of a version, so that a workflow without priorities
+ * The ends of the one range of an index that has all priority queues of a version, so that a workflow without priorities
  * pays for one lookup. The range may include the queues of a workflow whose name continues with a space and a number.
  */
+export function priorityRangeOf(version: Version): readonly string[] {
+  return [PRIORITY_MAX, -PRIORITY_MAX].map((priority) => priorityQueueOf(version, priority))
+}
+
 export function hasPrioritySql(parameters: { of(value: string): string }, version: Version): string {
-  const [first, last] = [PRIORITY_MAX, -PRIORITY_MAX].map((priority) =>
-    parameters.of(priorityQueueOf(version, priority)),
-  )
+  const [first, last] = priorityRangeOf(version).map((queue) => parameters.of(queue))
   return `queue between ${first} and ${last}`
 }
 

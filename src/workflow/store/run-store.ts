@@ -24,7 +24,8 @@ import { firstDeadlineSql } from './deadlines.ts'
 import { BY_SEQ, byKey, type ClaimSql, RUN_SQL, type RunSql, replaceRun, runAlone } from './dialects.ts'
 import { hasEarlierQueuesSql } from './earlier-queues.ts'
 import { queryWithLockTimeout } from './lock-timeout.ts'
-import { hasPrioritySql, priorityQueuesOf, queueOf, type Version } from './queues.ts'
+import { type Lookup, lookupsOf } from './lookups.ts'
+import { priorityQueuesOf, priorityRangeOf, queueOf, type Version } from './queues.ts'
 import {
   INDEXES,
   insertOf,
@@ -59,9 +60,6 @@ export interface PolledVersion extends Version {
   /** True if the poll also reads the rank of its first admitted run. */
   readonly isAdmitted?: boolean
 }
-
-/** Writes an expression of a poll, whose value is a number. */
-type Lookup = (parameters: Parameters, isClaimable: string) => string
 
 /** The answer to a poll. */
 export interface Work {
@@ -99,7 +97,7 @@ export interface UnfinishedRow extends RunKey {
 }
 
 const FINISHED = ['done', 'unread'] as const
-/** PostgreSQL allows only 1,664 columns. */
+/** SQLite allows only 2,000 columns. */
 const LOOKUPS_PER_COLUMN = 32
 
 /** Reads and writes the rows of runs. */
@@ -301,33 +299,37 @@ export class RunStore {
     versions: readonly PolledVersion[] = [],
   ): Promise<Work> {
     const table = this.#table
-    const earliestOf =
-      (queue: string): Lookup =>
-      (parameters, isClaimable) =>
-        `coalesce((select due_ms from ${table} where queue = ${parameters.of(queue)} and ${isClaimable} order by due_ms limit 1), ${NEVER_MS})`
-    const hasPriorities =
-      (version: Version): Lookup =>
-      (parameters) =>
-        `coalesce((select 1 from ${table} where ${hasPrioritySql(parameters, version)} order by queue, due_ms, id limit 1), 0)`
-    const firstRankOf =
-      (queue: string): Lookup =>
-      (parameters) =>
-        `coalesce((select priority_rank from ${table} ${this.#sql.using(INDEXES.order.name)} where queue = ${parameters.of(queue)} and seq is not null order by ${BY_SEQ} limit 1), 0)`
+    const { dialect } = this.database
+    const earliestOf = (polled: readonly string[]): readonly Lookup[] =>
+      lookupsOf(
+        dialect,
+        polled.map((queue) => [queue]),
+        ([queue], isClaimable) =>
+          `coalesce((select due_ms from ${table} where queue = ${queue} and ${isClaimable} order by due_ms limit 1), ${NEVER_MS})`,
+      )
+    const hasPriorities = ([first, last]: readonly string[]): string =>
+      `coalesce((select 1 from ${table} where queue between ${first} and ${last} order by queue, due_ms, id limit 1), 0)`
+    const firstRankOf = ([queue]: readonly string[]): string =>
+      `coalesce((select priority_rank from ${table} ${this.#sql.using(INDEXES.order.name)} where queue = ${queue} and seq is not null order by ${BY_SEQ} limit 1), 0)`
 
     const admitted = versions.filter(({ isAdmitted }) => isAdmitted).map((each) => queueOf(each, 'admitted'))
     const lookups = [
       () => firstDeadlineSql(this.database),
       () => hasEarlierQueuesSql(this.database),
-      ...queues.map(earliestOf),
-      ...admitted.map(firstRankOf),
-      ...versions.map(hasPriorities),
+      ...earliestOf(queues),
+      ...lookupsOf(
+        dialect,
+        admitted.map((queue) => [queue]),
+        firstRankOf,
+      ),
+      ...lookupsOf(dialect, versions.map(priorityRangeOf), hasPriorities),
     ]
     const [deadlineMs = NEVER_MS, earlier, ...numbers] = await this.#lookUp(lookups, claimable, signal)
     const times = numbers.splice(0, queues.length)
     const ranks = new Map(admitted.map((queue) => [queue, numbers.shift()]))
 
     const further = versions.filter((_, index) => numbers[index] === 1).flatMap(priorityQueuesOf)
-    times.push(...(await this.#lookUp(further.map(earliestOf), claimable, signal)))
+    times.push(...(await this.#lookUp(earliestOf(further), claimable, signal)))
     const due = [...queues, ...further]
       .map((queue, index) => ({ queue, dueMs: Number(times[index]), firstRank: ranks.get(queue) }))
       .filter(({ dueMs }) => dueMs <= claimable.dueByMs)

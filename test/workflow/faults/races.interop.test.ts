@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { workflowsOf } from '../../../src/workflow/open.ts'
 import { Runtime } from '../../../src/workflow/runtime.ts'
+import { WorkflowDatabase } from '../../../src/workflow/store/database.ts'
 import { RunStore } from '../../../src/workflow/store/run-store.ts'
 import { Admission } from '../../../src/workflow/worker/admission.ts'
 import { KeyCheck } from '../../../src/workflow/worker/key-check.ts'
@@ -112,12 +113,18 @@ it('signals a run whose row another process replaces whenever it is not locked',
   expect((await order.status(1)).signals).toMatchObject([{ value: 5 }])
 })
 
-it('polls for 1,000 definitions within the column limit of PostgreSQL', async () => {
+it('polls for 1,000 definitions on PostgreSQL with as few subqueries as for one', async () => {
   const database = await openChecker(await postgresUrl())
   const workflows = await closing(openWorkflows(database.client))
+  const sent = vi.spyOn(WorkflowDatabase.prototype, 'queryWithTime')
+  onTestFinished(() => sent.mockRestore())
   await workflows.handle('order999').start(1)
   for (let index = 0; index < 1_000; index++) workflows.define(`order${index}`, () => index)
   expect(await workflows.handle('order999').result(1)).toBe(999)
+
+  const polls = sent.mock.calls.map(([text]) => text).filter((text) => text.includes('due0'))
+  expect(polls).not.toEqual([])
+  expect(Math.max(...polls.map((text) => text.match(/select/g).length))).toBeLessThan(10)
 })
 
 it.each(['postgres', 'mysql'])(
