@@ -18,6 +18,9 @@ const INSTALL = 'docs/guide/install.md'
 const EXAMPLES = 'docs/guide/examples.md'
 const PACK = 'npm ci && npm pack --quiet'
 
+/** For a command that installs the build tools and compiles the whole package, while other test files use both cores. */
+const COMPILES = { timeout: 900_000 }
+
 const home = mkdtempSync(join(tmpdir(), 'fenbu-readme-'))
 const clone = join(home, 'fenbu')
 const projects = { tarball: join(home, 'shop'), 'git URL': join(home, 'project') }
@@ -39,7 +42,7 @@ beforeAll(() => cloneWorkingTree(clone))
 afterAll(() => rmSync(home, { recursive: true, force: true }))
 
 describe('in a clone that was never built', () => {
-  it('npm start says that it is compiling, and runs the shop until Ctrl-C', async () => {
+  it('npm start says that it is compiling, and runs the shop until Ctrl-C', COMPILES, async () => {
     const shop = commands.start(/^npm ci && npm start$/, clone)
     const [, url] = await shop.printed(/curl .*(http:\/\/127\.0\.0\.1:\d+)\/orders/)
     expect(shop.stderr()).toMatch(/^compiling/im)
@@ -74,13 +77,17 @@ describe('in a clone that was never built', () => {
     return
   }
 
-  it('npm pack builds the tarball, and lists neither the files that it packs nor those that it removes', async () => {
-    run('git', ['clean', '-dffxq'], clone)
-    expect(existsSync(join(clone, 'dist'))).toBe(false)
-    const pack = commands.start(/npm pack/, clone)
-    expect(await pack.ended, pack.transcript()).toBe(0)
-    expect(pack.transcript()).not.toMatch(/\.cjs$/m)
-  })
+  it(
+    'npm pack builds the tarball, and lists neither the files that it packs nor those that it removes',
+    COMPILES,
+    async () => {
+      run('git', ['clean', '-dffxq'], clone)
+      expect(existsSync(join(clone, 'dist'))).toBe(false)
+      const pack = commands.start(/npm pack/, clone)
+      expect(await pack.ended, pack.transcript()).toBe(0)
+      expect(pack.transcript()).not.toMatch(/\.cjs$/m)
+    },
+  )
 })
 
 describe('in an empty project', () => {
@@ -96,7 +103,7 @@ describe('in an empty project', () => {
     await commands.run(/^npm i \S+\.tgz$/, projects.tarball, { npm_config_strict_allow_scripts: 'true' })
   })
 
-  it('the git URL installs the same files', async () => {
+  it('the git URL installs the same files', COMPILES, async () => {
     mkdirSync(projects['git URL'])
     writeFileSync(join(projects['git URL'], 'package.json'), '{}')
     await commands.run(/allow-git/, projects['git URL'])
