@@ -9,7 +9,7 @@ import { Syntax } from './syntax.ts'
 const REPEATING_TIMERS = {
   'the task and the timers themselves': ['platform/base/background-task.ts', 'platform/host/world.ts'],
   'ticks of protocol state machines, which are synchronous so that the simulator can drive them': [
-    'platform/base/admission/pool-admission.ts',
+    'platform/sql/pool/core/pool-admission.ts',
     'server/cluster/replica.ts',
     'server/coordination/core/serving/proposer.ts',
     'server/coordination/core/serving/reaper.ts',

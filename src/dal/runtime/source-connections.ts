@@ -1,7 +1,7 @@
 import { Semaphore, type Timer, withTimeout } from '../../platform/base/index.ts'
-import { type ConnectionHolder, type Permit, PoolAdmission } from '../../platform/base/internal.ts'
 import { nodeClock, nodeTimers, nodeUnrefTimers } from '../../platform/engines/index.ts'
 import type { SharedPool } from '../../platform/sql/internal.ts'
+import { type ConnectionHolder, type Permit, PoolAdmission } from '../../platform/sql/shared.ts'
 import { dalError } from '../core/index.ts'
 import type { Pool } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'

@@ -1,5 +1,4 @@
 export { recogniseAcrossCopies } from './across-copies.ts'
-export { type TimeLimit, WaitQueue } from './admission/wait-queue.ts'
 export { AssertionError, assert, assertCounter, unreachable } from './assert.ts'
 export {
   abortable,
@@ -120,6 +119,7 @@ export {
   urlOption,
   withoutCredentials,
 } from './url.ts'
+export { deadlineOf, isLate, type TimeLimit, WaitQueue } from './wait-queue.ts'
 export type { Clock } from './world/clock.ts'
 export type { Files, FolderLock, OpenFile } from './world/files.ts'
 export type { ByteStream, StreamEvent } from './world/network.ts'

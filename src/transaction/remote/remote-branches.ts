@@ -6,8 +6,13 @@ import {
   type Timer,
   withTimeout,
 } from '../../platform/base/index.ts'
-import { ConnectionHolder } from '../../platform/base/internal.ts'
-import { isConflict, TransactionHolder, txError, waitingHolder } from '../../platform/sql/internal.ts'
+import {
+  ConnectionHolder,
+  isConflict,
+  TransactionHolder,
+  txError,
+  waitingHolder,
+} from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
 import { TxAborted } from '../errors.ts'

@@ -1,7 +1,6 @@
 import { describeError, isFenbuError } from '../../platform/base/index.ts'
-import { ConnectionHolder, type Permit } from '../../platform/base/internal.ts'
 import type { Session } from '../../platform/sql/internal.ts'
-import { isSingleDml, txError } from '../../platform/sql/internal.ts'
+import { ConnectionHolder, isSingleDml, type Permit, txError } from '../../platform/sql/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import type { TransactionId, Vote } from '../../protocols/atomic-commit/index.ts'
 import { callerOf } from '../remote/protocol.ts'

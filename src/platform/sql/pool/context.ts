@@ -1,5 +1,5 @@
 import { type ScopedContext, transactionContexts } from '../../async-context/internal.ts'
-import type { ConnectionHolder } from '../../base/internal.ts'
+import type { ConnectionHolder } from './core/index.ts'
 
 /** The context of the running code, which is preserved across `await`. Modules extend it with optional members. */
 export interface Context extends ScopedContext {

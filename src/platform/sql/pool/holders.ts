@@ -2,10 +2,10 @@
 import { randomBytes } from 'node:crypto'
 import { incomingHolders, nameHoldersWith } from '../../async-context/internal.ts'
 import { abortable } from '../../base/index.ts'
-import { ConnectionHolder } from '../../base/internal.ts'
 import { nodeClock } from '../../engines/index.ts'
 import type { ApplicationPool } from './application-pool.ts'
 import { currentContext, inContext } from './context.ts'
+import { ConnectionHolder } from './core/index.ts'
 
 /** The holders that have made RPC calls, until they end. */
 const byId = new Map<string, TransactionHolder>()

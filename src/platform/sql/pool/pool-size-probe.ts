@@ -1,6 +1,6 @@
 import { runDetached } from '../../async-context/index.ts'
 import { type Timers, withTimeout } from '../../base/index.ts'
-import type { Permit, PoolAdmission } from '../../base/internal.ts'
+import type { Permit, PoolAdmission } from './core/index.ts'
 
 /** Takes one connection of the pool, and keeps it while `work` runs. */
 export type Occupy = (work: () => Promise<void>) => Promise<unknown>

@@ -1,5 +1,5 @@
+import { deadlineOf, isLate, type TimeLimit, WaitQueue } from '../../../base/index.ts'
 import type { ConnectionHolder } from './holder.ts'
-import { deadlineOf, isLate, type TimeLimit, WaitQueue } from './wait-queue.ts'
 
 /** Wait after which older transactions overtake a request only under overload, in ms. */
 const OVERTAKEN_MS_MAX = 250

@@ -1,4 +1,4 @@
-import { deadlineOf, type TimeLimit } from './wait-queue.ts'
+import { deadlineOf, type TimeLimit } from '../../../base/index.ts'
 
 /** The right to one connection of a pool, or the request for it. */
 export interface Permit {

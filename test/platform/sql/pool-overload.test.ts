@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { VirtualTime } from '../../../sim/simulator/index.ts'
-import { ConnectionHolder, PoolAdmission } from '../../../src/platform/base/internal.ts'
+import { ConnectionHolder, PoolAdmission } from '../../../src/platform/sql/internal.ts'
 
 const TIMEOUT_MS = 3_000
 

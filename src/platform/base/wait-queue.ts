@@ -1,4 +1,4 @@
-import { MinHeap } from '../min-heap.ts'
+import { MinHeap } from './min-heap.ts'
 
 /** The time after which work gives up. `startMs` is on the monotonic clock. */
 export interface TimeLimit {

@@ -1,5 +1,5 @@
+import type { TimeLimit } from '../../../base/index.ts'
 import type { ConnectionHolder, Permit } from './holder.ts'
-import type { TimeLimit } from './wait-queue.ts'
 
 let requests = 0
 

@@ -1,5 +1,4 @@
-import type { Clock } from '../world/clock.ts'
-import type { Timer, Timers } from '../world/timers.ts'
+import type { Clock, Timer, Timers } from '../../../base/index.ts'
 import { byAgeOfChain, deadlockVictimOf } from './deadlock.ts'
 import type { ConnectionHolder, Permit } from './holder.ts'
 import { PoolRequest } from './request.ts'

@@ -1,5 +1,5 @@
-import type { Clock } from '../world/clock.ts'
-import type { Timer, Timers } from '../world/timers.ts'
+import type { Clock } from './world/clock.ts'
+import type { Timer, Timers } from './world/timers.ts'
 
 /** A transaction that is rolled back when its attempt times out. */
 export interface TimedWork {
