@@ -61,6 +61,22 @@ const rewritten = programs.filter(
     /open(Outbox|Inbox)\(/.test(code),
 )
 
+const present = pages()
+  .filter((page) => PAGES.includes(page) || page.startsWith('docs/guide/'))
+  .flatMap((page) => codeBlocks(page))
+
+/** True if the present manual, whose programs other tests run, has the same program with the same output. */
+const isPresent = ({ code, output, language }) =>
+  present.some(
+    (block) => block.code === code && block.language === language && outputOf(block, present) === output,
+  )
+
+/** A program that imports another file of its page may get another one in the present manual. */
+const needsRun = (program) => !isPresent(program) || /['"]\.\//.test(program.code)
+
+/** These pages had examples for several terminals, which are only compiled. `readme.long.test.ts` runs that of Getting started. */
+const WALKTHROUGHS = ['docs/guide/mq.md', 'docs/guide/rpc.md']
+
 /** MikroORM 7 needs Node 22.17. npm installs this binary on Linux x64; elsewhere the tests must run on such a Node. */
 const NODE_24 = resolve('test/interop/node_modules/node-24/bin/node')
 
@@ -118,8 +134,8 @@ it('every program compiles, and every fragment uses fenbu correctly', () => {
 })
 
 it('the programs that need no engine print the same', { timeout: PROGRAMS_TIMEOUT_MS + 30_000 }, () => {
-  const standalone = programs.filter(isStandalone)
-  expect(standalone.length).toBeGreaterThan(70)
+  expect(programs.filter(isStandalone).length).toBeGreaterThan(70)
+  const standalone = programs.filter(isStandalone).filter(needsRun)
 
   // A page shows no output if it differs from run to run.
   const outcomes = runPrograms(standalone.map(compiledFile), folder)
@@ -128,11 +144,14 @@ it('the programs that need no engine print the same', { timeout: PROGRAMS_TIMEOU
   )
 })
 
-it.each(programs.filter(isNest))('the NestJS program at $title prints the same', (program) => {
-  const options = { cwd: folder, encoding: 'utf8', timeout: PROGRAMS_TIMEOUT_MS }
-  const { status, stdout, stderr } = spawnSync(process.execPath, [compiledFile(program)], options)
-  expect({ status, stdout }, stderr).toEqual({ status: 0, stdout: program.output })
-})
+it.each(programs.filter(isNest).filter(needsRun))(
+  'the NestJS program at $title prints the same',
+  (program) => {
+    const options = { cwd: folder, encoding: 'utf8', timeout: PROGRAMS_TIMEOUT_MS }
+    const { status, stdout, stderr } = spawnSync(process.execPath, [compiledFile(program)], options)
+    expect({ status, stdout }, stderr).toEqual({ status: 0, stdout: program.output })
+  },
+)
 
 it('the programs that open their own outbox or inbox print the same', async () => {
   const [postgres, rabbit] = await Promise.all([sharedPostgres(), sharedRabbitMq()])
@@ -158,20 +177,16 @@ it('the programs that open their own outbox or inbox print the same', async () =
 // These need the engines and the setup of their own pages' tests, which run the present manual. If you change one of them,
 // list its step in `manual-steps.ts`, or run its released form here.
 it('the programs that need an engine or a further package are in the present manual, with the same output', () => {
-  const present = pages()
-    .filter((page) => PAGES.includes(page) || page.startsWith('docs/guide/'))
-    .flatMap((page) => codeBlocks(page))
   const others = programs.filter(
     (each) =>
       !isStandalone(each) &&
       !isNest(each) &&
       !rewritten.includes(each) &&
+      !WALKTHROUGHS.includes(each.page) &&
       (each.output !== undefined || each.isNamed || each.page === 'README.md'),
   )
-  const isPresent = ({ code, output }) =>
-    present.some((block) => block.code === code && outputOf(block, present) === output)
 
-  expect(others.length).toBeGreaterThan(30)
+  expect(others.length).toBeGreaterThan(20)
   expect(others.filter((each) => !isPresent(each)).map(({ title }) => title)).toEqual([])
 })
 
