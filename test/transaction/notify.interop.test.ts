@@ -50,6 +50,18 @@ describe('a NOTIFY in a transaction over two databases', () => {
     await expect.poll(() => shop.totalCount - shop.idleCount).toBe(0)
   })
 
+  it('follows the outcome also if a function sends it', async () => {
+    const { shop, book, delivered } = await open()
+    await shop.query(`create function announce(text) returns void language sql
+      as $$ select pg_notify('booked', $1) $$`)
+
+    const aborted = book(`select announce('aborted')`, 'insert into seat values (1), (1)')
+    await expect(aborted).rejects.toMatchObject({ code: 'TX_ABORTED' })
+    await book(`select announce('committed')`, 'insert into seat values (1)')
+
+    expect(await delivered()).toEqual(['committed'])
+  })
+
   it('is reported as lost if its connection closes before the decision', async () => {
     const { shop, stock, book } = await open()
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})

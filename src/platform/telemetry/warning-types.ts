@@ -119,8 +119,9 @@ export const WARNING_TYPES = {
     remedy: 'Name a registry in `connect`, or `static:` if the consumers know the address.',
   },
   FenbuNotificationLost: {
-    meaning: 'A transaction has committed, but its `NOTIFY` may be lost.',
-    remedy: 'Let the listeners also poll for the change.',
+    meaning:
+      'A transaction has committed, but a read-only branch has not, so any `NOTIFY` in it may be lost.',
+    remedy: 'If the branch sends notifications, let their listeners also poll for the change.',
   },
   FenbuObserverFailure: {
     meaning:

@@ -20,7 +20,7 @@ export interface Work {
 
 /**
  * - `active`: the changes are lost with the connection.
- * - `notifying`: has voted read-only, and stays open until the outcome, because its commit would deliver a NOTIFY.
+ * - `notifying`: has voted read-only, and stays open until the outcome, because its commit may deliver a NOTIFY.
  * - `committing`: a one-phase commit was sent.
  * - `prepared`: the server may have prepared the branch, which then survives this process.
  * - `detached`: left to recovery.
@@ -324,7 +324,7 @@ export class Branch {
         this.#finish()
       } catch (error) {
         this.#finish(true)
-        const text = `${this.#id.transaction} has committed, but its NOTIFY in ${this.database} may be lost: ${describeError(error)}`
+        const text = `${this.#id.transaction} has committed, but its read-only branch has failed to commit, so any NOTIFY in ${this.database} may be lost: ${describeError(error)}`
         warn(text, { type: 'FenbuNotificationLost' })
       }
     })
@@ -398,12 +398,11 @@ export class Branch {
     return done
   }
 
-  /** A branch without changes needs no decision, so it ends at once. PostgreSQL does not count a NOTIFY as a change. */
+  /** A branch without changes needs no decision, so it ends at once, unless its commit can have an effect. */
   async #voteReadOnly(): Promise<Vote> {
-    const session = this.#session!
-    if (session.guard?.mayHaveNotified) this.#state = 'notifying'
+    if (this.#dialect.notifiesAtCommit) this.#state = 'notifying'
     else {
-      await this.#dialect.commitOnePhase(session, this.#id)
+      await this.#dialect.commitOnePhase(this.#session!, this.#id)
       this.#finish()
     }
     return 'read-only'

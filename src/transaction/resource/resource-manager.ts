@@ -102,6 +102,8 @@ export interface Dialect extends SessionDialect {
   prepare(session: Session, branchId: BranchId, marker?: RowInsert, changes?: BranchChanges): Promise<void>
   /** Whether a prepared branch is detached from its connection, so that the connection can be reused. */
   readonly detachesPrepared: boolean
+  /** The commit of a branch without changes can deliver a NOTIFY, and the server does not tell whether one is pending. */
+  readonly notifiesAtCommit?: true
   /** Phase two (`XA COMMIT` or `XA ROLLBACK`). False if the prepared branch no longer exists. */
   complete(session: Session, branchId: BranchId, decision: 'commit' | 'rollback'): Promise<boolean>
   /** Resolves when the log may drop the decision that `complete` applied. Absent if `complete` is durable by itself. */

@@ -33,8 +33,6 @@ export class BranchGuard extends StatementGuard {
   isOnReadOnlyServer = false
   /** The application has sent a statement that may have removed the prepared statements of the connection. */
   mayHaveDeallocated = false
-  /** PostgreSQL: the application has sent a statement that mentions NOTIFY or `pg_notify`. */
-  mayHaveNotified = false
   /** PostgreSQL: the application has sent a statement that looks like a switch of the role. */
   mayHaveSetRole = false
   readonly #connection: GuardedConnection
@@ -52,10 +50,7 @@ export class BranchGuard extends StatementGuard {
 
   override send<Text, Result>(text: Text, send: Sender<Text, Result>): Promise<Result> {
     this.sent++
-    if (this.syntax === 'postgres' && typeof text === 'string') {
-      this.mayHaveNotified ||= /notify/i.test(text)
-      this.mayHaveSetRole ||= SETS_ROLE.test(text)
-    }
+    if (this.syntax === 'postgres' && typeof text === 'string') this.mayHaveSetRole ||= SETS_ROLE.test(text)
     return super.send(text, send)
   }
 

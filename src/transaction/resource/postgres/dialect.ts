@@ -94,6 +94,7 @@ export const postgresDialect: Dialect = {
   roleAndServerSql: `current_user::text as role, ${SERVER} as server`,
   withOwnRole,
   detachesPrepared: true,
+  notifiesAtCommit: true,
   queuesStatements: true,
   isRefusal: (error) => isSqlRefusal('postgres', isFenbuError(error, 'TX_UNAVAILABLE') ? error.cause : error),
 
