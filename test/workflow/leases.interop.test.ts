@@ -7,6 +7,8 @@ import { dialect as dalDialect } from '../../src/dal/index.ts'
 import { testWorkflows } from '../../src/testing/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
+import { startRealMariaDb } from '../interop/real-mariadb.ts'
+import { startRealPostgres } from '../interop/real-postgres.ts'
 import { generatePrisma, load, openClient } from '../platform/orm/clients.mjs'
 import { closing, leaseOptions, openShop, restrictedUrl } from '../platform/orm/databases.ts'
 import { openDatabase } from './faults/databases.ts'
@@ -280,6 +282,24 @@ it('a leaseClient that could not renew the leases is refused', async () => {
     /leaseClient: the client is a string;(?!.*secret)/,
   )
   await expect(openWorkflows(memoryDatabase(), { leaseClient: memoryDatabase() })).rejects.toThrow('SQLite')
+})
+
+it.each([
+  ['postgres', startRealPostgres],
+  ['mysql', startRealMariaDb],
+])('on %s, a leaseClient of another server with the same names is refused', async (dialect, start) => {
+  const shop = await openShop('kysely', dialect)
+  const server = await start()
+  onTestFinished(() => server.stop())
+  const { pathname } = new URL(shop.url)
+  await (await closing(openClient('driver', server.url))).client.query(`create database ${pathname.slice(1)}`)
+  const copy = await closing(openClient('driver', Object.assign(new URL(server.url), { pathname }).href))
+  await closing(openWorkflows(copy.client))
+
+  await expect(openWorkflows(shop.client, { leaseClient: copy.client })).rejects.toMatchObject({
+    code: 'OPTION_INVALID',
+    message: expect.stringContaining('leaseClient reaches another server'),
+  })
 })
 
 it.each(['postgres', 'mysql'])('on %s, a leaseClient that may only read is refused', async (dialect) => {

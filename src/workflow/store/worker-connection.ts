@@ -41,6 +41,12 @@ const RECONNECT_GAP_MS = 1_000
 
 /** The expressions for the name of the current database. */
 const DATABASE_NAME = { postgres: 'current_database()::text', mysql: 'database()' }
+/** The queries whose rows distinguish a running server from its copies, which have its system identifier too. */
+const SERVER = {
+  postgres: 'select (extract(epoch from pg_postmaster_start_time()) * 1000)::bigint::text as started_ms',
+  // ProxySQL stops sharing a connection after a statement with `@`.
+  mysql: `show variables where variable_name in ('hostname', 'port', 'server_id', 'server_uuid')`,
+}
 const LEASE_CLIENTS = {
   postgres: 'new pg.Pool({ connectionString, max: 1, connectionTimeoutMillis: 2_000 })',
   mysql: 'mysql.createPool({ uri, connectionLimit: 1, connectTimeout: 2_000 })',
@@ -115,7 +121,7 @@ export function needsLeaseClient(where: string, { dialect, local }: WorkflowData
   )
 }
 
-/** Opens the option `leaseClient`. A worker would give up the runs that it does not find there, so a wrong database is refused. */
+/** Opens the option `leaseClient`. A worker would give up the runs that it does not find there, so a wrong database or server is refused. */
 export async function openLeaseClient(
   where: string,
   main: WorkflowDatabase,
@@ -159,6 +165,15 @@ export async function openLeaseClient(
       )
     }),
   )
+
+  // In a transaction, a proxy that splits reads sends the query to the primary.
+  const serverOf = (database: WorkflowDatabase): Promise<string> =>
+    request(where, async (signal) => {
+      const rows = await database.transaction((query) => query<object>(SERVER[dialect]), signal)
+      return rows.flatMap(Object.values).join()
+    })
+  if ((await serverOf(lease)) !== (await serverOf(main)))
+    throw refusal('reaches another server than the client: create both from the same address')
 
   // Its pool connects by itself, and the application closes it.
   const store = new RunStore(main.through(lease.local, turnMsOf(leaseMs)))
