@@ -1,4 +1,4 @@
-import { isFenbuError, propertyOf } from '../platform/base/index.ts'
+import { isFenbuError, propertyOf, RestoredError } from '../platform/base/index.ts'
 import { isOwnCode, isPublicError } from '../platform/base/internal.ts'
 import { DefinedError, declaredOutcome, RemoteError, type RemoteFailure } from './core/index.ts'
 import { httpExceptionFailure } from './http-exception.ts'
@@ -41,5 +41,6 @@ export function hiddenFailureOf(error: unknown, message: string, code = 'RPC_INT
 
 function declaredStatusOf(error: Error): number | undefined {
   if (error instanceof DefinedError) return error.definition.httpStatus
+  if (error instanceof RestoredError) return error.httpStatus
   return error instanceof RemoteError ? error.declaredStatus : undefined
 }

@@ -4,6 +4,7 @@ import {
   describeCauses,
   describeError,
   isFenbuError,
+  propertyOf,
   RestoredError,
   STORED_ERROR_LENGTH_MAX,
   shownError,
@@ -88,11 +89,13 @@ export function storedErrorOf(thrown: unknown): StoredError {
 
   // Any process may log a stored error, and cannot tell then which values it quotes.
   const textOf = (text: string): string => withinLimit(withoutQuotedValues(text, thrown))
+  const httpStatus = httpStatusOf(thrown)
   const replayed = {
     name: typeof name === 'string' ? withinLimit(name) : 'Error',
     message: textOf(typeof message === 'string' && message !== '' ? message : shownError(thrown)),
     ...(typeof code === 'string' && { code: withinLimit(code) }),
     ...(Number.isFinite(code) && { code: Number(code) }),
+    ...(httpStatus && { httpStatus }),
     // The message of `fetch`, for example, says only "fetch failed".
     ...(cause !== undefined && source === thrown && { cause: textOf(shownError(cause)) }),
   }
@@ -118,13 +121,14 @@ export function storedErrorOf(thrown: unknown): StoredError {
 }
 
 /** Rebuilds an error without its class. `isFenbuError` still recognises one of fenbu or of `defineError`, and so does the `is` of the latter. */
-export function errorOf({ name, message, code, cause, data }: StoredError): Error {
+export function errorOf({ name, message, code, httpStatus, cause, data }: StoredError): Error {
   const error =
     name === 'FenbuError' ? new RestoredError(String(code), 'unknown', message) : new Error(message)
   return Object.assign(
     error,
     { name },
     code !== undefined && { code },
+    httpStatus !== undefined && { httpStatus },
     cause !== undefined && { cause },
     data !== undefined && { data: decode(data) },
   )
@@ -141,6 +145,12 @@ export function dataOf(thrown: unknown): unknown {
   if (answer) return answer
   const { data, details } = Object(thrown) as Readonly<Record<string, unknown>>
   return data === undefined && isFenbuError(thrown) ? details : data
+}
+
+/** The status that `defineError` has declared, also if the error was rebuilt from a journal. */
+function httpStatusOf(thrown: unknown): number | undefined {
+  if (thrown instanceof RestoredError) return thrown.httpStatus
+  return isFenbuError(thrown) ? Object(propertyOf(thrown, 'definition')).httpStatus : undefined
 }
 
 /** A workflow may branch on the first 1,000 characters. The end follows them, because some libraries print the reason last. */

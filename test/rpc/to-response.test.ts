@@ -136,6 +136,19 @@ it("a workflow's stored business error keeps its code, message and data", () => 
   expect(parsed(stored)).toMatchObject({ code: 'SHOP_SOLD_OUT', message: 'none left', details: { left: 0 } })
 })
 
+it.each([
+  ['its function', () => Promise.reject(NoOrder('no such order', { id: 7n }))],
+  ['a step', (flow) => flow.step('find', () => implementation.find('7'))],
+  ['a child', (flow, child) => flow.call('find', child)],
+])('a run that fails with a declared error of %s keeps its httpStatus', async (_, run) => {
+  const workflows = await open(memoryDatabase())
+  const child = workflows.define('child', () => implementation.find('7'))
+  const order = workflows.define('order', (flow) => run(flow, child))
+  await order.start(1)
+
+  expect(parsed(await caught(order.result(1)))).toMatchObject({ status: 404, code: 'SHOP_NO_ORDER' })
+})
+
 it("a workflow's refusals are the client's errors, and are not logged", async () => {
   const contract = defineWorkflow('order', { input: z.string(), signals: { paid: z.number() } })
   const order = (await open(memoryDatabase())).handle(contract)

@@ -142,6 +142,9 @@ export function withReloadAdvice(message: string): string {
 
 /** An error that was rebuilt from a workflow's journal. It has lost its definition, which therefore recognises it by its code. */
 export class RestoredError extends FenbuError {
+  /** The `httpStatus` that its definition had. */
+  declare readonly httpStatus?: number
+
   static {
     recogniseAcrossCopies(RestoredError, 'RestoredError')
   }

@@ -52,14 +52,15 @@ function shareOf(sizes: readonly number[], total: number): number {
   return total
 }
 
-/** Keeps the name and the code, and prefers the data to the message, because programs decide by those. */
+/** Keeps the name, the code and the status, and prefers the data to the message, because programs decide by those. */
 function shortened(error: StoredError, bytesMax: number): StoredError {
   if (sizeOf(error) <= bytesMax) return error
 
   const data = bytesOf(error.data) < bytesMax ? error.data : undefined
   const kept = new Uint8Array(Math.max(0, Math.floor(bytesMax) - bytesOf(data) - ELLIPSIS_BYTES))
   const message = `${error.message.slice(0, encoder.encodeInto(error.message, kept).read)}…`
-  return { name: error.name, code: error.code, isDeclared: error.isDeclared, message, data }
+  const { name, code, httpStatus, isDeclared } = error
+  return { name, code, isDeclared, message, data, ...(httpStatus && { httpStatus }) }
 }
 
 /** Counts UTF-8, as the limit on results does, because a function may return the shortened errors. */

@@ -199,6 +199,8 @@ export interface StoredError {
   /** For operators: all causes, if they say more than `cause`. A replay never sees it, and no limit counts it. */
   readonly causes?: string | undefined
   readonly data?: Encoded | undefined
+  /** The `httpStatus` of an error of `defineError`. */
+  readonly httpStatus?: number | undefined
   /** True for the application's answer, such as an error of `defineError`. A run of format 1 may lack it. */
   readonly isDeclared?: boolean | undefined
 }
