@@ -112,7 +112,7 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
     const recorded = rows.map(({ op }) => String(op)).filter((op) => !added.includes(op))
     if (wasSentAs(recorded, sentDigest)) return
 
-    const text = `${branchKey} has handled another message with the id ${id}: give this message a unique id`
+    const text = `${branchKey} has handled another message with the id ${id}: give this message a unique id, unless it is a duplicate that a deploy now converts differently`
     throw txError('TX_KEY_REUSED', text)
   }
 
