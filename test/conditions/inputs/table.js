@@ -12,7 +12,7 @@ export const isPlace = ({ isInput, id, name }) =>
   isInput && id.startsWith('server ') && /^(?:max[A-Z]\w*|definitions|users)$/.test(name)
 
 export const reasons = {
-  'it limits what connected clients hold, not an input; docs/reference/less-common-defects.md covers the defaults':
+  'it limits what connected clients hold, not an input; docs/reference/known-defects.md covers the defaults':
     [
       'server BrokerOptionsInput.maxChannels',
       'server BrokerOptionsInput.maxClientObjects',
