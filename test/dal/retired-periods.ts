@@ -84,6 +84,19 @@ export function retiredPeriods(engine) {
       expect((await failure(all.where('at', '=', at(5)))).code).toMatch(/^(?:42P01|ER_NO_SUCH_TABLE)$/)
     })
 
+    it('creates no retired period again, but all missing periods of a new table', async () => {
+      const { db, plain } = await retired(3)
+      await create(db).execute()
+      await create(db).addColumn('kind', 'integer').execute()
+      expect(await failure(db.selectFrom('events').selectAll().where('at', '=', at(1)))).toMatchObject({
+        code: 'DAL_TABLE_MISSING',
+      })
+
+      await plain[1].schema.createTable('notes_202604').addColumn('at', 'timestamp').execute()
+      await db.schema.createTable('notes').ifNotExists().addColumn('at', 'timestamp').execute()
+      expect(await db.selectFrom('notes').selectAll().execute()).toEqual([])
+    })
+
     it('changes the schema of the remaining periods', async () => {
       const { db, rename } = await retired(3)
       const add = db.schema.alterTable('events').addColumn('kind', 'integer')
@@ -95,7 +108,6 @@ export function retiredPeriods(engine) {
       expect(await failure(add)).toMatchObject({ code: 'DAL_DDL_INCOMPLETE' })
       await rename(5, 'archive', 'events')
       await add.execute()
-      expect((await preview(create(db))).statements).toHaveLength(6)
       await sql`alter table ${sql.table('events')} add size integer`.execute(
         db.withPlugin(route({ everyShard: true })),
       )

@@ -115,11 +115,12 @@ export class DdlJournal {
     for (const [at, shard] of all.entries())
       if (started && (await this.#hasReached(started, shard))) return all.slice(at)
 
-    // `create table if not exists` creates every period, also a retired one.
-    const restores = /^\s*create\s+(?:\w+\s+)?table\s+if\s+not\b/i.test(sql)
+    // The first `create table if not exists` may find some periods that were made by hand, and creates all others.
+    const isKnown = entries.some((each) => each.state !== 'started' && each.change.table === table)
+    const adopts = !isKnown && /^\s*create\s+(?:\w+\s+)?table\s+if\s+not\b/i.test(sql)
     const parents = references.filter((name) => name !== table)
     let first = 0
-    for (const name of restores ? parents : [table, ...parents])
+    for (const name of adopts ? parents : [table, ...parents])
       first = Math.max(first, (await findRetired(this.#cluster, this.#layout.tables.get(name))).length)
     return all.slice(first)
   }
