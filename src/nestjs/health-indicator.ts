@@ -14,7 +14,10 @@ export class FenbuHealthIndicator {
     this.#app = app
   }
 
-  /** Down during the shutdown, and while an engine in `options.requires` is unreachable. */
+  /**
+   * Down until the services, consumers and workflows have started, during the shutdown, and while an engine in
+   * `options.requires` is unreachable.
+   */
   isReady(key = 'fenbu', options?: HealthOptions): FenbuHealthResult {
     const { ready, notes } = this.#app.health(options)
     return { [key]: { status: ready ? 'up' : 'down', notes } }

@@ -5,7 +5,7 @@ import type {
   OnModuleDestroy,
 } from '@nestjs/common'
 import type { ApplicationConfig, DiscoveryService } from '@nestjs/core'
-import type { App } from '../app/index.ts'
+import type { App, AppHealth, HealthOptions } from '../app/index.ts'
 import { type ConnectedApp, DatabaseWork } from '../app/internal.ts'
 import type { MessageHandler, Queue, Topic } from '../mq/index.ts'
 import { optionError } from '../platform/base/index.ts'
@@ -22,6 +22,9 @@ import { checkSharedQueues } from './shared-queues.ts'
 import { checkNothingSkipped } from './skipped-enhancers.ts'
 import { addSchedules, checkScopeOfSchedules, hasSchedules } from './workflows/schedules.ts'
 import type { WorkflowLifecycle } from './workflows/workflow-lifecycle.ts'
+
+const NOT_STARTED =
+  'the services, consumers and workflows have not started; call init() or listen() of the Nest application'
 
 interface Consumer {
   readonly owner: Wrapper
@@ -54,6 +57,7 @@ export class Lifecycle
   /** False if the application has not said whether its enhancers apply to calls and messages. */
   readonly #hasPipelineOption: boolean
   #hasBootstrapped = false
+  #hasStartedServing = false
   #stopping: Promise<void> | undefined
 
   constructor(
@@ -84,6 +88,14 @@ export class Lifecycle
     if (connected === undefined) app.addMetrics?.(this.databaseWork.metrics)
   }
 
+  /** The application's health. It is not ready while it waits for a startup hook, which `startAllMicroservices()` does not run. */
+  health(options?: HealthOptions): AppHealth {
+    const health = this.#app.health(options)
+    if (!this.#serves || this.#hasStartedServing) return health
+    if (this.#workflows === undefined && ownersOf(this.#wrappers()).length === 0) return health
+    return { ...health, ready: false, notes: [NOT_STARTED, ...health.notes] }
+  }
+
   /** Closes the application because a provider could not be created. The failure of a lazily loaded module leaves it running. */
   abandonStart(): void {
     // It is not awaited, so that Nest reports the cause, and not the error of another factory that finds the application closed.
@@ -92,7 +104,7 @@ export class Lifecycle
 
   async onApplicationBootstrap(): Promise<void> {
     this.#hasBootstrapped = true
-    const wrappers = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
+    const wrappers = this.#wrappers()
     const roots = wrappers
       .filter(({ token }) => token === Lifecycle)
       .map(({ instance }): Lifecycle => instance)
@@ -138,6 +150,10 @@ export class Lifecycle
   async closeAfterFailedStart(): Promise<void> {
     await this.#stop()
     await this.onApplicationShutdown()
+  }
+
+  #wrappers(): readonly Wrapper[] {
+    return [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
   }
 
   #stop(): Promise<void> {
@@ -208,6 +224,7 @@ export class Lifecycle
     for (const consumer of consumers) await this.#consume(consumer, wrappers)
     await this.#connected?.openHttpPort()
     this.#workflows?.start()
+    this.#hasStartedServing = true
   }
 
   async #consume({ owner, declaration, handler }: Consumer, wrappers: readonly Wrapper[]): Promise<void> {

@@ -105,8 +105,8 @@ export class FenbuModule {
         lifecycleProvider(),
         {
           provide: FenbuHealthIndicator,
-          inject: [FENBU_APP],
-          useFactory: (it: App) => new FenbuHealthIndicator(it),
+          inject: [Lifecycle],
+          useFactory: (lifecycle: Lifecycle) => new FenbuHealthIndicator(lifecycle),
         },
       ],
       exports: [FENBU_APP, FENBU_WORKFLOWS, FenbuHealthIndicator, Lifecycle],

@@ -2,6 +2,7 @@ import 'reflect-metadata'
 import { inspect } from 'node:util'
 import { Injectable, Module, Scope } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
+import { Server } from '@nestjs/microservices'
 import Libsql from 'libsql'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
@@ -128,6 +129,38 @@ describe('FenbuModule', () => {
     await expect(shop.mails.send(4)).rejects.toMatchObject({ code: 'MQ_BODY_INVALID' })
     await expect.poll(() => shop.got.toSorted()).toEqual(['a mail', 'an order'])
     expect((await shop.locks.lock('job')).isHeld()).toBe(true)
+  })
+
+  it('is not ready before the startup hooks, unless it has nothing to serve', async () => {
+    class Worker {
+      work() {}
+    }
+    Consume('work')(Worker.prototype, 'work')
+    class Idle extends Server {
+      listen = (done) => done()
+      close() {}
+    }
+    // Like a hybrid application after `startAllMicroservices`, a microservice has run no hook before `listen`.
+    async function create(providers, options = {}) {
+      class Root {}
+      Module({ providers, imports: [FenbuModule.forRoot({ url: 'embedded:', ...options })] })(Root)
+      const nest = await NestFactory.createMicroservice(Root, {
+        strategy: new Idle(),
+        logger: false,
+        abortOnError: false,
+      })
+      onTestFinished(() => nest.close())
+      return { nest, health: nest.get(FenbuHealthIndicator) }
+    }
+
+    const { nest, health } = await create([Worker])
+    expect(health.isReady().fenbu).toEqual({ status: 'down', notes: [expect.stringContaining('init()')] })
+    expect(health.isLive().fenbu.status).toBe('up')
+    await nest.listen()
+    expect(health.isReady().fenbu).toEqual({ status: 'up', notes: [] })
+
+    for (const client of [await create([]), await create([Worker], { serve: false })])
+      expect(client.health.isReady().fenbu.status).toBe('up')
   })
 
   it('drains before any provider is destroyed, and closes last', async () => {
