@@ -44,7 +44,9 @@ describe("fenbu doctor and RabbitMQ's policies", () => {
   ])('reports %s with %j, and a pattern that passes', async (pattern, definition, severity, queue) => {
     for (const kind of ['policies', 'operator-policies']) {
       const found = await findings({ [kind]: [policy(pattern, definition)] })
-      expect(found).toMatchObject([{ severity, what: expect.stringContaining('policy "p"') }])
+      expect(found.filter(({ what }) => !what.endsWith('removes dead letters'))).toMatchObject([
+        { severity, what: expect.stringContaining('policy "p"') },
+      ])
       const fixed = found[0].todo.split(' ').at(-1)
       expect(queue).toMatch(new RegExp(fixed))
       expect(await findings({ [kind]: [policy(fixed, definition)] })).toEqual([])
@@ -53,17 +55,40 @@ describe("fenbu doctor and RabbitMQ's policies", () => {
 
   it.each([
     [[policy('^jobs$', { expires: 1 })]],
-    [[policy('', { expires: 1 }, { 'apply-to': 'classic_queues' })]],
-    [[policy('', { expires: 1, 'queue-mode': 'lazy' })]],
+    [[policy('^jobs', { expires: 1 }, { 'apply-to': 'classic_queues' })]],
+    [[policy('^jobs', { expires: 1, 'queue-mode': 'lazy' })]],
+    [[policy('\\.dead$', { 'message-ttl': 1 })]],
+    [[policy('^jobs(\\.dead)?$', { 'max-length': 5, overflow: 'reject-publish' })]],
     [[policy('', { overflow: 'reject-publish', 'delivery-limit': -1, 'dead-letter-exchange': 'x' })]],
-    [[policy('', { expires: 1 }), policy('\\.(delay|retry)\\.', { 'delivery-limit': 9 }, { priority: 1 })]],
+    [[policy('', { expires: 1 }), policy('\\.(delay|retry|dead)', { 'delivery-limit': 9 }, { priority: 1 })]],
   ])('accepts %j', async (policies) => {
     expect(await findings({ policies })).toEqual([])
   })
 
   it('reports a policy that shares the highest priority with another', async () => {
     const policies = [policy('', { 'queue-leader-locator': 'balanced' }), policy('^jobs', { expires: 1 })]
-    expect(await findings({ policies })).toMatchObject([{ severity: 'unsafe' }])
+    expect(await findings({ policies })).toMatchObject([{ severity: 'unsafe' }, { severity: 'advice' }])
+  })
+
+  it.each([
+    ['expires', 'classic'],
+    ['message-ttl', 'quorum'],
+    ['max-length', 'classic'],
+    ['max-length-bytes', 'quorum'],
+  ])('reports that %s removes the dead letters of a %s queue', async (key, type) => {
+    const queues = ['mails', 'mails.dead'].map((name) => ({ name, type }))
+    const policiesWith = (pattern) => [policy(pattern, { [key]: 5 }, { 'apply-to': `${type}_queues` })]
+    const policies = policiesWith('^mails(?!.*\\.(delay|retry)\\.)')
+
+    const found = await findings({ queues, policies })
+    expect(found).toMatchObject([
+      { severity: 'unsafe', what: `policy "p" matches queue "mails.dead"; its ${key} removes dead letters` },
+    ])
+    expect(await findings({ queues: [queues[0]], policies })).toMatchObject([{ severity: 'advice' }])
+
+    const fixed = found[0].todo.split(' ').at(-1)
+    expect('mails').toMatch(new RegExp(fixed))
+    expect(await findings({ queues, policies: policiesWith(fixed) })).toEqual([])
   })
 
   it('gives one pattern for all keys of a policy', async () => {
@@ -96,7 +121,7 @@ describe("fenbu doctor and RabbitMQ's policies", () => {
   })
 
   it.each(['\\Ajobs', '^\\p{L}+'])('says that it could not check %s, or any policy', async (pattern) => {
-    expect(await findings({ policies: [policy(pattern, { expires: 1 })] })).toMatchObject([
+    expect(await findings({ policies: [policy(pattern, { overflow: 'drop-head' })] })).toMatchObject([
       { what: expect.stringContaining('could not be evaluated') },
     ])
     expect(await findings({ policies: undefined })).toMatchObject([

@@ -21,7 +21,7 @@ interface Listed {
 /** A policy key that harms a kind of queue which the client declares. */
 interface Harm {
   readonly key: string
-  readonly applies: (value: unknown) => boolean
+  readonly applies: (value: unknown, definition: Policy['definition']) => boolean
   readonly queues: RegExp
   readonly losesData: boolean
   readonly effect: string
@@ -29,6 +29,7 @@ interface Harm {
 
 const WAITING = /\.(delay\.\d+s|retry\.\d+)$/
 const PARTITION = /\.part\.\d+$/
+const DEAD = /\.dead$/
 const HELPER = /\.(delay\.\d+s|retry\.\d+|part\.\d+|members|dead|run\.[\da-f]{12})$/
 
 /** In a quorum queue the lower of a policy's and an argument's limit applies, and a policy's `overflow` overrides the argument. */
@@ -76,6 +77,14 @@ const HARMS: readonly Harm[] = [
     losesData: true,
     effect: 'drops messages of an ordered queue, in which every hand-over counts as a delivery',
   },
+  ...['expires', 'message-ttl', 'max-length', 'max-length-bytes'].map((key) => ({
+    key,
+    applies: (_: unknown, { overflow }: Policy['definition']) =>
+      !key.startsWith('max-length') || !String(overflow).startsWith('reject-publish'),
+    queues: DEAD,
+    losesData: true,
+    effect: 'removes dead letters',
+  })),
 ]
 
 /** RabbitMQ does not apply a policy with one of these keys to a quorum queue. */
@@ -88,7 +97,10 @@ export const POLICIES_UNCHECKED: Finding = {
   todo: 'add --management http://user:password@host:15672',
 }
 
-/** The policies of a virtual host that harm the client's delay queues, retry queues or partitions, and the queues that a restart of RabbitMQ cuts. */
+/**
+ * The policies of a virtual host that harm the client's delay queues, retry queues, partitions or dead-letter queues, and the
+ * queues that a restart of RabbitMQ cuts.
+ */
 export async function policyFindings(
   management: string,
   virtualHost: string,
@@ -107,14 +119,18 @@ export async function policyFindings(
     ])
     // A delay queue that has expired leaves its exchange behind.
     const used = [
-      ...queues.filter(({ type }) => type === 'quorum'),
-      ...exchanges.filter(({ name }) => WAITING.test(name)),
-    ].map(({ name }) => name)
-    // The first delay or retry creates its queue. A catch-all pattern is found on an empty broker too.
+      ...queues.filter(({ name, type }) => type === 'quorum' || (type === 'classic' && DEAD.test(name))),
+      ...exchanges.filter(({ name }) => WAITING.test(name)).map(({ name }) => ({ name, type: 'quorum' })),
+    ]
+    // The first delay, retry or dead letter creates its queue. A catch-all pattern is found on an empty broker too.
     const possible = [
-      ...queues.map(({ name }) => name).filter((name) => !HELPER.test(name)),
-      'example',
-    ].flatMap((name) => [`${name}.delay.2s`, `${name}.retry.1000`])
+      ...queues.filter(({ name }) => !HELPER.test(name)),
+      { name: 'example', type: 'classic' },
+    ].flatMap(({ name, type }) => [
+      { name: `${name}.delay.2s`, type: 'quorum' },
+      { name: `${name}.retry.1000`, type: 'quorum' },
+      { name: `${name}.dead`, type },
+    ])
     return [
       ...findingsOf('policy', policies, used, possible),
       ...findingsOf('operator policy', operatorPolicies, used, possible),
@@ -130,21 +146,29 @@ export async function policyFindings(
 function findingsOf(
   kind: string,
   all: readonly Policy[],
-  used: readonly string[],
-  possible: readonly string[],
+  used: readonly Listed[],
+  possible: readonly Listed[],
 ): readonly Finding[] {
-  const policies = all.filter(isForQuorum)
-  const policiesOf = matcherOf(policies)
-  return policies.flatMap((policy) => {
+  const ofQuorum = matcherOf(all.filter(isForQuorum))
+  const ofClassic = matcherOf(all.filter(isForClassic))
+  return all.flatMap((policy) => {
     const { name, pattern, definition } = policy
-    const harms = HARMS.filter(({ key, applies }) => key in definition && applies(definition[key]))
+    // Of the queues that can be harmed, only a dead-letter queue can be classic.
+    const harms = HARMS.filter(
+      ({ queues }) => isForQuorum(policy) || (queues === DEAD && isForClassic(policy)),
+    ).filter(({ key, applies }) => key in definition && applies(definition[key], definition))
     // One pattern for all keys of the policy.
-    const excluded = new Set(harms.map(({ queues }) => (queues === PARTITION ? PARTITION : WAITING).source))
+    const excluded = new Set(
+      harms.map(({ queues }) => ([PARTITION, DEAD].includes(queues) ? queues : WAITING).source),
+    )
     const todo = `change its pattern to ^${[...excluded].map((source) => `(?!.*${source})`).join('')}.*?(?:${pattern})`
     return harms.flatMap(({ key, queues, losesData, effect }): readonly Finding[] => {
-      const isHarmed = (queue: string): boolean => queues.test(queue) && policiesOf(queue).includes(policy)
+      const isHarmed = ({ name: queue, type }: Listed): boolean =>
+        queues.test(queue) &&
+        (type === 'quorum' ? ofQuorum : ofClassic)(queue).includes(policy) &&
+        !(queues === DEAD && isOnlyForDeadLetters(policy, queue))
       const inUse = used.find(isHarmed)
-      const queue = inUse ?? possible.find(isHarmed)
+      const queue = (inUse ?? possible.find(isHarmed))?.name
       if (queue === undefined && compiled(pattern)) return []
       const scope = queue
         ? `${inUse ? 'matches' : 'would match'} queue ${JSON.stringify(queue)}`
@@ -153,6 +177,12 @@ function findingsOf(
       return [{ severity: losesData && inUse ? 'unsafe' : 'advice', what, todo }]
     })
   })
+}
+
+/** A pattern that leaves out the queue itself and its retries sets the retention of the dead letters on purpose. */
+function isOnlyForDeadLetters({ pattern }: Policy, deadQueue: string): boolean {
+  const queue = deadQueue.replace(DEAD, '')
+  return ![queue, `${queue}.retry.1000`].some((name) => compiled(pattern)?.test(name))
 }
 
 /** When a classic queue recovers, RabbitMQ applies its length limit before its `overflow`, and so drops its head. */
