@@ -92,8 +92,7 @@ export const KV_ERRORS: ErrorTable<KvErrorCode> = {
   KV_REFUSED: {
     outcome: 'not-executed',
     meaning: 'The engine does not support the request, or has refused it.',
-    remedy:
-      'The message has the reason. AP data sets need fenbu servers, and the deprecated byte map needs a cluster.',
+    remedy: 'The message has the reason. AP data sets need fenbu servers, and the byte map needs a cluster.',
   },
 }
 
