@@ -74,6 +74,25 @@ it("works with an application's client that has auto-pipelining and a key prefix
   )
 })
 
+it("a write that has timed out is not sent again through the application's client", async () => {
+  const redis = new Cluster(cluster.client.nodes)
+  onTestFinished(() => redis.disconnect())
+  await using engine = await openRedis(redis)
+  const { port } = await cluster.primaryOf('late')
+  const increment = (timeoutMs) => engine.run(INCREMENT, ['late'], [], { timeoutMs })
+  expect(await increment(30_000)).toBe(1)
+
+  await command(port, 'client', 'pause', 600_000, 'write')
+  onTestFinished(() => command(port, 'client', 'unpause'))
+  await expect(increment(500)).rejects.toMatchObject({ code: 'ENGINE_UNREACHABLE' })
+  // The `Cluster` that holds the write is disconnected. An open one would resend it after a failover.
+  const untilDropped = { timeout: 20_000 }
+  await expect.poll(() => command(port, 'info', 'clients'), untilDropped).toContain('blocked_clients:0')
+
+  await command(port, 'client', 'unpause')
+  expect(await increment(30_000)).toBe(2)
+})
+
 it('sends no script with the keys of several sessions', async () => {
   await using sessions = await connectSessions(url, { namespace: 'shop' })
   await Promise.all(NAMES.map((id) => sessions.load(id)))
@@ -139,7 +158,7 @@ describe('while one shard hangs', { concurrent: true }, () => {
     expect(await delayed).toBe(1)
   })
 
-  it("the sessions on other shards load, also after the application's client is left", async () => {
+  it('the sessions on other shards load, also after the first client is replaced', async () => {
     const { sessions, ids } = open
     const { hung, healthy } = byShard(ids, (id) => `fenbu:session:1:${sessions.handleOf(id)}`)
     const loadHealthy = async () =>

@@ -19,11 +19,11 @@ async function setUp(topology = 'server') {
     Promise.all((server.ports ?? [server.port]).map((port) => command(port, ...args)))
   await onAll('acl', 'setuser', 'shop', 'on', '>first', '~*', '&*', '+@all')
 
-  // A client without an offline queue is replaced while it connects, and a pipelining Cluster always is.
+  // A client without an offline queue is replaced while it connects, and a Cluster always is.
   const client =
     topology === 'server'
       ? new Redis(server.url, { ...LOGIN, enableOfflineQueue: false, retryStrategy: () => 10 })
-      : new Cluster(server.client.nodes, { redisOptions: { ...LOGIN }, enableAutoPipelining: true })
+      : new Cluster(server.client.nodes, { redisOptions: { ...LOGIN } })
   client.on('error', () => {})
   onTestFinished(() => client.disconnect())
   const duplicate = vi.spyOn(client, 'duplicate')

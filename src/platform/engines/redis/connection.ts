@@ -47,16 +47,15 @@ export function bytesReceivedBy(client: RedisClient): number | undefined {
 
 /**
  * True for an application's client that fenbu only duplicates. A Sentinel client without the failover detector stays with the old
- * primary after a planned failover. A `Cluster` with auto-pipelining fails all commands of a pipeline together, those of the
- * application too, and older versions of ioredis, such as 5.9, choose the shard of a script by its hash instead of its key.
+ * primary after a planned failover. A `Cluster` resends its commands after a failover, long after their callers have given up,
+ * and only disconnecting it prevents that. With auto-pipelining it also fails the application's commands together with fenbu's.
  */
 export function needsSubstitute({ isCluster, options }: RedisClient): boolean {
-  const { sentinels, failoverDetector, enableAutoPipelining } = (options ?? {}) as {
+  const { sentinels, failoverDetector } = (options ?? {}) as {
     sentinels?: unknown
     failoverDetector?: boolean
-    enableAutoPipelining?: boolean
   }
-  return isCluster ? Boolean(enableAutoPipelining) : Array.isArray(sentinels) && failoverDetector !== true
+  return isCluster === true || (Array.isArray(sentinels) && failoverDetector !== true)
 }
 
 /** Clients for a `redis:`, `rediss:`, `valkey:` or `valkeys:` URL. `tls` applies to the schemes that end in `s`. */
