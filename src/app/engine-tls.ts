@@ -114,7 +114,7 @@ function checkEncrypted(option: string, urls: readonly unknown[], alternative: s
   if (unencrypted !== undefined) throw unencryptedError(option, unencrypted as string, alternative)
   if (!urls.some((url) => matches(TAKES_TLS, url) || matches(EMBEDDED, url)))
     throw invalid(
-      `${option} applies to no URL; a database takes its TLS parameters from its URL, a client has its own settings, and calls between services use provide.tls and consume.tls`,
+      `${option} applies to no URL, so remove it; a database takes its TLS parameters from its URL, a client has its own settings, and calls between services use provide.tls and consume.tls`,
     )
 }
 

@@ -43,7 +43,9 @@ describe('one tls for all engines', () => {
   it.each([`static:order=${AT}`, `postgres://${AT}/shop?sslmode=require`])(
     'is refused if the only URL is %s',
     async (url) => {
-      await expect(connect(url, { tls: FIRST })).rejects.toMatchObject(refusal('applies to no URL'))
+      await expect(connect(url, { tls: FIRST })).rejects.toMatchObject(
+        refusal('applies to no URL, so remove it'),
+      )
     },
   )
 
@@ -149,7 +151,7 @@ it.each([
   [`rediss://${AT}`, { takeOver: { from: `redis://${AT}`, tls: FIRST } }],
 ])('sessions on %s refuse %j', async (url, options) => {
   const connecting = connectSessions(url, { namespace: 'shop', ...options })
-  await expect(connecting).rejects.toMatchObject(refusal('tls applies only to'))
+  await expect(connecting).rejects.toMatchObject(refusal('rediss: URLs, so remove it'))
 })
 
 it('sessions with tls refuse an unencrypted URL for their takeover', async () => {

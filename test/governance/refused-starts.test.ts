@@ -30,7 +30,10 @@ describe.each([
   it.each(['{ "format": 1, "rules": [', JSON.stringify(documentOf({ timeout: 5 }))])(
     'refuses the file %s',
     async (text) => {
-      await expect(start(await fileWith(text))).rejects.toMatchObject({ code: 'GOVERNANCE_RULES_INVALID' })
+      await expect(start(await fileWith(text))).rejects.toMatchObject({
+        code: 'GOVERNANCE_RULES_INVALID',
+        message: expect.stringMatching(/correct file .*rules\.json/),
+      })
     },
   )
 

@@ -1,3 +1,4 @@
+import { FenbuError } from '../../platform/base/index.ts'
 import { checkLimitStore, type LimitStore } from '../shared-limits/limit-store.ts'
 import type { RuleSource } from './rule-source.ts'
 
@@ -5,7 +6,7 @@ import type { RuleSource } from './rule-source.ts'
  * Refuses a start with unusable rules from code or a file, which are deployed with the process. Rules in an engine never
  * refuse it: one mistake there would keep every process from restarting.
  *
- * Throws the problem of the source, or `OPTION_INVALID` for a shared limit of this side without a store.
+ * Throws the problem of the source with the source's name, or `OPTION_INVALID` for a shared limit of this side without a store.
  */
 export function checkLocalRules(
   source: RuleSource | undefined,
@@ -16,7 +17,10 @@ export function checkLocalRules(
 
   const { name, current, problem } = source
   if (current !== undefined) checkLimitStore(name, current.book.limitsOf(side), store)
-  else if (problem !== undefined) throw problem
+  else if (problem !== undefined) {
+    const text = `the process does not start without its governance rules; correct ${name}, or remove the option rules: ${problem.message}`
+    throw new FenbuError(problem.code, problem.outcome, text, { cause: problem })
+  }
 }
 
 /** Waits for the first read of a file, and then does `checkLocalRules`. */

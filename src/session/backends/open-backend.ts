@@ -68,7 +68,7 @@ export function checkTakesTls(where: string, target: SessionsTarget | undefined)
   if (isSecureRedis(to) || (typeof to === 'string' && /^fenbu:/i.test(to))) return
   throw optionError(
     'OPTION_INVALID',
-    `${where}: tls applies only to fenbu: and rediss: URLs; a database takes its TLS parameters from its URL, and a client has its own settings`,
+    `${where}: tls applies only to fenbu: and rediss: URLs, so remove it; a database takes its TLS parameters from its URL, and a client has its own settings`,
   )
 }
 
