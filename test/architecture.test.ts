@@ -40,6 +40,8 @@ const PACKAGES = {
   'platform/installation': ['#thread-code'],
   'platform/telemetry': ['@opentelemetry/api'],
   nestjs: ['@nestjs/common', '@nestjs/core', '@nestjs/microservices', 'rxjs'],
+  'platform/engines': ['@bufbuild/protobuf/wire'],
+  dubbo: ['@bufbuild/protobuf/wire'],
   dal: ['kysely'],
   workflow: ['croner'],
   mq: ['@opentelemetry/api'],

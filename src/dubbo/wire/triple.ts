@@ -4,6 +4,7 @@
 //   1  the serialization; `hessian4` means Hessian 2
 //   2  each argument, or the result, as a Hessian stream of its own
 //   3  the Java type of each argument, or of the result
+import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import type { FenbuError } from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
 import { dubboError } from '../errors.ts'
@@ -31,9 +32,9 @@ export const CONNECTION_WINDOW_BYTES: number = 2 ** 30
 
 /** The JVM allows no more parameters. */
 const VALUES_MAX = 255
-const SERIALIZATION = Buffer.from('hessian4')
-/** Encoding is synchronous and runs no application code, so all calls share these. */
-const [frame, stream] = [new ByteWriter(1024), new ByteWriter(1024)]
+const EMPTY_HEADER = new Uint8Array(FRAME_HEADER_BYTES)
+/** Encoding is synchronous and runs no application code, so all calls share this writer. */
+const stream = new ByteWriter(1024)
 
 export interface TripleMessage {
   readonly values: readonly HessianValue[]
@@ -42,24 +43,18 @@ export interface TripleMessage {
 }
 
 export function encodeTriple({ values, types }: TripleMessage): Uint8Array {
-  frame.reset()
-  frame.uint8(0)
-  frame.uint32(0)
-  writeField(1, SERIALIZATION)
+  const writer = new BinaryWriter().raw(EMPTY_HEADER)
+  writer.tag(1, WireType.LengthDelimited).string('hessian4')
   for (const value of values) {
     stream.reset()
     new HessianWriter(stream).value(value)
-    writeField(2, stream.view())
+    writer.tag(2, WireType.LengthDelimited).bytes(stream.view())
   }
-  for (const type of types) writeField(3, Buffer.from(type))
-  frame.setUint32At(1, frame.length - FRAME_HEADER_BYTES)
-  return Buffer.from(frame.view())
-}
+  for (const type of types) writer.tag(3, WireType.LengthDelimited).string(type)
 
-function writeField(number: number, bytes: Uint8Array): void {
-  frame.uint8((number << 3) | 2)
-  frame.varint(bytes.length)
-  frame.bytes(bytes)
+  const frame = Buffer.from(writer.finish())
+  frame.writeUInt32BE(frame.length - FRAME_HEADER_BYTES, 1)
+  return frame
 }
 
 /** Throws `DUBBO_MESSAGE_INVALID`. */
@@ -68,24 +63,7 @@ export function decodeTriple(message: Uint8Array): TripleMessage {
   if (bytes.length < FRAME_HEADER_BYTES || bytes.readUInt32BE(1) !== bytes.length - FRAME_HEADER_BYTES)
     throw invalid(`a body of ${bytes.length} bytes is not one gRPC message; only unary calls are supported`)
   if (bytes[0] !== 0) throw invalid('the message is compressed; turn off the compressor of the peer')
-  const fields: [Buffer[], Buffer[], Buffer[]] = [[], [], []]
-  for (let at = FRAME_HEADER_BYTES; at < bytes.length; ) {
-    const tag = bytes[at++]!
-    const field = fields[(tag >> 3) - 1]
-    if ((tag & 7) !== 2 || field === undefined || field.length === VALUES_MAX)
-      throw invalid(
-        `the wrapper has an unexpected tag ${tag}; services defined by protobuf are not supported`,
-      )
-    let length = 0
-    for (let factor = 1, byte = 0x80; byte >= 0x80; factor *= 0x80) {
-      if (at === bytes.length || factor > 2 ** 28) throw invalid('the wrapper has a malformed length')
-      byte = bytes[at++]!
-      length += (byte & 0x7f) * factor
-    }
-    if (at + length > bytes.length) throw invalid('the wrapper ends inside a field')
-    field.push(bytes.subarray(at, at + length))
-    at += length
-  }
+  const fields = fieldsOf(bytes.subarray(FRAME_HEADER_BYTES))
   const serialization = fields[0][0]?.toString('latin1', 0, 40)
   if (serialization !== 'hessian4' && serialization !== 'hessian2')
     throw invalid(`the serialization is ${JSON.stringify(serialization)}; set it to hessian2`)
@@ -96,6 +74,31 @@ export function decodeTriple(message: Uint8Array): TripleMessage {
   }
 }
 
-function invalid(what: string): FenbuError {
-  return dubboError('DUBBO_MESSAGE_INVALID', `Triple: ${what}`)
+/** The values of the fields 1 to 3 of a wrapper. */
+function fieldsOf(wrapper: Buffer): [Buffer[], Buffer[], Buffer[]] {
+  const fields: [Buffer[], Buffer[], Buffer[]] = [[], [], []]
+  const reader = new BinaryReader(wrapper)
+  while (reader.pos < reader.len) {
+    const [number, wireType] = parsed(() => reader.tag())
+    const field = fields[number - 1]
+    if (wireType !== WireType.LengthDelimited || field === undefined || field.length === VALUES_MAX)
+      throw invalid(
+        `the wrapper has an unexpected field ${number}; services defined by protobuf are not supported`,
+      )
+    const { buffer, byteOffset, length } = parsed(() => reader.bytes())
+    field.push(Buffer.from(buffer, byteOffset, length))
+  }
+  return fields
+}
+
+function parsed<Value>(read: () => Value): Value {
+  try {
+    return read()
+  } catch (cause) {
+    throw invalid('the wrapper is not valid protobuf', cause)
+  }
+}
+
+function invalid(what: string, cause?: unknown): FenbuError {
+  return dubboError('DUBBO_MESSAGE_INVALID', `Triple: ${what}`, { cause })
 }

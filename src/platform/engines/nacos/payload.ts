@@ -5,17 +5,11 @@
 //                 7  each header, with 1 as its name and 2 as its value
 //                 8  the address of the client
 //   3  body       2  the fields of the class, as a JSON object
-import { ByteWriter } from '../../bytes/index.ts'
+import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 
 const FRAME_HEADER_BYTES = 5
 /** Java's client accepts 10 MiB. */
 export const MESSAGE_BYTES_MAX: number = 64 * 1024 * 1024
-
-/** Wire types of protobuf. */
-const VARINT = 0
-const LENGTH_DELIMITED = 2
-const FIXED_BYTES: Readonly<Record<number, number>> = { 1: 8, 5: 4 }
-const VARINT_BYTES_MAX = 10
 
 export interface NacosMessage {
   readonly type: string
@@ -30,21 +24,25 @@ export function encodeMessage(
   headers: Readonly<Record<string, string>> = {},
   clientIp = '',
 ): Uint8Array {
-  const entries = Object.entries(headers).map(([name, value]) => field(7, field(1, name), field(2, value)))
-  const metadata = field(2, field(3, type), ...entries, field(8, clientIp))
-  const payload = Buffer.concat([metadata, field(3, field(2, JSON.stringify(body)))])
+  const writer = new BinaryWriter()
+  const field = (number: number): BinaryWriter => writer.tag(number, WireType.LengthDelimited)
+
+  field(2).fork()
+  field(3).string(type)
+  for (const [name, value] of Object.entries(headers)) {
+    field(7).fork()
+    field(1).string(name)
+    field(2).string(value).join()
+  }
+  field(8).string(clientIp).join()
+
+  field(3).fork()
+  field(2).string(JSON.stringify(body)).join()
+  const payload = writer.finish()
 
   const header = Buffer.alloc(FRAME_HEADER_BYTES)
   header.writeUInt32BE(payload.length, 1)
   return Buffer.concat([header, payload])
-}
-
-function field(number: number, ...parts: readonly (string | Uint8Array)[]): Uint8Array {
-  const content = Buffer.concat(parts.map((part) => Buffer.from(part)))
-  const header = new ByteWriter(VARINT_BYTES_MAX)
-  header.uint8((number << 3) | LENGTH_DELIMITED)
-  header.varint(content.length)
-  return Buffer.concat([header.view(), content])
 }
 
 /** Splits the bytes of one HTTP/2 stream into messages. */
@@ -101,32 +99,16 @@ function decodePayload(payload: Buffer): NacosMessage {
 
 /** Returns a length-delimited field of a protobuf message. As in protobuf, the last one wins, and a missing one is empty. */
 function fieldIn(message: Buffer, wanted: number): Buffer {
-  let at = 0
-  const varint = (): number => {
-    let value = 0
-    for (let index = 0; index < VARINT_BYTES_MAX; index++) {
-      const byte = message[at++]
-      if (byte === undefined) break
-      value += (byte & 0x7f) * 0x80 ** index
-      if (byte < 0x80) return value
+  const reader = new BinaryReader(message)
+  let found: Uint8Array = message.subarray(0, 0)
+  try {
+    while (reader.pos < reader.len) {
+      const [number, wireType] = reader.tag()
+      if (number === wanted && wireType === WireType.LengthDelimited) found = reader.bytes()
+      else reader.skip(wireType, number)
     }
-    throw new MalformedMessageError('the message has a malformed number')
+  } catch (cause) {
+    throw new MalformedMessageError('the message is not valid protobuf', { cause })
   }
-
-  let found = message.subarray(0, 0)
-  while (at < message.length) {
-    const tag = varint()
-    const wireType = tag % 8
-    if (wireType === VARINT) {
-      varint()
-      continue
-    }
-
-    const length = wireType === LENGTH_DELIMITED ? varint() : FIXED_BYTES[wireType]
-    if (length === undefined) throw new MalformedMessageError(`the message has the wire type ${wireType}`)
-    if (length > message.length - at) throw new MalformedMessageError('the message ends inside a field')
-    if (tag === wanted * 8 + LENGTH_DELIMITED) found = message.subarray(at, at + length)
-    at += length
-  }
-  return found
+  return Buffer.from(found.buffer, found.byteOffset, found.length)
 }
