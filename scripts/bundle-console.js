@@ -1,4 +1,5 @@
-// node scripts/bundle-console.js: writes the static files of `fenbu console` to web/console/dist.
+// node scripts/bundle-console.js: writes the static files of `fenbu console` to web/console/dist, and the simulator of
+// `fenbu lab` to web/lab/dist.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
@@ -14,13 +15,17 @@ const bundle = await rolldown({ input: join(SOURCE, 'main.tsx'), platform: 'brow
 const { output } = await bundle.generate({ minify: true, comments: false })
 const licenses = ['preact', 'uplot'].map((name) => `/*! ${name}\n${read(directoryOf(name), 'LICENSE')}*/\n`)
 
+const lab = await rolldown({ input: 'sim/models/lab/index.ts', platform: 'browser' })
+
 const files = {
-  'index.html': read(SOURCE, 'index.html'),
-  'icon.svg': read('web/lab/page/icon.svg'),
-  'console.css': `${read(directoryOf('uplot'), 'dist/uPlot.min.css')}\n${read(SOURCE, 'style.css')}`,
-  'console.js': licenses.join('') + output[0].code,
+  [`${OUTPUT}/index.html`]: read(SOURCE, 'index.html'),
+  [`${OUTPUT}/icon.svg`]: read('web/lab/page/icon.svg'),
+  [`${OUTPUT}/console.css`]: `${read(directoryOf('uplot'), 'dist/uPlot.min.css')}\n${read(SOURCE, 'style.css')}`,
+  [`${OUTPUT}/console.js`]: licenses.join('') + output[0].code,
+  'web/lab/dist/lab.js': (await lab.generate()).output[0].code,
 }
-mkdirSync(OUTPUT, { recursive: true })
-// A console may be serving these files, so an unchanged one is not rewritten.
-for (const [name, text] of Object.entries(files))
-  if (!existsSync(join(OUTPUT, name)) || read(OUTPUT, name) !== text) writeFileSync(join(OUTPUT, name), text)
+for (const [path, text] of Object.entries(files)) {
+  mkdirSync(dirname(path), { recursive: true })
+  // A server may be serving these files, so an unchanged one is not rewritten.
+  if (!existsSync(path) || read(path) !== text) writeFileSync(path, text)
+}

@@ -1,6 +1,5 @@
 import { spawnSync } from 'node:child_process'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
-import { rolldown } from 'rolldown'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { SCENARIOS } from '../../sim/models/lab/index.ts'
 import { WORDS } from '../../web/lab/page/dictionary.js'
@@ -23,14 +22,10 @@ const CLIPPED = `[
 describe('the lab in Chromium', () => {
   let lab: Lab
   let browser: Browser
-  /** Loads much faster than the single modules, which page.long.test.ts uses. */
-  let bundle: string
 
   beforeAll(async () => {
     browser = await launchChromium()
     lab = await openLab()
-    const build = await rolldown({ input: 'build/sim/models/lab/index.js', platform: 'browser' })
-    bundle = (await build.generate()).output[0].code
   })
 
   afterAll(async () => {
@@ -283,6 +278,6 @@ describe('the lab in Chromium', () => {
   })
 
   function visit(address: string, view: (page: Page) => Promise<void>, options?: BrowserContextOptions) {
-    return visitLab(browser, `${lab.url}/#${address}`, view, { ...options, bundle })
+    return visitLab(browser, `${lab.url}/#${address}`, view, options)
   }
 })

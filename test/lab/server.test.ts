@@ -23,7 +23,6 @@ test.each([
   ['/docs/zh-CN/concepts/locks.md', 'text/plain; charset=utf-8'],
   ['/web/lab/page/base.css', 'text/css; charset=utf-8'],
   ['/build/sim/models/lab/index.js', 'text/javascript; charset=utf-8'],
-  ['/build/src/governance/core/index.js', 'text/javascript; charset=utf-8'],
 ])('serves %s', async (path, type) => {
   const { status, headers } = await fetch(lab.url + path)
   expect([status, headers.get('content-type')]).toEqual([200, type])
@@ -42,6 +41,7 @@ test.each([
   '/build/../dist/platform/host/index.js',
   '/build/%2e%2e/dist/platform/host/index.js',
   '/build/sim/models/index.d.ts',
+  '/build/src/governance/core/index.js',
   '/%',
 ])('serves nothing else: not %s', async (path) => {
   // Unlike fetch, this sends the path as it is.

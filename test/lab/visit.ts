@@ -2,25 +2,16 @@ import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { newPage } from '../pages/chromium.ts'
 
-export interface VisitOptions extends BrowserContextOptions {
-  /** Replaces the protocol modules with one bundle, as the package has it. */
-  readonly bundle?: string
-}
-
 /** Opens a URL of the lab in a fresh browser context, and checks that there are no errors or external requests. */
 export async function visitLab(
   browser: Browser,
   url: string,
   view: (page: Page) => Promise<void>,
-  { bundle, ...options }: VisitOptions = {},
+  options: BrowserContextOptions = {},
 ): Promise<void> {
   const context = await browser.newContext({ locale: 'en-US', ...options })
   const problems: string[] = []
   try {
-    if (bundle)
-      await context.route('**/build/sim/models/lab/index.js', (route) =>
-        route.fulfill({ contentType: 'text/javascript', body: bundle }),
-      )
     const page = await newPage(context)
     page.on('pageerror', ({ message }) => problems.push(message))
     page.on('console', (message) => {
