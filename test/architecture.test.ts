@@ -40,6 +40,7 @@ const PACKAGES = {
   'platform/installation': ['#thread-code'],
   'platform/telemetry': ['@opentelemetry/api'],
   nestjs: ['@nestjs/common', '@nestjs/core', '@nestjs/microservices', 'rxjs'],
+  'platform/bytes': ['crc-32'],
   'platform/engines': ['@bufbuild/protobuf/wire'],
   dubbo: ['@bufbuild/protobuf/wire'],
   dal: ['kysely'],

@@ -137,6 +137,13 @@ describe('crc32', () => {
     )
   })
 
+  it('returns the seed for an empty input or range', () => {
+    for (const seed of [0, 1, 0x80000000, 0xffffffff]) {
+      expect(crc32(new Uint8Array(0), 0, 0, seed)).toBe(seed)
+      expect(crc32(Uint8Array.of(1, 2, 3), 2, 2, seed)).toBe(seed)
+    }
+  })
+
   it('chains: the CRC of the second part, seeded with that of the first, is the CRC of the whole', () => {
     const bytes = new TextEncoder().encode('orders and stock')
     expect(crc32(bytes, 6, bytes.length, crc32(bytes, 0, 6))).toBe(crc32(bytes))
