@@ -46,7 +46,10 @@ const PACKAGES = {
   dal: ['kysely'],
   workflow: ['croner'],
   mq: ['@opentelemetry/api'],
-  rpc: ['@opentelemetry/api'],
+  rpc: ['@opentelemetry/api', 'lru-cache'],
+  governance: ['lru-cache'],
+  lock: ['lru-cache'],
+  'tools/inspect': ['lru-cache'],
 }
 
 /** Code without I/O, which is compiled without Node's types and also runs in a browser. */

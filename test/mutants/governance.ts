@@ -38,8 +38,8 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
   {
     id: 'governance limit forgets a key that is not rested',
     file: 'src/governance/core/limits/keyed-limiter.ts',
-    find: 'if (!limiter.rested(nowMs)) break',
-    replace: 'if (!limiter.rested(nowMs)) this.#limiters.clear()',
+    find: 'const [oldest] = this.#limiters.size < this.#keysMax ? [] : this.#limiters.rvalues()',
+    replace: 'const oldest = undefined',
     why: 'A client that invents keys would get any number of fresh limits.',
     tests: ['test/governance/limiters.test.ts'],
   },

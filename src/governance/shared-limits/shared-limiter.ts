@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto'
+import type { LRUCache } from 'lru-cache'
 import { warn } from '../../platform/telemetry/index.ts'
 import {
   type Admission,
+  growingLru,
   KeyedLimiter,
   PermitBatch,
   type ResolvedSharedTokenBucket,
@@ -30,14 +32,15 @@ interface Bucket {
 export class SharedLimiter {
   readonly #limit: ResolvedSharedTokenBucket
   readonly #source: PermitSource | undefined
-  /** Least recently used first. The store has the state of every key, so an evicted one loses only its batch. */
-  readonly #buckets = new Map<string, Bucket>()
+  /** The store has the state of every key, so an evicted one loses only its batch. */
+  readonly #buckets: LRUCache<string, Bucket>
   /** Applies while the store is down, if the policy is a rate. */
   readonly #local: KeyedLimiter | undefined
 
   /** Only a rule that an engine supplies, or that changes after the start, can lack a store. It follows its `whenStoreDown`. */
   constructor(limit: ResolvedSharedTokenBucket, source: LimitStore | undefined) {
     this.#limit = limit
+    this.#buckets = growingLru(limit.keysMax ?? 1)
     // `limitStoreOption` admits no other implementation.
     this.#source = source as PermitSource | undefined
     const policy = limit.shared.whenStoreDown
@@ -59,7 +62,7 @@ export class SharedLimiter {
 
   /** Names the limit in the rejection of a call with this key. */
   describe(key: string): string {
-    const bucket = this.#buckets.get(this.#limit.keysMax === undefined ? '' : key)
+    const bucket = this.#buckets.peek(this.#limit.keysMax === undefined ? '' : key)
     const isDown = this.#source?.isDown(bucket?.name ?? this.#limit.shared.name) ?? true
     return `shared limit ${this.#limit.shared.name}${isDown ? ', whose store is down,' : ''}`
   }
@@ -91,17 +94,14 @@ export class SharedLimiter {
 
   #bucketOf(key: string): Bucket {
     const { keysMax, shared, perSecond, burst } = this.#limit
-    let bucket = this.#buckets.get(key)
-    if (bucket !== undefined && keysMax === undefined) return bucket
-    if (bucket === undefined) {
-      // Keys come from callers: a digest bounds their length and keeps them out of the store.
-      const digest = (): string => createHash('sha256').update(key).digest('base64url').slice(0, 22)
-      const name = keysMax === undefined ? shared.name : `${shared.name}@${digest()}`
-      bucket = { name, key, batch: new PermitBatch(perSecond, burst), waiters: [], isFetching: false }
-    }
-    this.#buckets.delete(key)
+    const known = this.#buckets.get(key)
+    if (known !== undefined) return known
+
+    // Keys come from callers: a digest bounds their length and keeps them out of the store.
+    const digest = (): string => createHash('sha256').update(key).digest('base64url').slice(0, 22)
+    const name = keysMax === undefined ? shared.name : `${shared.name}@${digest()}`
+    const bucket = { name, key, batch: new PermitBatch(perSecond, burst), waiters: [], isFetching: false }
     this.#buckets.set(key, bucket)
-    if (this.#buckets.size > (keysMax ?? 1)) this.#buckets.delete(this.#buckets.keys().next().value!)
     return bucket
   }
 

@@ -1,3 +1,5 @@
+import type { LRUCache } from 'lru-cache'
+import { growingLru } from '../growing-lru.ts'
 import type { Admission, Limiter } from './limiter.ts'
 
 /**
@@ -8,13 +10,13 @@ import type { Admission, Limiter } from './limiter.ts'
 export class KeyedLimiter {
   readonly #make: () => Limiter
   readonly #keysMax: number
-  /** Least recently used first. */
-  readonly #limiters = new Map<string, Limiter>()
+  readonly #limiters: LRUCache<string, Limiter>
   readonly #shared: Limiter
 
   constructor(make: () => Limiter, keysMax: number) {
     this.#make = make
     this.#keysMax = keysMax
+    this.#limiters = growingLru(keysMax)
     this.#shared = make()
   }
 
@@ -23,26 +25,22 @@ export class KeyedLimiter {
   }
 
   take(nowMs: number, key: string, permits = 1, leftMs?: number): Admission {
-    const limiter = this.#limiters.get(key) ?? this.#newcomer(nowMs)
-    if (limiter !== this.#shared) {
-      this.#limiters.delete(key)
-      this.#limiters.set(key, limiter)
-    }
+    const limiter = this.#limiters.get(key) ?? this.#newcomer(nowMs, key)
     return limiter.take(nowMs, permits, leftMs)
   }
 
   /** The limiter that has just decided on this key. */
   limiterOf(key: string): Limiter {
-    return this.#limiters.get(key) ?? this.#shared
+    return this.#limiters.peek(key) ?? this.#shared
   }
 
-  #newcomer(nowMs: number): Limiter {
-    if (this.#limiters.size < this.#keysMax) return this.#make()
-    for (const [key, limiter] of this.#limiters) {
-      if (!limiter.rested(nowMs)) break
-      this.#limiters.delete(key)
-      return limiter
-    }
-    return this.#shared
+  #newcomer(nowMs: number, key: string): Limiter {
+    const [oldest] = this.#limiters.size < this.#keysMax ? [] : this.#limiters.rvalues()
+    if (oldest !== undefined && !oldest.rested(nowMs)) return this.#shared
+
+    // A full cache evicts the oldest key, whose limiter is as good as a new one.
+    const limiter = oldest ?? this.#make()
+    this.#limiters.set(key, limiter)
+    return limiter
   }
 }

@@ -1,4 +1,5 @@
 import { createHash, type Hash } from 'node:crypto'
+import { LRUCache } from 'lru-cache'
 import { EMPTY, type QueueState, replay } from './journal.ts'
 
 /** A queue with fewer entries is read whole, because almost every change compacts its journal. */
@@ -26,7 +27,7 @@ export class JournalPrefix {
 
 /** The journals of the long queues that this process has read last. The next read of one fetches only the lines that follow. */
 export class JournalPrefixes {
-  readonly #byQueue = new Map<string, JournalPrefix>()
+  readonly #byQueue = new LRUCache<string, JournalPrefix>({ max: QUEUES_MAX })
 
   /** The known prefixes of these queues. */
   of(queues: readonly string[]): ReadonlyMap<string, JournalPrefix> {
@@ -39,12 +40,8 @@ export class JournalPrefixes {
   }
 
   keep(queue: string, prefix: JournalPrefix): void {
-    this.#byQueue.delete(queue)
-    if (prefix.state.entries.length < ENTRIES_MIN) return
-
-    this.#byQueue.set(queue, prefix)
-    const [oldest] = this.#byQueue.keys()
-    if (this.#byQueue.size > QUEUES_MAX) this.#byQueue.delete(oldest!)
+    if (prefix.state.entries.length < ENTRIES_MIN) this.#byQueue.delete(queue)
+    else this.#byQueue.set(queue, prefix)
   }
 
   /** Expects the journal to begin with this line from now on. If the compaction has no effect, the next read fetches all of it. */

@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache'
 import type { LimitStore } from '../../../governance/index.ts'
 import type { RuleBook } from '../../../governance/internal.ts'
 import { runDetached } from '../../../platform/async-context/index.ts'
@@ -26,8 +27,12 @@ export class Targets {
   readonly #maxQueued: number
   readonly #limitStore: LimitStore | undefined
   readonly #bound = new Map<string, ServiceTarget>()
-  /** The least recently used first. */
-  readonly #invoked = new Map<string, ServiceTarget>()
+  readonly #invoked = new LRUCache<string, ServiceTarget>({
+    max: INVOKED_TARGETS_MAX,
+    disposeAfter: (target, _key, reason) => {
+      if (reason === 'evict') closeEvicted(target)
+    },
+  })
   #book: RuleBook | undefined
 
   constructor(
@@ -59,11 +64,11 @@ export class Targets {
   /** Returns the target for `invoke` or `broadcast`. */
   invoked(service: string, options: ResolvedServiceOptions): ServiceTarget {
     const key = keyOf(service, options)
-    const target = this.#bound.get(key) ?? this.#invoked.get(key) ?? this.#make(service, options)
-    if (this.#bound.has(key)) return target
-    this.#invoked.delete(key)
+    const known = this.#bound.get(key) ?? this.#invoked.get(key)
+    if (known !== undefined) return known
+
+    const target = this.#make(service, options)
     this.#invoked.set(key, target)
-    if (this.#invoked.size > INVOKED_TARGETS_MAX) this.#dropOldest()
     return target
   }
 
@@ -99,23 +104,16 @@ export class Targets {
       () => new ServiceTarget(this.#world, settings, this.#registry, this.#channels, this.#book),
     )
   }
+}
 
-  /**
-   * Evicts the least recently used target. Its calls in flight continue without retries; calls that wait for its list
-   * fail.
-   */
-  #dropOldest(): void {
-    for (const [key, target] of this.#invoked) {
-      this.#invoked.delete(key)
-      target.close(
-        rpcError(
-          'RPC_QUEUE_FULL',
-          `${INVOKED_TARGETS_MAX} other services were invoked while this call waited for the instances of ${target.service}`,
-        ),
-      )
-      return
-    }
-  }
+/** Its calls in flight continue without retries; calls that wait for its list fail. */
+function closeEvicted(target: ServiceTarget): void {
+  target.close(
+    rpcError(
+      'RPC_QUEUE_FULL',
+      `${INVOKED_TARGETS_MAX} other services were invoked while this call waited for the instances of ${target.service}`,
+    ),
+  )
 }
 
 function warnOfProxies(service: string): void {

@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache'
 import type { FailedDeliveries, QueueDetail, QueueRow } from '../types.ts'
 import { type DeliveryPeriod, isUndecided, nextPeriod } from './delivery-period.ts'
 import type { QueueGroup } from './queue-list.ts'
@@ -30,7 +31,7 @@ const HISTORIES_MAX = 100
 export class QueueMonitor {
   #depths: readonly { readonly atMs: number; readonly ready: ReadonlyMap<string, number> }[] = []
   #periods: ReadonlyMap<string, DeliveryPeriod> = new Map()
-  readonly #histories = new Map<string, Point[]>()
+  readonly #histories = new LRUCache<string, Point[]>({ max: HISTORIES_MAX })
 
   /** Adds a poll, and returns its queues with their trends. */
   record(groups: readonly QueueGroup[], atMs: number): readonly WatchedQueue[] {
@@ -44,7 +45,7 @@ export class QueueMonitor {
 
     return groups.map((group) => {
       const queue = this.#withTrend(group, atMs)
-      const points = this.#histories.get(group.row.name)
+      const points = this.#histories.peek(group.row.name)
       if (points) addPoint(points, queue)
       return queue
     })
@@ -55,9 +56,7 @@ export class QueueMonitor {
     const { name } = queue.row
     const points = this.#histories.get(name) ?? []
     addPoint(points, queue)
-    this.#histories.delete(name)
     this.#histories.set(name, points)
-    if (this.#histories.size > HISTORIES_MAX) this.#histories.delete(this.#histories.keys().next().value!)
     const columns = (['atMs', ...PLOTTED] as const).map((column) => [
       column,
       points.map((point) => point[column]),
