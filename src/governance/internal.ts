@@ -56,7 +56,6 @@ export {
   type NextStep,
   OverloadLimit,
   OWN_PAUSE_MS,
-  PauseMeter,
   PRIORITIES,
   pushBackMs,
   Race,
@@ -99,3 +98,4 @@ export { rulesFromTree } from './rules/tree-rules.ts'
 export { openRuleStore } from './rules/url-rules.ts'
 export { checkLimitStore, limitStoreOption } from './shared-limits/limit-store.ts'
 export { SharedLimiter } from './shared-limits/shared-limiter.ts'
+export { type ProcessPauses, processPauses } from './guard/process-pauses.ts'

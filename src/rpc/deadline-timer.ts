@@ -1,4 +1,4 @@
-import { PauseMeter } from '../governance/internal.ts'
+import type { ProcessPauses } from '../governance/internal.ts'
 import { runDetached } from '../platform/async-context/index.ts'
 import type { Timer } from '../platform/base/index.ts'
 import { type Deadline, DeadlineWheel, TICK_MS } from './core/index.ts'
@@ -12,13 +12,19 @@ export class DeadlineTimer<Entry extends Deadline> {
   readonly #world: Pick<RpcWorld, 'clock' | 'timers'>
   readonly #wheel: DeadlineWheel<Entry>
   readonly #due: (entry: Entry) => void
-  readonly #pauses = new PauseMeter()
+  readonly #pauses: ProcessPauses | undefined
   #armed = false
   #expectedMs = 0
   /** The timer, while it waits for `SLOW_TICK_MS`. */
   #slowTimer: Timer | undefined
 
-  constructor(world: Pick<RpcWorld, 'clock' | 'timers'>, due: (entry: Entry) => void) {
+  /** `pauses` is watched while the timer runs. */
+  constructor(
+    world: Pick<RpcWorld, 'clock' | 'timers'>,
+    due: (entry: Entry) => void,
+    pauses?: ProcessPauses,
+  ) {
+    this.#pauses = pauses
     this.#world = world
     this.#wheel = new DeadlineWheel<Entry>(world.clock.monotonicMs())
     this.#due = due
@@ -42,22 +48,17 @@ export class DeadlineTimer<Entry extends Deadline> {
     this.#disarm()
   }
 
-  /** Converts a monotonic time to that of a clock which stands still while this process pauses with entries in the wheel. */
-  unpausedMs(nowMs: number): number {
-    return nowMs - this.#pauses.pausedMs(nowMs)
-  }
-
   #disarm(): void {
+    if (this.#armed) this.#pauses?.unwatch()
     this.#armed = false
-    this.#pauses.expect(this.#world.clock.monotonicMs(), Number.POSITIVE_INFINITY)
   }
 
   #arm(slow: boolean): void {
     const delayMs = slow ? SLOW_TICK_MS : TICK_MS
     const nowMs = this.#world.clock.monotonicMs()
+    if (!this.#armed) this.#pauses?.watch()
     this.#armed = true
     this.#expectedMs = nowMs + delayMs
-    this.#pauses.expect(nowMs, this.#expectedMs)
     const timer = runDetached(() => this.#world.timers.after(delayMs, this.#tick))
     this.#slowTimer = slow ? timer : undefined
   }

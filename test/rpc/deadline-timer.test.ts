@@ -3,10 +3,10 @@ import { type Deadline, TICK_MS } from '../../src/rpc/core/index.ts'
 import { DeadlineTimer } from '../../src/rpc/deadline-timer.ts'
 import { FakeWorld } from '../governance/fake-world.ts'
 
-function setUp() {
+function setUp(pauses?) {
   const world = new FakeWorld()
   const lateMs: number[] = []
-  const timer = new DeadlineTimer<Deadline>(world, ({ dueMs }) => lateMs.push(world.nowMs - dueMs))
+  const timer = new DeadlineTimer<Deadline>(world, ({ dueMs }) => lateMs.push(world.nowMs - dueMs), pauses)
   const add = (inMs: number) => {
     const entry = { dueMs: 0, slot: -1, previous: undefined, next: undefined }
     timer.add(entry, world.nowMs + inMs)
@@ -42,25 +42,18 @@ describe('the deadline timer', () => {
     }
   })
 
-  it('has a clock that leaves out a pause, also before the overdue timer has run', () => {
-    const { world, timer, add, pass } = setUp()
+  it('watches for pauses once while it has entries', () => {
+    const pauses = { watch: vi.fn(), unwatch: vi.fn() }
+    const { timer, add, pass } = setUp(pauses)
     const entry = add(60_000)
+    add(100)
     pass(1_000)
-    world.pass(200)
-    expect(timer.unpausedMs(world.nowMs)).toBe(1_200)
+    expect(pauses.unwatch).not.toHaveBeenCalled()
 
-    // A call that sets another deadline leaves the wheel for a moment.
-    world.nowMs += 6_000
     timer.remove(entry)
-    const next = add(60_000)
-    const afterPauseMs = timer.unpausedMs(world.nowMs)
-    expect(afterPauseMs).toBeLessThan(1_300)
-
-    // Neither a wait nor an idle time is a pause.
-    pass(1_000)
-    timer.remove(next)
-    world.pass(5_000)
-    expect(timer.unpausedMs(world.nowMs)).toBe(afterPauseMs + 6_000)
+    pass(100)
+    expect(pauses.watch).toHaveBeenCalledOnce()
+    expect(pauses.unwatch).toHaveBeenCalledOnce()
   })
 
   it('lets responses be read first after a stall that ends just behind a deadline', () => {

@@ -117,7 +117,6 @@ export {
 export { LatencyHistogram } from './modes/latency-histogram.ts'
 export { Race } from './modes/race.ts'
 export { EJECT_AFTER_FAILURES, EJECT_MS, EJECT_MS_MAX, EJECT_SHARE_MAX } from './outlier-ejection.ts'
-export { PauseMeter } from './pause-meter.ts'
 export {
   POLICY_FIELDS,
   type PolicyOptions,

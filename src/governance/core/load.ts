@@ -36,12 +36,13 @@ export class Load {
     this.#inFlight++
   }
 
-  onEnd(nowMs: number, durationMs: number, outcome: AttemptOutcome): void {
+  onEnd(nowMs: number, durationMs: number | undefined, outcome: AttemptOutcome): void {
     this.#inFlight--
     if (outcome === 'failed') return // No evidence about latency; `Health` handles it.
-    if (outcome === 'ok' || outcome === 'late') this.#observe(nowMs, durationMs)
-    else if (outcome === 'refused' || outcome === 'degraded')
+    if (outcome === 'refused' || outcome === 'degraded')
       this.#raise(nowMs, Math.min(Math.max(2 * this.#latencyMs, REFUSED_MS_MIN), REFUSED_MS_MAX))
+    else if (durationMs === undefined) return
+    else if (outcome === 'ok' || outcome === 'late') this.#observe(nowMs, durationMs)
     // A fast error must not lower the estimate, and a cancelled attempt gives only a lower bound.
     else this.#raise(nowMs, durationMs)
   }

@@ -147,8 +147,8 @@ export class ServiceGovernance<Choice extends Member> {
     this.#outliers.onEnd(member, nowMs, 'ok')
   }
 
-  /** Records the end of an attempt. `durationMs` counts from when it could be sent. */
-  onEnd(member: Choice, nowMs: number, durationMs: number, outcome: AttemptOutcome): void {
+  /** Records the end of an attempt. `durationMs` counts from when it could be sent, and is undefined if it was discarded. */
+  onEnd(member: Choice, nowMs: number, durationMs: number | undefined, outcome: AttemptOutcome): void {
     member.health.onEnd()
     member.load.onEnd(nowMs, durationMs, outcome)
     this.#outliers.onEnd(member, nowMs, outcome)

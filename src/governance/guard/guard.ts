@@ -102,8 +102,8 @@ class HookedGuard<Answer> implements Guard<Answer> {
   /** True if a hook judges the callee by its latency. */
   readonly #measuresPauses: boolean
   readonly #counters: GuardCounters = newCounters()
-  /** The sum of the process's pauses when the last call ended, in ms. */
-  #countedPausesMs = 0
+  /** The time of the last pause of the process when the last call ended, in ms. */
+  #countedPauseMs = 0
 
   constructor(options: ResolvedGuardOptions<Answer>, world: GuardWorld) {
     this.#options = options
@@ -349,7 +349,10 @@ class HookedGuard<Answer> implements Guard<Answer> {
     const running = started(fn, new AttemptContext(call))
 
     // A function that blocks the process before it returns is slow itself, so the measurement begins only now.
-    if (this.#measuresPauses) call.pausesBegun = processPauses.begin()
+    if (this.#measuresPauses) {
+      processPauses.watch()
+      call.earlierPauseMs = processPauses.lastMs()
+    }
 
     if (this.#settling.length > 0) {
       const settled = (): void => {
@@ -361,11 +364,13 @@ class HookedGuard<Answer> implements Guard<Answer> {
   }
 
   #ended(call: GuardedCall, outcome: CallOutcome, timedOut: boolean): void {
-    if (call.pausesBegun !== undefined) {
+    if (call.earlierPauseMs !== undefined) {
       // A pause may be the work of a guarded function, so it counts for the first call that ends after it.
-      call.pausedMs = Math.max(0, this.#countedPausesMs - call.pausesBegun)
-      this.#countedPausesMs = processPauses.end()
-      call.pausesBegun = undefined
+      const pauseMs = processPauses.lastMs()
+      call.spansPause = pauseMs !== call.earlierPauseMs && pauseMs === this.#countedPauseMs
+      this.#countedPauseMs = pauseMs
+      call.earlierPauseMs = undefined
+      processPauses.unwatch()
     }
 
     const nowMs = this.#now()

@@ -14,10 +14,10 @@ export class GuardedCall {
   readonly attempt: number
   /** Start time of the function; until it starts, that of the attempt. */
   startMs: number
-  /** The result of `processPauses.begin`, while that measurement runs. */
-  pausesBegun: number | undefined
-  /** The pauses of this process during the attempt that have counted for other calls, in ms. It is known when the attempt ends. */
-  pausedMs = 0
+  /** The time of the last pause of this process before the function started, while the guard watches for another. */
+  earlierPauseMs: number | undefined
+  /** True if a pause of this process has lengthened the attempt. It is known when the attempt ends. */
+  spansPause = false
   /** True once the function was called. From then on, a timeout has an unknown outcome. */
   began = false
   /** Number of hooks that have admitted it. */
@@ -63,9 +63,9 @@ export class GuardedCall {
     return this.#controller.signal
   }
 
-  /** Returns the callee's share of the time since the start, in ms. */
-  latencyMs(nowMs: number): number {
-    return Math.max(0, nowMs - this.startMs - this.pausedMs)
+  /** Returns the time since the start, in ms; undefined if it says nothing about the callee. */
+  latencyMs(nowMs: number): number | undefined {
+    return this.spansPause ? undefined : nowMs - this.startMs
   }
 
   abort(reason: unknown): void {

@@ -1,39 +1,49 @@
 import { performance } from 'node:perf_hooks'
 import { setTimeout } from 'node:timers'
 import { runDetached } from '../../platform/async-context/index.ts'
-import { PauseMeter } from '../core/index.ts'
+import { OWN_PAUSE_MS } from '../core/index.ts'
 
 /** Interval of the timer, in ms. Up to this much of a pause is not noticed. */
 const TICK_MS = 50
 
 /**
- * Measures the pauses of this process for all guards, with one timer that runs only while a measurement does. It does not
+ * Notices the pauses of this process, such as a blocked event loop or a frozen container. A pause lengthens every call in
+ * flight, and is no evidence about the callee. So a caller reads `lastMs` before and after a call, and discards the latency if it has changed.
+ *
+ * One timer runs while anything watches, and has noticed a pause if it is overdue by more than `OWN_PAUSE_MS`. It does not
  * use the global clock and timers: fake ones do not pause, and a test that runs all its timers would never end.
  */
-class ProcessPauses {
-  readonly #meter = new PauseMeter()
-  #measurements = 0
-  #isTicking = false
+export class ProcessPauses {
+  #watchers = 0
+  /** Infinite while the timer is stopped. */
+  #dueMs = Number.POSITIVE_INFINITY
+  #lastMs = 0
 
-  /** Starts a measurement, for which `end` must be called exactly once. */
-  begin(): number {
-    this.#measurements++
-    if (!this.#isTicking) runDetached(this.#tick)
-    return this.#meter.pausedMs(performance.now())
+  /** Starts to watch. `unwatch` must be called exactly once for it. */
+  watch(): void {
+    this.#watchers++
+    if (this.#dueMs === Number.POSITIVE_INFINITY) runDetached(this.#tick)
   }
 
-  /** Ends a measurement. Like `begin`, it returns the sum of all pauses, in ms. */
-  end(): number {
-    this.#measurements--
-    return this.#meter.pausedMs(performance.now())
+  unwatch(): void {
+    this.#watchers--
+  }
+
+  /** The time at which the last pause ended, in ms. It does not wait for the timer, because responses are read before timers run. */
+  lastMs(): number {
+    const nowMs = performance.now()
+    if (nowMs - this.#dueMs > OWN_PAUSE_MS) {
+      this.#lastMs = nowMs
+      this.#dueMs = nowMs
+    }
+    return this.#lastMs
   }
 
   readonly #tick = (): void => {
-    const nowMs = performance.now()
-    this.#isTicking = this.#measurements > 0
-    this.#meter.expect(nowMs, this.#isTicking ? nowMs + TICK_MS : Number.POSITIVE_INFINITY)
-    if (this.#isTicking) setTimeout(this.#tick, TICK_MS).unref()
+    this.lastMs()
+    this.#dueMs = this.#watchers > 0 ? performance.now() + TICK_MS : Number.POSITIVE_INFINITY
+    if (this.#watchers > 0) setTimeout(this.#tick, TICK_MS).unref()
   }
 }
 
-export const processPauses: Pick<ProcessPauses, 'begin' | 'end'> = new ProcessPauses()
+export const processPauses: ProcessPauses = new ProcessPauses()

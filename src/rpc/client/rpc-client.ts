@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { RuleSource } from '../../governance/index.ts'
 import type { RoutedCall, RuleBook } from '../../governance/internal.ts'
-import { isShortened } from '../../governance/internal.ts'
+import { isShortened, processPauses } from '../../governance/internal.ts'
 import { AsyncContext } from '../../platform/async-context/index.ts'
 import { HOLDERS_KEY, outgoingHolders } from '../../platform/async-context/internal.ts'
 import {
@@ -178,6 +178,7 @@ class CallingClient implements RpcClient {
     this.#options = options
     this.#listener = options.onCallTrace && new CallTraceListener(options.onCallTrace)
     this.#codec = codecNamed(options.codec)
+    const pauses = world.clock === nodeRpcWorld.clock ? processPauses : undefined
     this.#world = {
       ...world,
       options,
@@ -195,7 +196,8 @@ class CallingClient implements RpcClient {
         codecs: codecIds([options.codec]),
         instanceId: randomUUID(),
       },
-      deadlines: new DeadlineTimer<Invocation>(world, (call) => call.due()),
+      deadlines: new DeadlineTimer<Invocation>(world, (call) => call.due(), pauses),
+      pauses,
       streams: 0,
     }
     this.#channels = new Channels(this.#world)

@@ -95,13 +95,13 @@ export class Breaker {
     nowMs: number,
     ticket: BreakerTicket,
     outcome: CallOutcome,
-    durationMs: number,
+    durationMs: number | undefined,
     shortened = false,
   ): void {
     if (ticket !== this.#phase) return
     if (shortened && this.#state === 'half-open') this.#shortenedProbes--
     const failed = outcome === 'failure'
-    const slow = outcome !== 'ignored' && durationMs > this.#options.slowCallMs
+    const slow = outcome !== 'ignored' && durationMs !== undefined && durationMs > this.#options.slowCallMs
     if (this.#state === 'half-open') this.#probeEnded(nowMs, outcome, slow)
     else if (outcome !== 'ignored') this.#recorded(nowMs, failed, slow)
   }

@@ -25,6 +25,7 @@ export class HedgeHook implements Hook {
     if (call.onSlow === undefined) return
     call.slowTimer?.cancel()
     // A superseded attempt took at least this long. Without these samples the percentile would fall with every hedge.
-    if (outcome === 'success' || call.superseded) this.#latencies.record(nowMs, call.latencyMs(nowMs))
+    const latencyMs = outcome === 'success' || call.superseded ? call.latencyMs(nowMs) : undefined
+    if (latencyMs !== undefined) this.#latencies.record(nowMs, latencyMs)
   }
 }

@@ -19,8 +19,8 @@ export interface AttemptedCall {
   readonly request: Request
   /** Reader of the response stream, if there is one. */
   readonly messages: StreamReader | undefined
-  /** Converts a monotonic time to that of a clock which stands still while this process pauses. */
-  unpausedMs(nowMs: number): number
+  /** The time of the last pause of this process. Only a change of it has a meaning. */
+  lastPauseMs(): number
   opened(attempt: Attempt, multiplexer: Multiplexer, callId: number, handlerMicros: number): void
   streamEnded(attempt: Attempt): void
   granted(attempt: Attempt, multiplexer: Multiplexer, callId: number, bytes: number): void
@@ -83,11 +83,13 @@ export class Attempt implements ChannelCall {
   #connection: CallConnection | undefined
   #callId = 0
   #awaitsSocket = false
-  /** Start of the latency measurement, by `unpausedMs`. Neither connecting nor a pause of this process is the instance's latency. */
+  /** Start of the latency measurement, in monotonic ms. Connecting is not the instance's latency. */
   #startMs: number
+  /** The time of the last pause of this process before `#startMs`. */
+  #earlierPauseMs: number
   /** Time at which its stream was opened, in monotonic ms. */
   #openedMs: number | undefined
-  /** Latency up to the opening of its stream, in ms. */
+  /** Latency up to the opening of its stream, in ms, unless it was discarded. */
   #openingMs: number | undefined
   #sending = false
   #resends = 0
@@ -119,7 +121,8 @@ export class Attempt implements ChannelCall {
     this.names = method
     this.idempotent = idempotent
     this.#ticket = ticket
-    this.#startMs = call.unpausedMs(nowMs)
+    this.#startMs = nowMs
+    this.#earlierPauseMs = call.lastPauseMs()
     this.#idleSinceMs = nowMs
     this.#timeoutMs = timeoutMs
     this.#allowedMs = call.request.deadlineMs - nowMs
@@ -206,7 +209,10 @@ export class Attempt implements ChannelCall {
     this.#connection = connection
     this.#callId = callId
     this.mayHaveRun = true
-    if (!this.#sending) this.#startMs = this.#call.unpausedMs(nowMs)
+    if (!this.#sending) {
+      this.#startMs = nowMs
+      this.#earlierPauseMs = this.#call.lastPauseMs()
+    }
     this.record?.sent()
   }
 
@@ -340,8 +346,8 @@ export class Attempt implements ChannelCall {
 
   /** Records the opening of the response stream or the upload. */
   streamOpened(nowMs: number): void {
-    this.#openedMs = nowMs
     this.#openingMs = this.#latencyMs(nowMs)
+    this.#openedMs = nowMs
   }
 
   /** Time at which `establish` is due, in monotonic ms. A breaker probe must report before `probeTimeoutMs`. */
@@ -359,8 +365,13 @@ export class Attempt implements ChannelCall {
     this.#call.request.policy.governance.onEstablished(this.instance, nowMs)
   }
 
-  /** Reports the result to the circuit breaker and the call trace. Returns the instance's latency, in ms. */
-  end(result: string, outcome: AttemptOutcome, handlerMicros: number | undefined, nowMs: number): number {
+  /** Reports the result to the circuit breaker and the call trace. Returns the instance's latency, in ms, unless it was discarded. */
+  end(
+    result: string,
+    outcome: AttemptOutcome,
+    handlerMicros: number | undefined,
+    nowMs: number,
+  ): number | undefined {
     this.finished = true
     if (!this.#established) this.#report(outcome, nowMs)
     else if (outcome === 'error' && this.#method.breaker?.state(nowMs) === 'closed') {
@@ -372,9 +383,13 @@ export class Attempt implements ChannelCall {
     return this.#latencyMs(nowMs)
   }
 
-  /** For a stream, latency ends when the stream opens: its lifetime does not measure the provider's speed. */
-  #latencyMs(nowMs: number): number {
-    return this.#openingMs ?? Math.max(0, this.#call.unpausedMs(nowMs) - this.#startMs)
+  /**
+   * Undefined if it spans a pause of this process. For a stream, latency ends when the stream opens: its lifetime does not measure
+   * the provider's speed.
+   */
+  #latencyMs(nowMs: number): number | undefined {
+    if (this.#openedMs !== undefined) return this.#openingMs
+    return this.#call.lastPauseMs() === this.#earlierPauseMs ? nowMs - this.#startMs : undefined
   }
 
   #report(outcome: AttemptOutcome, nowMs: number): void {

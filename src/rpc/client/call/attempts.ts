@@ -163,7 +163,7 @@ export class Attempts {
     outcome: AttemptOutcome,
     handlerMicros: number | undefined,
     nowMs: number,
-  ): number {
+  ): number | undefined {
     this.#endedMayHaveRun ||= attempt.mayHaveRun
     const wait = attempt.slotWait(nowMs)
     if (wait !== undefined)
@@ -179,7 +179,7 @@ export class Attempts {
 
     const durationMs = attempt.end(result, outcome, handlerMicros, nowMs)
     policy.governance.onEnd(attempt.instance, nowMs, durationMs, outcome)
-    if (outcome === 'ok') policy.latencies?.record(nowMs, durationMs)
+    if (outcome === 'ok' && durationMs !== undefined) policy.latencies?.record(nowMs, durationMs)
     if (outcome === 'ok' && attempt.search?.isExhausted === false) attempt.instance.assumed?.forgetRefusal()
 
     // While any attempt is in flight, one of them is `newest`.
@@ -200,7 +200,8 @@ export class Attempts {
       attempt.withdraw('aborted')
       const tookMs = this.ended(attempt, 'withdrawn', 'withdrawn', undefined, nowMs)
       // Record the latency of an overtaken attempt too. Otherwise every hedge would lower the percentile.
-      if (attempt.attempt < this.#count) this.#call.request.policy.latencies?.record(nowMs, tookMs)
+      if (attempt.attempt < this.#count && tookMs !== undefined)
+        this.#call.request.policy.latencies?.record(nowMs, tookMs)
     }
   }
 

@@ -1,3 +1,4 @@
+import type { ProcessPauses } from '../../../governance/internal.ts'
 import type { AttemptOutcome } from '../../../governance/index.ts'
 import { causedByCaller } from '../../../governance/internal.ts'
 import { copyOf, type FenbuError, unwatchSignal, watchSignal } from '../../../platform/base/index.ts'
@@ -23,6 +24,8 @@ import { hasLiveArguments, isExpiring, type Request, shortenedToMs } from './req
 /** State shared by all invocations of a client. */
 export interface InvocationWorld extends ResultWorld, Pick<RpcWorld, 'random'> {
   readonly deadlines: DeadlineTimer<Invocation>
+  /** Undefined with a simulated clock, about which real pauses say nothing. */
+  readonly pauses: ProcessPauses | undefined
   /** Number of open streams. */
   streams: number
 }
@@ -85,8 +88,8 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     return this.#streams?.deadlineMs ?? this.request.deadlineMs
   }
 
-  unpausedMs(nowMs: number): number {
-    return this.#world.deadlines.unpausedMs(nowMs)
+  lastPauseMs(): number {
+    return this.#world.pauses?.lastMs() ?? 0
   }
 
   readingStarted(): void {
