@@ -1,10 +1,9 @@
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { onAbort, shownError } from '../base/index.ts'
 import { peerTimers } from '../host/index.ts'
 import { ConnectionLog } from './connection-log.ts'
 import type { EngineCallOptions } from './engine.ts'
 import { closedError, engineError } from './errors.ts'
-import { type HttpClient, type HttpRequest, readText } from './http-client.ts'
+import { type HttpClient, type HttpRequest, type HttpResponse, readText } from './http/client.ts'
 import { idleTimers } from './time-limit.ts'
 
 const CALL_TIMEOUT_MS = 5_000
@@ -28,7 +27,7 @@ export interface HttpServersOptions {
 export type ReadResponse<Reply> = (
   status: number,
   text: string,
-  headers: IncomingHttpHeaders,
+  headers: HttpResponse['headers'],
 ) => Reply | undefined
 
 /** Equivalent servers of an HTTP API. Requests go to one of them, and later ones to the next when it does not answer. */
@@ -58,15 +57,16 @@ export class HttpServers {
     signal?.throwIfAborted()
     const [limit, at] = [new AbortController(), this.#at]
     const host = hosts[at % hosts.length]!
-    let answer: IncomingMessage | undefined
-    const timers = isLarge ? idleTimers(() => answer?.socket?.bytesRead) : peerTimers
+    let answer: HttpResponse | undefined
+    const timers = isLarge ? idleTimers(() => answer?.bytesRead) : peerTimers
     const timer = timers.after(timeoutMs, () => limit.abort(new Error(`no answer within ${timeoutMs} ms`)))
     const removeListener = onAbort(signal, () => limit.abort())
     this.#inFlight.add(limit)
     let refusal: string
     try {
       answer = await client.send({ method, host, path: basePath + path, headers, body, signal: limit.signal })
-      const [text, status = 0] = [await readText(answer), answer.statusCode]
+      const { status } = answer
+      const text = await readText(answer)
       const reply = read(status, text, answer.headers)
       if (reply !== undefined) {
         this.#log.connected()

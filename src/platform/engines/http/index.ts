@@ -1,0 +1,2 @@
+// Importing this file loads undici.
+export { HttpClient, type HttpResponse, isTooLarge, readText } from './client.ts'
