@@ -1,6 +1,5 @@
 // Exports for other modules of fenbu; not part of the public API.
 
-export { tlsTargetsOf } from './connection/tls-targets.ts'
 export { parseMqUrl } from './connection/url.ts'
 export { flushAcks, UNBUFFERED_ACKS_MAX } from './consuming/acknowledgements.ts'
 export type { Delivery } from './consuming/delivery.ts'

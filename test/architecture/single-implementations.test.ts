@@ -97,7 +97,7 @@ const OTHER_NUMBERS = {
   // Type OIDs.
   'dal/engines/postgres.ts': [1042, 1043, 1082, 1083, 1114, 1184, 2950, 3802, 1009, 1231, 1115, 1182],
   // Default ports.
-  'platform/engines/access-problem.ts': [2181, 2379],
+  'platform/engines/url-addresses.ts': [2181, 2379],
   'platform/engines/etcd/url.ts': [2379],
   'platform/engines/mssql.ts': [1433],
   // The polynomial of CRC16.

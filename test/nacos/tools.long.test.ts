@@ -60,7 +60,13 @@ it('doctor fails for a wrong password, also in a file of --config', async () => 
 })
 
 it('services says that the server does not speak TLS', async () => {
-  expect(await fenbu('services', '--url', server.url, ...TLS, ...SLOW)).toMatchObject({
+  // The command keeps trying until its timeout. A busy machine may need a longer one for the first attempt.
+  let ended = { exitCode: EXIT.OK, stderr: '' }
+  for (const timeoutMs of ['200', '2000', '20000']) {
+    ended = await fenbu('services', '--url', server.url, ...TLS, '--timeout-ms', timeoutMs)
+    if (ended.stderr.includes('does not speak TLS')) break
+  }
+  expect(ended).toMatchObject({
     exitCode: EXIT.FAILED,
     stderr: expect.stringContaining('does not speak TLS'),
   })

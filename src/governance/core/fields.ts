@@ -1,4 +1,5 @@
 import {
+  allowedValuesOf,
   booleanOption,
   checkKnownOptions,
   oneOfOption,
@@ -90,7 +91,8 @@ export class Fields {
     try {
       return check(this.value(name) ?? fallback ?? null)
     } catch (error) {
-      throw this.invalid(name, (error as Error).message.split('; allowed: ').at(-1)!)
+      const allowed = allowedValuesOf(error)
+      throw allowed === undefined ? error : this.invalid(name, allowed)
     }
   }
 }

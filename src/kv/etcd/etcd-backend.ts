@@ -1,6 +1,7 @@
 import { isFenbuError, LinkedSignal, sleep } from '../../platform/base/index.ts'
 import { type EtcdEngine, openEtcd } from '../../platform/engines/etcd/index.ts'
 import type { EngineCallOptions } from '../../platform/engines/index.ts'
+import { recordedAccessReason } from '../../platform/engines/index.ts'
 import { nodeClock, nodeTimers, type TlsOptions } from '../../platform/host/index.ts'
 import {
   compareKeys,
@@ -226,7 +227,8 @@ function remainderOf(call: Call): () => Call {
 
 function refusalOf(cause: Error): Error {
   const { message } = cause
-  if (/authentication failed|user name is empty/.test(message))
+  const reason = recordedAccessReason(cause)
+  if (reason === 'wrong-password' || reason === 'no-password')
     return kvError('KV_AUTH_FAILED', message, { cause })
   if (message.includes('database space exceeded')) return kvError('KV_FULL', message, { cause })
   return kvError(message.includes('request is too large') ? 'KV_VALUE_TOO_LARGE' : 'KV_REFUSED', message, {

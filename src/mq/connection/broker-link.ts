@@ -6,6 +6,7 @@ import {
   type Timer,
 } from '../../platform/base/index.ts'
 import type { ByteWriter } from '../../platform/bytes/index.ts'
+import { withAccessReason } from '../../platform/engines/shared.ts'
 import type { Connection, ConnectionHandler, ConnectionWorld } from '../../platform/host/index.ts'
 import {
   type AnyMethod,
@@ -238,10 +239,13 @@ export class BrokerLink implements ConnectionHandler {
   }
 
   #refused({ replyCode, replyText }: MethodFields<'connection.close'>): void {
-    this.#refusal = mqError(
+    const refusal = mqError(
       errorCodeOf(replyCode),
       `the broker closed the connection: ${replyCode} ${replyText}`,
     )
+    // The code 403 has other causes too, and only the broker's text tells them apart.
+    const isLogin = refusal.code === 'MQ_ACCESS_REFUSED' && replyText.includes('Login was refused')
+    this.#refusal = withAccessReason(refusal, isLogin ? 'wrong-password' : undefined)
     // The channels end only with the socket.
     this.liveness.doubt()
     this.#send('connection.close-ok', {})

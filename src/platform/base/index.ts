@@ -63,6 +63,7 @@ export { MinHeap } from './min-heap.ts'
 export { isObservable, lastValue, type Observable, subscribed } from './observables.ts'
 export { builtInTypeOf, opaqueTypeOf } from './opaque.ts'
 export {
+  allowedValuesOf,
   booleanOption,
   checkFunction,
   checkKnownOptions,

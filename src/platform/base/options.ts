@@ -44,10 +44,19 @@ export function invalidOption(
   value: unknown,
   allowed: string,
 ): FenbuError<OptionErrorCode> {
-  return optionError(
+  const error = optionError(
     'OPTION_INVALID',
     `${where}: ${name} is ${shownOption(name, value)}; allowed: ${allowed}`,
   )
+  allowedValues.set(error, allowed)
+  return error
+}
+
+const allowedValues = new WeakMap<object, string>()
+
+/** The `allowed` of an error from `invalidOption`, for a caller that names the option in its own way. */
+export function allowedValuesOf(error: unknown): string | undefined {
+  return allowedValues.get(error as object)
 }
 
 /** The options that take credentials in an object, a list or a function. A text in their place may be the bare password. */

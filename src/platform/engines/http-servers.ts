@@ -1,5 +1,6 @@
 import { onAbort, shownError } from '../base/index.ts'
 import { peerTimers } from '../host/index.ts'
+import { type AccessReason, httpAccessReason, withAccessReason } from './access-reason.ts'
 import { ConnectionLog } from './connection-log.ts'
 import type { EngineCallOptions } from './engine.ts'
 import { closedError, engineError } from './errors.ts'
@@ -21,6 +22,8 @@ export interface HttpServersOptions {
   readonly headers: Readonly<Record<string, string>>
   /** The connection pools that requests use. They are closed with this object. */
   readonly clients: readonly HttpClient[]
+  /** Recognises the engine's own ways to refuse a client. */
+  readonly accessReasonOf?: (status: number, text: string) => AccessReason | undefined
 }
 
 /** Converts a response. Returns undefined for an error status, and throws if the next server should be used. */
@@ -52,7 +55,7 @@ export class HttpServers {
     read: ReadResponse<Reply>,
     { timeoutMs = CALL_TIMEOUT_MS, signal, isLarge }: EngineCallOptions = {},
   ): Promise<Reply> {
-    const { url, hosts, basePath, headers } = this.#options
+    const { url, hosts, basePath, headers, accessReasonOf } = this.#options
     if (this.isClosed) throw closedError(url)
     signal?.throwIfAborted()
     const [limit, at] = [new AbortController(), this.#at]
@@ -63,6 +66,7 @@ export class HttpServers {
     const removeListener = onAbort(signal, () => limit.abort())
     this.#inFlight.add(limit)
     let refusal: string
+    let reason: AccessReason | undefined
     try {
       answer = await client.send({ method, host, path: basePath + path, headers, body, signal: limit.signal })
       const { status } = answer
@@ -73,6 +77,7 @@ export class HttpServers {
         return reply
       }
       refusal = `${text.trim().slice(0, MESSAGE_LENGTH_MAX)} (HTTP status ${status})`
+      reason = accessReasonOf?.(status, text) ?? httpAccessReason(status, text)
       if (status >= 500 || status === 429) throw new Error(refusal)
     } catch (error) {
       signal?.throwIfAborted()
@@ -88,9 +93,8 @@ export class HttpServers {
       removeListener()
       this.#inFlight.delete(limit)
     }
-    throw this.#logged(
-      engineError('ENGINE_REFUSED', `${url} refuses ${path.replace(/\?.*/s, '')}: ${refusal}`),
-    )
+    const error = engineError('ENGINE_REFUSED', `${url} refuses ${path.replace(/\?.*/s, '')}: ${refusal}`)
+    throw this.#logged(withAccessReason(error, reason))
   }
 
   close(): void {

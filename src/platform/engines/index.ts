@@ -14,13 +14,8 @@ export {
   tlsFaultOf,
 } from '../host/index.ts'
 export { AbandonedStatements, LIST_TIMEOUT_MS, listRunningStatements } from './abandoned-statements.ts'
-export {
-  type AccessTarget,
-  accessProblemOf,
-  addressesOf,
-  findAccessProblem,
-  loginRefusalOf,
-} from './access-problem.ts'
+export { accessProblemOf, gaveNoAnswer, loginRefusalOf } from './access-problem.ts'
+export { httpAccessReason, recordedAccessReason, withAccessReason } from './access-reason.ts'
 /** @internal */
 export { loadPostgresJs } from './driver.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole, SqlDialect } from './engine.ts'
@@ -90,4 +85,4 @@ export {
   withMysqlMessage,
 } from './sql-errors.ts'
 export { noAnswerWithin, TimeLimitError, withinTime } from './time-limit.ts'
-export { checkTls, unlessTlsRefused } from './tls-refusal.ts'
+export { addressesOf } from './url-addresses.ts'

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { loginRefusalOf } from '../../../src/platform/engines/index.ts'
+import { loginRefusalOf, withAccessReason } from '../../../src/platform/engines/index.ts'
 import { ConnectionLog } from '../../../src/platform/engines/shared.ts'
 import * as telemetry from '../../../src/platform/telemetry/log.ts'
 
@@ -56,8 +56,10 @@ it.each([
   [true, failure('08P01', 'no such database: shop')],
   [true, failure('42501', 'permission denied for database "shop"')],
   [true, failure('ER_BAD_DB_ERROR', '', { errno: 1049 })],
-  [true, failure('ENGINE_REFUSED', 'consul://a refuses kv/a: ACL not found (HTTP status 403)')],
-  [false, failure('ENGINE_REFUSED', 'consul://a refuses kv/a: Permission denied (HTTP status 403)')],
+  [true, new Error('wrapped', { cause: withAccessReason(failure('ENGINE_REFUSED'), 'unknown-token') })],
+  [false, withAccessReason(failure('ENGINE_REFUSED'), 'token-denied')],
+  [false, failure('ENGINE_REFUSED', 'etcd://a refuses kv/put: the key is "a: WRONGPASS " (HTTP status 401)')],
+  [true, failure(undefined, 'WRONGPASS invalid username-password pair', { name: 'ReplyError' })],
   [false, failure('42501', 'permission denied for table orders')],
   [false, failure('57P03', 'the database system is starting up')],
 ])('is a refused login: %s for %s', (isRefusal, error) => {

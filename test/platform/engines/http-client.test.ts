@@ -1,6 +1,8 @@
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { createServer as createHttpsServer } from 'node:https'
 import { createServer as createTcpServer } from 'node:net'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
@@ -39,6 +41,14 @@ it.each([
   end(client, limit)
   await expect(response).rejects.toThrow(message)
   await expect.poll(() => sockets.map((socket) => socket.destroyed)).toEqual([true])
+})
+
+it('reports the alert of a server that requires a client certificate', async () => {
+  const [cert, key, ca] = ['server.crt', 'server.key', 'ca.crt'].map((name) =>
+    readFileSync(`test/platform/host/certificates/${name}`, 'utf8'),
+  )
+  const { get } = await clientOf(createHttpsServer({ cert, key, ca, requestCert: true }), { tls: { ca } })
+  await expect(get('/')).rejects.toMatchObject({ code: expect.stringContaining('CERTIFICATE_REQUIRED') })
 })
 
 it('never sends a request that was aborted while it waited for a connection', async () => {

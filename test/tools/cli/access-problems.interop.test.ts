@@ -31,15 +31,21 @@ it.each([
   ['Consul', 'does not speak TLS', 'services', sharedConsul],
   ['PostgreSQL', 'does not speak TLS', 'outbox list', sharedPostgres],
   ['PostgreSQL', 'does not speak TLS', 'workflow list', sharedPostgres],
-])('the first line says that %s %s, in doctor and in %s', async (_name, cause, command, shared) => {
+])('the first line says that %s %s, in doctor and in %s', async (name, cause, command, shared) => {
   const target = CAUSES[cause]((await shared()).url)
   for (const verb of ['doctor', command]) {
-    // If a command waited for its timeout, the test would time out.
-    const timeout = /^(outbox|workflow) /.test(verb) ? [] : ['--timeout-ms', '600000']
-    const { exitCode, stdout, stderr } = await fenbu(...verb.split(' '), '--url', ...target, ...timeout)
-    expect({ exitCode, first: (stdout + stderr).split('\n')[0] }).toEqual({
-      exitCode: EXIT.FAILED,
-      first: expect.stringContaining(cause),
-    })
+    // A refused password ends a command at once. After a failure of TLS, it keeps trying until its timeout.
+    const timeoutsMs = cause.includes('TLS') ? [200, 2_000, 20_000] : [600_000]
+    // An engine that only hangs up takes the probe of doctor, to which the other commands refer.
+    const isHinted = verb !== 'doctor' && /^(?:ZooKeeper|RabbitMQ|etcd)$/.test(name) && cause.includes('TLS')
+    const expected = isHinted ? 'only one side uses TLS' : cause
+    let ended = { exitCode: EXIT.OK, text: '' }
+    for (const timeoutMs of timeoutsMs) {
+      const timeout = /^(outbox|workflow) /.test(verb) ? [] : ['--timeout-ms', `${timeoutMs}`]
+      const { exitCode, stdout, stderr } = await fenbu(...verb.split(' '), '--url', ...target, ...timeout)
+      ended = { exitCode, text: isHinted ? stderr : (stdout + stderr).split('\n')[0] }
+      if (ended.text.includes(expected)) break
+    }
+    expect(ended).toEqual({ exitCode: EXIT.FAILED, text: expect.stringContaining(expected) })
   }
 })

@@ -5,7 +5,6 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { checkTls } from '../../../src/platform/engines/index.ts'
 import { startServer } from '../../../src/server/index.ts'
 import { withUsers } from '../../../src/tools/cli/server/server-users.ts'
 import { EXIT, fenbu } from './command-line.ts'
@@ -14,9 +13,9 @@ const fileOf = (name) => `test/platform/host/certificates/${name}`
 const pem = (name) => readFileSync(fileOf(name), 'utf8')
 const OWN = { cert: pem('server.crt'), key: pem('server.key') }
 /** Longer than a test may take, so that a command which waits for its timeout fails the test. */
-const TIMEOUT_MS = 600_000
-/** A command waits for its timeout if a server may still come up. The probe that follows has a time limit of its own. */
-const SHORT_MS = 100
+const NEVER_MS = [600_000]
+/** After a failure of TLS, a command keeps trying until its timeout. A busy machine may need a longer one for the first attempt. */
+const RISING_MS = [60, 1_000, 10_000]
 
 const SERVERS = {
   plain: {},
@@ -34,16 +33,18 @@ const TLS_CAUSES = [
   ['an untrusted certificate', 'secure', 'untrusted-ca.crt', 'certificate is not trusted', '--tls-ca'],
   ['an expired certificate', 'expired', 'expired.crt', 'certificate has expired', 'renew'],
   ['a certificate of another name', 'misnamed', 'names-ca.crt', 'is for another name', 'use a name'],
-  ['TLS on a plain port', 'plain', 'ca.crt', 'does not speak TLS', 'leave out'],
-  ['no TLS on a TLS port', 'secure', undefined, 'requires TLS', '--tls-ca'],
   ['no client certificate', 'mutual', 'ca.crt', 'requires a valid client certificate', '--tls-cert'],
+]
+
+/** The server only hangs up, so the cause takes a probe. */
+const HANG_UPS = [
+  ['TLS on a plain port', 'plain', ['--tls-ca', fileOf('ca.crt')], /does not speak TLS.*; leave out/],
+  ['no TLS on a TLS port', 'secure', [], /requires TLS; .*--tls-ca/],
   [
     'a foreign client certificate',
     'mutual',
-    'ca.crt',
-    'requires a valid client certificate',
-    '--tls-cert',
-    FOREIGN,
+    ['--tls-ca', fileOf('ca.crt'), ...FOREIGN],
+    /valid client certificate; .*--tls-cert/,
   ],
 ]
 
@@ -84,24 +85,41 @@ afterAll(async () => {
 
 const urlOf = (server, login = '') => `fenbu://${login}127.0.0.1:${servers[server].port}`
 
-/** The commands whose first line does not match, each with that line. */
-async function unexplained(commands, flags, pattern, timeoutMs = TIMEOUT_MS) {
-  const found = []
-  for (const command of commands) {
-    const args = command.split(' ').map((word) => word.replace('FOLDER', folder))
-    const timeout = command === TX_LIST ? [] : ['--timeout-ms', `${timeoutMs}`]
-    const { exitCode, stdout, stderr } = await fenbu(...args, ...flags, ...timeout)
-    const [first] = (stdout + stderr).split('\n')
-    if (exitCode !== EXIT.FAILED || !pattern.test(first)) found.push(`${command}: ${first}`)
-  }
-  return found
+/** The commands whose output does not match, each with that output. */
+async function unexplained(
+  commands,
+  flags,
+  pattern,
+  timeoutsMs = NEVER_MS,
+  partOf = (text) => text.split('\n')[0],
+) {
+  const found = new Map()
+  for (const command of commands)
+    for (const timeoutMs of timeoutsMs) {
+      const args = command.split(' ').map((word) => word.replace('FOLDER', folder))
+      const timeout = command === TX_LIST ? [] : ['--timeout-ms', `${timeoutMs}`]
+      const { exitCode, stdout, stderr } = await fenbu(...args, ...flags, ...timeout)
+      found.set(command, stdout + stderr)
+      if (exitCode === EXIT.FAILED && pattern.test(partOf(stdout + stderr))) found.delete(command)
+      if (!found.has(command)) break
+    }
+  return [...found]
 }
 
-describe('the first line of each command names, before its timeout, the cause and the remedy', () => {
-  it.each(TLS_CAUSES)('of %s', async (_cause, server, authority, what, todo, more = []) => {
-    const flags = ['--url', urlOf(server), ...(authority ? ['--tls-ca', fileOf(authority)] : []), ...more]
+it.each(HANG_UPS)('doctor names %s, and the other commands refer to it', async (_, server, tls, pattern) => {
+  const flags = ['--url', urlOf(server), ...tls]
+  expect(await unexplained(['doctor'], flags, pattern)).toEqual([])
+
+  const others = [...CLIENT_COMMANDS.slice(1), ...ADMIN_COMMANDS]
+  const hint = /only one side uses TLS, or if it refuses the client certificate; run fenbu doctor/
+  expect(await unexplained(others, flags, hint, RISING_MS, String)).toEqual([])
+})
+
+describe('the first line of each command names the cause and the remedy', () => {
+  it.each(TLS_CAUSES)('of %s', async (_cause, server, authority, what, todo) => {
+    const flags = ['--url', urlOf(server), '--tls-ca', fileOf(authority)]
     const pattern = new RegExp(`${what}.*; .*${todo}`)
-    expect(await unexplained([...CLIENT_COMMANDS, ...ADMIN_COMMANDS], flags, pattern)).toEqual([])
+    expect(await unexplained([...CLIENT_COMMANDS, ...ADMIN_COMMANDS], flags, pattern, RISING_MS)).toEqual([])
   })
 
   it.each([
@@ -128,18 +146,12 @@ it('a command blames no TLS setting for a proxy that hangs up', async () => {
   await once(proxy, 'listening')
   const flags = ['--url', `fenbu://127.0.0.1:${proxy.address().port}`]
   for (const tls of [[], ['--tls-ca', fileOf('ca.crt')]])
-    expect(await unexplained(['zk ls'], [...flags, ...tls], /^fenbu: (?!the server)/, SHORT_MS)).toEqual([])
+    expect(await unexplained(['zk ls'], [...flags, ...tls], /^fenbu: (?!the server)/, RISING_MS)).toEqual([])
 })
 
-it('a command fails at once on the TLS parameters of a broker URL', async () => {
+it('a command names the cause with the TLS parameters of a broker URL', async () => {
   const url = `amqps://127.0.0.1:${servers.secure.port}?cacertfile=${fileOf('untrusted-ca.crt')}`
-  expect(await unexplained(['doctor', 'mq get orders'], ['--url', url], /is not trusted/)).toEqual([])
-})
-
-it('a command gives up only if TLS fails with every server', async () => {
-  const tls = { ca: pem('ca.crt'), cert: pem('client.crt'), key: pem('client.key') }
-  const check = (other) =>
-    checkTls([{ url: `${urlOf('misnamed')},127.0.0.1:${servers[other].port}`, tls }], 'ENGINE_UNREACHABLE')
-  await expect(check('mutual')).resolves.toBeUndefined()
-  await expect(check('expired')).rejects.toMatchObject({ code: 'ENGINE_UNREACHABLE' })
+  expect(await unexplained(['doctor', 'mq get orders'], ['--url', url], /is not trusted/, RISING_MS)).toEqual(
+    [],
+  )
 })

@@ -1,6 +1,7 @@
 import { type BackgroundTask, isFenbuError, withoutCredentials } from '../../base/index.ts'
 import { formatAddress, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
+import { type AccessReason, recordedAccessReason, withAccessReason } from '../access-reason.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
 import { closedError, engineError } from '../errors.ts'
@@ -80,7 +81,15 @@ class Consul implements ConsulEngine {
     this.#queries = new HttpClient({ tls })
     const headers = token === '' ? {} : { 'x-consul-token': token }
     const clients = [this.#calls, this.#renewals, this.#queries]
-    this.#agents = new HttpServers({ name: this.name, url, hosts, basePath: '/v1/', headers, clients })
+    this.#agents = new HttpServers({
+      name: this.name,
+      url,
+      hosts,
+      basePath: '/v1/',
+      headers,
+      clients,
+      accessReasonOf,
+    })
   }
 
   get<Body>(path: string, options?: EngineCallOptions): Promise<ConsulReply<Body>> {
@@ -149,10 +158,19 @@ class Consul implements ConsulEngine {
   }
 }
 
+/** Consul gives the same status to a valid token that lacks one permission. */
+function accessReasonOf(status: number, text: string): AccessReason | undefined {
+  if (status !== 403) return undefined
+  return text.includes('ACL not found') ? 'unknown-token' : 'token-denied'
+}
+
 /** Older versions of Consul do not say which permission a token lacks. */
 function withMissingRight(error: unknown, method: string, path: string): unknown {
   const right = RIGHTS.find(([request]) => request.test(`${method} ${path}`))?.[1]
-  if (right === undefined || !isFenbuError(error, 'ENGINE_REFUSED')) return error
+  if (right === undefined || !isFenbuError(error) || recordedAccessReason(error) !== 'token-denied')
+    return error
   const message = error.message.replace(/Permission denied/, `$&; the token needs ${right}`)
-  return message === error.message ? error : engineError('ENGINE_REFUSED', message)
+  return message === error.message
+    ? error
+    : withAccessReason(engineError('ENGINE_REFUSED', message), 'token-denied')
 }

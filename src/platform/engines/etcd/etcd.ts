@@ -1,6 +1,7 @@
 import { isFenbuError, LinkedSignal, shownError, type Timers, withoutCredentials } from '../../base/index.ts'
 import { peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
+import { type AccessReason, httpAccessReason, withAccessReason } from '../access-reason.ts'
 import { ConnectionLog } from '../connection-log.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
@@ -307,10 +308,7 @@ class Etcd implements EtcdEngine {
         this.#failOverFrom(at)
         return this.#post(path, request, token, signal, client, otherHosts - 1)
       }
-      throw engineError(
-        'ENGINE_REFUSED',
-        `${this.url} refuses ${path}: ${status === 404 ? NO_GATEWAY : reason}`,
-      )
+      throw this.#refused(path, status === 404 ? NO_GATEWAY : reason, httpAccessReason(status, text))
     }
 
     const { message = `HTTP status ${answer.status}`, code } = refusal
@@ -318,10 +316,7 @@ class Etcd implements EtcdEngine {
       return 'stale-token'
     if (UNCERTAIN.includes(code) || (STREAMING.includes(path) && NOT_SERVING.includes(code)))
       throw this.#unreachable(message)
-    throw engineError(
-      'ENGINE_REFUSED',
-      `${this.url} refuses ${path}: ${message}${missingPermission(message, body)}`,
-    )
+    throw this.#refused(path, message + missingPermission(message, body), accessReasonOf(message))
   }
 
   #get<Reply>(path: string, signal: AbortSignal): Promise<Reply> {
@@ -339,6 +334,10 @@ class Etcd implements EtcdEngine {
     } catch (cause) {
       throw this.#unreachable(shownError(cause), cause)
     }
+  }
+
+  #refused(path: string, why: string, reason: AccessReason | undefined): Error {
+    return withAccessReason(engineError('ENGINE_REFUSED', `${this.url} refuses ${path}: ${why}`), reason)
   }
 
   #unreachable(why: string, cause?: unknown): Error {
@@ -367,6 +366,12 @@ async function* linesOf(answer: HttpResponse): AsyncIterable<string | undefined>
 
   // etcd 3.4 and 3.5 write no line break after the error that ends a stream.
   if (rest !== '') yield rest
+}
+
+/** Both refusals have the gRPC code INVALID_ARGUMENT, so only etcd's text tells them apart. */
+function accessReasonOf(message: string): AccessReason | undefined {
+  if (message.startsWith('etcdserver: user name is empty')) return 'no-password'
+  return message.startsWith('etcdserver: authentication failed') ? 'wrong-password' : undefined
 }
 
 /** etcd does not say which key it has denied. All keys of one request are below the same prefix. */

@@ -80,6 +80,8 @@ export class HttpClient {
       // The declaration leaves out that the connector returns its socket.
       const socket = connect(target, done) as unknown as Socket
       this.#sockets.set(socket, connection)
+      // Node reports a TLS alert without closing the socket, and undici would replace it with "other side closed".
+      socket.on('error', () => socket.destroy())
       return socket.once('close', () => this.#sockets.delete(socket))
     }
 

@@ -1,5 +1,6 @@
 import { runWithTimeout, shownError } from '../../base/index.ts'
 import { type Address, formatAddress, peerTimers, type TlsOptions, tlsFaultOf } from '../../host/index.ts'
+import { httpAccessReason, withAccessReason } from '../access-reason.ts'
 import type { EngineCallOptions } from '../engine.ts'
 import { engineError } from '../errors.ts'
 import { HttpClient, readText } from '../http/client.ts'
@@ -34,8 +35,12 @@ export class NacosHttpApi {
 
     const answer = `${text.trim().slice(0, MESSAGE_LENGTH_MAX)} (HTTP status ${status})`
     if (status === 401 || status === 403 || (status === 500 && WRONG_LOGIN.test(text)))
-      throw engineError('ENGINE_REFUSED', `${this.#url} refuses the login: ${answer}`)
-    throw engineError('ENGINE_UNREACHABLE', `${this.#url} did not answer the login with a token: ${answer}`)
+      throw withAccessReason(
+        engineError('ENGINE_REFUSED', `${this.#url} refuses the login: ${answer}`),
+        'wrong-password',
+      )
+    const message = `${this.#url} did not answer the login with a token: ${answer}`
+    throw withAccessReason(engineError('ENGINE_UNREACHABLE', message), httpAccessReason(status, text))
   }
 
   /** Undefined if the server does not tell it. Fails with `ENGINE_UNREACHABLE`. */
@@ -72,11 +77,10 @@ export class NacosHttpApi {
     } catch (cause) {
       signal?.throwIfAborted()
       // The usual advice, to leave out TLS, would send the password in clear text.
-      if (tlsFaultOf(cause) === 'tls-unsupported')
-        throw engineError(
-          'ENGINE_REFUSED',
-          `${this.#url} has no TLS at its HTTP port ${host}; set server.ssl.enabled`,
-        )
+      if (tlsFaultOf(cause) === 'tls-unsupported') {
+        const refusal = `${this.#url} has no TLS at its HTTP port ${host}; set server.ssl.enabled`
+        throw withAccessReason(engineError('ENGINE_REFUSED', refusal), 'plain-login-port')
+      }
 
       const message = `${this.#url} did not answer at its HTTP port ${host}: ${shownError(cause)}`
       throw engineError('ENGINE_UNREACHABLE', message, { cause })

@@ -1,5 +1,6 @@
 import { abortable, isFenbuError, shownError } from '../../base/index.ts'
 import type { Address } from '../../host/index.ts'
+import { withAccessReason } from '../access-reason.ts'
 import type { EngineCallOptions } from '../engine.ts'
 import { engineError } from '../errors.ts'
 import { TimeLimitError } from '../time-limit.ts'
@@ -70,7 +71,8 @@ export class NacosSession {
     const reason = `${messageOf(reply)} (code ${errorCode})`
     if (isLoginFailure(reply)) {
       const problem = this.#token ? 'refuses the login' : 'requires a login'
-      throw engineError('ENGINE_REFUSED', `${shown} ${problem}: ${reason}`)
+      const refusal = engineError('ENGINE_REFUSED', `${shown} ${problem}: ${reason}`)
+      throw withAccessReason(refusal, this.#token ? 'wrong-password' : 'no-password')
     }
     if (REFUSALS.includes(errorCode))
       throw engineError('ENGINE_REFUSED', `${shown} refuses ${request.what}: ${reason}`)

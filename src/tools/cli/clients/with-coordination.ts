@@ -61,7 +61,6 @@ export async function withCoordination(
   use: (client: CoordinationClient) => Promise<void>,
 ): Promise<void> {
   const { openCoordinationEngine } = await import('../../../coordination/shared.ts')
-  const { unlessTlsRefused } = await import('../../../platform/engines/index.ts')
   const { url, timeoutMs } = flags
   if (url === undefined)
     throw cliError('CLI_ARGUMENT_INVALID', '--url is missing; pass a URL such as fenbu://localhost')
@@ -73,7 +72,7 @@ export async function withCoordination(
     ...(tls && { tls }),
   })
   try {
-    await unlessTlsRefused([{ url, tls }], 'ENGINE_UNREACHABLE', engine.ready({ timeoutMs }))
+    await engine.ready({ timeoutMs })
     await use(engine.client)
   } finally {
     await engine.close()

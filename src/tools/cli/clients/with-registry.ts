@@ -33,7 +33,6 @@ export async function withRegistry(
   isDubbo = false,
 ): Promise<void> {
   const { openRegistries, registryUrls } = await import('../../../registry/internal.ts')
-  const { unlessTlsRefused } = await import('../../../platform/engines/index.ts')
   const tls = readTls(flags)
   const options = { cacheFolder: false as const, createTables: false }
   const secure = { ...options, ...(tls && { tls }) }
@@ -44,8 +43,7 @@ export async function withRegistry(
     ? await (await import('../../../dubbo/index.ts')).openDubboRegistry(url, secure)
     : await openRegistries(registryUrls(url).map(partOf))
   try {
-    const targets = registryUrls(url).map((one) => ({ url: one, tls }))
-    await unlessTlsRefused(targets, 'REGISTRY_UNREACHABLE', registry.ready({ timeoutMs }))
+    await registry.ready({ timeoutMs })
     await use(registry)
   } finally {
     await registry.close()

@@ -14,10 +14,8 @@ import {
   engineError,
   engineUrl,
   type Finding,
-  findAccessProblem,
   mysqlRows,
   postgresFindings,
-  unlessTlsRefused,
 } from '../../../platform/engines/index.ts'
 import {
   CATALOG_HIDDEN,
@@ -40,6 +38,7 @@ import {
   sqliteOf,
 } from '../../../platform/engines/internal.ts'
 import { causesOf, type TlsOptions } from '../../../platform/host/index.ts'
+import { findAccessProblem } from './access-probe.ts'
 import { allMysqlFindings } from './mysql-findings.ts'
 
 /** The version of an engine and the problems of its configuration, as `fenbu doctor` shows them. */
@@ -164,12 +163,7 @@ async function examineBroker(url: string, options: DiagnosisOptions, tls?: TlsOp
   const { openMqEngine } = await import('../../../mq/engine/index.ts')
   const engine = openMqEngine(url, tls && { tls })
   try {
-    const { tlsTargetsOf } = await import('../../../mq/internal.ts')
-    const version = await unlessTlsRefused(
-      tlsTargetsOf(url, tls),
-      'ENGINE_UNREACHABLE',
-      engine.version(options),
-    )
+    const version = await engine.version(options)
     const { state, problem = '' } = await engine.health(options)
     const findings = state === 'up' ? [] : [unfit(`it takes no messages: ${problem}`, 'free memory or disk')]
     return { version, findings }

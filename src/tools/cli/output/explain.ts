@@ -6,23 +6,26 @@ import {
   propertyOf,
   reasonsOf,
 } from '../../../platform/base/index.ts'
-import { type AccessTarget, findAccessProblem } from '../../../platform/engines/index.ts'
-import { readTls, type TlsFlags } from '../input/tls.ts'
+import { accessProblemOf, addressesOf, gaveNoAnswer } from '../../../platform/engines/index.ts'
+import { causesOf } from '../../../platform/host/index.ts'
 
-type ConnectionFlags = TlsFlags & { readonly url?: unknown }
+const TLS_HINT =
+  'a server also hangs up if only one side uses TLS, or if it refuses the client certificate; run fenbu doctor with the same --url and --tls-… flags to find out'
+/** Errors of Node that show that no server was reached. */
+const NOT_REACHED: readonly unknown[] = ['ECONNREFUSED', 'ENOTFOUND']
 
 /**
  * Formats an error for the terminal: its message, causes, code and remedy. A certificate or a password that has kept the
  * command out of its server comes first. The error tables are loaded only here, because a command that succeeds does not
  * need them.
  */
-export async function explain(error: unknown, flags: ConnectionFlags = {}): Promise<string> {
+export async function explain(error: unknown, flags: { readonly url?: unknown } = {}): Promise<string> {
   const causes = reasonsOf(error)
     .slice(1)
     .map(({ text }) => text)
   if (!isFenbuError(error)) return [`fenbu: ${stackOf(error)}`, ...causes.map(becauseLine)].join('\n')
 
-  const problem = await findAccessProblem(error, targetOf(flags))
+  const problem = accessProblemOf(error)
   const lead = problem === undefined ? [] : [`${problem.what}; ${problem.todo}`]
   const [first, ...because] = [...lead, error.message, ...causes]
 
@@ -30,18 +33,14 @@ export async function explain(error: unknown, flags: ConnectionFlags = {}): Prom
   const lines = [`fenbu: ${first}`, ...because.map(becauseLine)]
   lines.push(`  code     ${error.code}`)
   if (remedy !== undefined) lines.push(`  fix      ${remedy}`)
+  if (problem === undefined && mayBeTls(error, flags.url)) lines.push(`  hint     ${TLS_HINT}`)
   return lines.map(escapeControls).join('\n')
 }
 
-/** Undefined for a command without one `--url`, or whose TLS files are unusable. Its error then already says so. */
-function targetOf(flags: ConnectionFlags): AccessTarget | undefined {
-  if (typeof flags.url !== 'string') return undefined
-  try {
-    return { url: flags.url, tls: readTls(flags) }
-  } catch (error) {
-    if (isFenbuError(error)) return undefined
-    throw error
-  }
+/** A database negotiates TLS and reports a mismatch, so its URL has no addresses here. */
+function mayBeTls(error: unknown, url: unknown): boolean {
+  const wasReached = !causesOf(error).some(({ code }) => NOT_REACHED.includes(code))
+  return wasReached && gaveNoAnswer(error) && typeof url === 'string' && addressesOf(url).length > 0
 }
 
 /** The error without its causes, and its stack frames. */

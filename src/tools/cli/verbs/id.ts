@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
-import type { IdForm, SnowflakeLayout } from '../../../id/index.ts'
+import type { IdForm, IdSources, SnowflakeLayout } from '../../../id/index.ts'
 import { isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'
@@ -80,18 +80,7 @@ async function printNext(flags: NextFlags, command: Command): Promise<void> {
 
 async function printShared(flags: NextFlags, engine: string): Promise<void> {
   const { scheme, name, form, count, timeoutMs, layout = {} } = flags
-  const { connect } = await import('../../../id/index.ts')
-  const tls = readTls(flags)
-
-  // These sources keep reconnecting, and `close` waits for that, so the probe has to come first.
-  if (/^\s*(?:fenbu|zookeeper):/i.test(engine)) {
-    const { checkTls } = await import('../../../platform/engines/index.ts')
-    await checkTls([{ url: engine, tls }], scheme === 'snowflake' ? 'LOCK_UNREACHABLE' : 'ID_SOURCE_FAILED')
-  }
-
-  const sources = isDatabaseServer(engine)
-    ? connect(withDatabaseTls(engine, flags), { timeoutMs })
-    : connect(engine, { timeoutMs, ...(tls && { tls }) })
+  const sources = await openSources(flags, engine)
   try {
     const ids =
       scheme === 'snowflake'
@@ -103,6 +92,26 @@ async function printShared(flags: NextFlags, engine: string): Promise<void> {
   } finally {
     await sources.close()
   }
+}
+
+async function openSources(flags: NextFlags, engine: string): Promise<IdSources> {
+  const { connect, IdSources } = await import('../../../id/index.ts')
+  const { timeoutMs } = flags
+  const tls = readTls(flags)
+  if (isDatabaseServer(engine)) return connect(withDatabaseTls(engine, flags), { timeoutMs })
+
+  const options = { timeoutMs, ...(tls && { tls }) }
+  if (!/^\s*(?:fenbu|zookeeper|etcd):/i.test(engine)) return connect(engine, options)
+
+  // These sources keep reconnecting, and the timeout of a generator would not say why they cannot.
+  const locks = (await import('../../../lock/index.ts')).connect(engine, options)
+  try {
+    await locks.ready({ timeoutMs })
+  } catch (error) {
+    await locks.close()
+    throw error
+  }
+  return new IdSources(locks)
 }
 
 function inspectCommand(): Command {

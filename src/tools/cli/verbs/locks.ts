@@ -31,10 +31,9 @@ export function locksCommand(): Command {
 }
 
 async function list(text: string | undefined, flags: LocksFlags): Promise<void> {
-  const [{ Inspector, tlsFor }, { engineUrls }, { unlessTlsRefused }] = await Promise.all([
+  const [{ Inspector, tlsFor }, { engineUrls }] = await Promise.all([
     import('../../inspect/index.ts'),
     import('../clients/engine-urls.ts'),
-    import('../../../platform/engines/index.ts'),
   ])
   const { lock } = engineUrls(flags.url === undefined ? {} : { lock: flags.url })
   const access = { tls: readTls(flags), digest: readDigest(flags), timeoutMs: flags.timeoutMs }
@@ -44,10 +43,7 @@ async function list(text: string | undefined, flags: LocksFlags): Promise<void> 
       'CLI_ARGUMENT_INVALID',
       '--tls-… is for fenbu:, zookeeper:, etcd: and rediss:; PostgreSQL, MySQL and MariaDB have their TLS parameters in the URL',
     )
-  const targets = lock.map((url) => ({ url, tls: access.tls }))
-  const all = await unlessTlsRefused(targets, 'ENGINE_UNREACHABLE', inspector.locks()).finally(() =>
-    inspector.close(),
-  )
+  const all = await inspector.locks().finally(() => inspector.close())
   const wanted = text?.toLowerCase() ?? ''
   const { items, pages } = await selectPage(
     all.filter(({ name }) => name.toLowerCase().includes(wanted)),

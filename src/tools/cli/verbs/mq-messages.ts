@@ -1,9 +1,8 @@
 import { Command } from 'commander'
 import { errorTextOf, getMessages, partitionsOf, type Read } from '../../../mq/admin/index.ts'
 import { connect, type MqClient } from '../../../mq/index.ts'
-import { mqClientError, tlsTargetsOf } from '../../../mq/internal.ts'
+import { mqClientError } from '../../../mq/internal.ts'
 import { isFenbuError, withTimeout } from '../../../platform/base/index.ts'
-import { unlessTlsRefused } from '../../../platform/engines/index.ts'
 import { nodeTimers } from '../../../platform/host/index.ts'
 import { mqError } from '../../../protocols/amqp/index.ts'
 import { cliError } from '../errors.ts'
@@ -140,8 +139,7 @@ export async function withClient(
   const tls = readTls(flags)
   const client = connect(flags.url, { sendTimeoutMs: flags.timeoutMs, ...(tls && { tls }) })
   try {
-    const isConnected = (): boolean => client.status.broker !== undefined
-    await unlessTlsRefused(tlsTargetsOf(flags.url, tls), 'MQ_UNREACHABLE', run(client), isConnected)
+    await run(client)
   } finally {
     await client.close()
   }

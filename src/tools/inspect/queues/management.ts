@@ -7,6 +7,7 @@ import {
   urlOption,
   withoutCredentials,
 } from '../../../platform/base/index.ts'
+import { httpAccessReason, withAccessReason } from '../../../platform/engines/index.ts'
 import {
   type AttemptOptions,
   formatAddress,
@@ -156,7 +157,11 @@ async function replyOf<Reply>(response: ListResponse, request: ListRequest): Pro
   const { origin, status } = response
   const { statuses = [200] } = request.options
   const body = await response.body
-  if (!statuses.includes(status)) throw failure(origin, request, `${status} ${body.slice(0, 200)}`)
+  if (!statuses.includes(status))
+    throw withAccessReason(
+      failure(origin, request, `${status} ${body.slice(0, 200)}`),
+      httpAccessReason(status, body),
+    )
   try {
     return parseExactJson(body, 'javascript') as Reply
   } catch (cause) {

@@ -1,8 +1,13 @@
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import { onAbort } from '../base/index.ts'
-import { type Address, peerTimers, type TlsFault, type TlsOptions, tlsFaultOf } from '../host/index.ts'
-import { nodeTlsOptions } from './tls.ts'
+import { nodeTlsOptions } from '../../../platform/engines/internal.ts'
+import {
+  type Address,
+  peerTimers,
+  type TlsFault,
+  type TlsOptions,
+  tlsFaultOf,
+} from '../../../platform/host/index.ts'
 
 /** Time limit of each connection of a probe, in ms. */
 const PROBE_MS = 2_000
@@ -25,15 +30,9 @@ type Answer = 'text' | 'tls' | 'dropped' | 'closed' | 'none' | TlsFault
  * show that: a proxy without a backend and a server without a quorum hang up too. So if the port fails with the
  * client's settings, it is tried once more with others. Neither connection carries a password or data.
  */
-export async function probeTls(
-  address: Address,
-  tls: TlsOptions | undefined,
-  signal?: AbortSignal,
-): Promise<TlsFault | undefined> {
-  const answerTo = async (settings: TlsOptions | undefined): Promise<Answer> => {
-    if (signal?.aborted) return 'none'
-    return firstAnswer(settings ? openTls(address, settings) : openPlain(address), signal)
-  }
+export async function probeTls(address: Address, tls: TlsOptions | undefined): Promise<TlsFault | undefined> {
+  const answerTo = (settings: TlsOptions | undefined): Promise<Answer> =>
+    firstAnswer(settings ? openTls(address, settings) : openPlain(address))
 
   const answer = await answerTo(tls)
   if (tls === undefined)
@@ -60,19 +59,17 @@ function openTls({ host, port }: Address, tls: TlsOptions): Socket {
   return connectTls({ host, port, ...(!isIP(host) && { servername: host }), ...nodeTlsOptions(tls) })
 }
 
-function firstAnswer(socket: Socket, signal?: AbortSignal): Promise<Answer> {
+function firstAnswer(socket: Socket): Promise<Answer> {
   return new Promise((resolve) => {
     // In TLS 1.3 the server refuses a client certificate only after the client has completed the handshake.
     let isSecure = false
     const end = (answer: Answer): void => {
       timer.cancel()
       socket.destroy()
-      removeListener()
       if (!isSecure || answer === 'client-certificate') resolve(answer)
       else resolve(answer === 'closed' ? 'dropped' : 'tls')
     }
     const timer = peerTimers.after(PROBE_MS, () => end('none'))
-    const removeListener = onAbort(signal, () => end('none'))
 
     socket.on('secureConnect', () => (isSecure = true))
     socket.on('session', () => end('tls'))
