@@ -53,7 +53,7 @@ export {
   governanceError,
 } from './errors.ts'
 export { Fields } from './fields.ts'
-export { growingLru } from './growing-lru.ts'
+export { growingLru, type Lru } from './growing-lru.ts'
 export { AVOID_MS_MAX, AVOID_MS_MIN, Health } from './health.ts'
 export { KeyedLimiter } from './limits/keyed-limiter.ts'
 export {

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto'
-import type { LRUCache } from 'lru-cache'
 import { warn } from '../../platform/telemetry/index.ts'
 import {
   type Admission,
   growingLru,
   KeyedLimiter,
+  type Lru,
   PermitBatch,
   type ResolvedSharedTokenBucket,
   refusal,
@@ -33,7 +33,7 @@ export class SharedLimiter {
   readonly #limit: ResolvedSharedTokenBucket
   readonly #source: PermitSource | undefined
   /** The store has the state of every key, so an evicted one loses only its batch. */
-  readonly #buckets: LRUCache<string, Bucket>
+  readonly #buckets: Lru<Bucket>
   /** Applies while the store is down, if the policy is a rate. */
   readonly #local: KeyedLimiter | undefined
 

@@ -1,6 +1,5 @@
-import type { LRUCache } from 'lru-cache'
 import { copyOf } from '../../../platform/base/index.ts'
-import { growingLru } from '../growing-lru.ts'
+import { growingLru, type Lru } from '../growing-lru.ts'
 
 export const LAST_GOOD_DEFAULTS = { entriesMax: 1_000, maxAgeMs: 60_000 } as const
 export const LAST_GOOD_ENTRIES_MAX = 1_000_000
@@ -9,7 +8,7 @@ export const LAST_GOOD_ENTRIES_MAX = 1_000_000
 export class LastGoodAnswers<Answer> {
   readonly #maxAgeMs: number
   /** The cache's own `ttl` would read the clock, which is an input here. */
-  readonly #answers: LRUCache<string, { readonly answer: Answer; readonly atMs: number }>
+  readonly #answers: Lru<{ readonly answer: Answer; readonly atMs: number }>
 
   constructor(entriesMax: number, maxAgeMs: number) {
     this.#answers = growingLru(entriesMax)

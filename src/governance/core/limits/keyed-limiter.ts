@@ -1,5 +1,4 @@
-import type { LRUCache } from 'lru-cache'
-import { growingLru } from '../growing-lru.ts'
+import { growingLru, type Lru } from '../growing-lru.ts'
 import type { Admission, Limiter } from './limiter.ts'
 
 /**
@@ -10,7 +9,7 @@ import type { Admission, Limiter } from './limiter.ts'
 export class KeyedLimiter {
   readonly #make: () => Limiter
   readonly #keysMax: number
-  readonly #limiters: LRUCache<string, Limiter>
+  readonly #limiters: Lru<Limiter>
   readonly #shared: Limiter
 
   constructor(make: () => Limiter, keysMax: number) {
