@@ -90,6 +90,7 @@ export {
   whoseLimit,
 } from './core/index.ts'
 export { LoopDelay } from './guard/loop-delay.ts'
+export { type ProcessPauses, processPauses } from './guard/process-pauses.ts'
 export { awaitLocalRules, checkLocalRules } from './rules/local-rules.ts'
 export { parseRuleFile } from './rules/rule-file.ts'
 export type { RuleRecord } from './rules/rule-record.ts'
@@ -98,4 +99,3 @@ export { rulesFromTree } from './rules/tree-rules.ts'
 export { openRuleStore } from './rules/url-rules.ts'
 export { checkLimitStore, limitStoreOption } from './shared-limits/limit-store.ts'
 export { SharedLimiter } from './shared-limits/shared-limiter.ts'
-export { type ProcessPauses, processPauses } from './guard/process-pauses.ts'

@@ -88,15 +88,10 @@ it('does not repeat a request whose reused connection is cut', async () => {
 })
 
 it('closes the idle connections, and leaves a stream open', async () => {
-  let stream
-  const server = createServer(({ url }, response) => {
-    if (url === '/idle') return response.end()
-    stream = response
-    response.write('a')
-  })
+  const server = createServer(({ url }, response) => (url === '/idle' ? response.end() : response.write('a')))
   const { client, get, sockets } = await clientOf(server)
   const watch = get('/watch').then(readText)
-  await once(server, 'request')
+  const [, stream] = await once(server, 'request')
   await get('/idle').then(readText)
 
   client.closeIdle()
@@ -112,9 +107,11 @@ it('leaves the dispatcher of fetch alone, and an idle connection does not keep t
     const { HttpClient, readText } = await import('./dist/platform/engines/http/index.js')
     const request = { method: 'GET', host: '127.0.0.1:${server.address().port}', path: '/', headers: {} }
     const text = await new HttpClient({}).send({ ...request, signal: new AbortController().signal }).then(readText)
-    const symbols = Object.getOwnPropertySymbols(globalThis).map(String)
-    console.log(JSON.stringify([text, symbols.filter((name) => name.includes('undici'))]))`
-  expect(JSON.parse(await printedBy(program))).toEqual(['served', []])
+    // Newer versions of Node may have installed their own dispatcher by now.
+    const dispatcher = globalThis[Symbol.for('undici.globalDispatcher.1')]
+    const { default: Dispatcher } = await import('undici/lib/dispatcher/dispatcher.js')
+    console.log(text, dispatcher instanceof Dispatcher)`
+  expect(await printedBy(program)).toBe('served false')
 })
 
 it('is not loaded by an import of fenbu', async () => {

@@ -37,7 +37,7 @@ it.each([
     // A refused password ends a command at once. After a failure of TLS, it keeps trying until its timeout.
     const timeoutsMs = cause.includes('TLS') ? [200, 2_000, 20_000] : [600_000]
     // An engine that only hangs up takes the probe of doctor, to which the other commands refer.
-    const isHinted = verb !== 'doctor' && /^(?:ZooKeeper|RabbitMQ|etcd)$/.test(name) && cause.includes('TLS')
+    const isHinted = verb !== 'doctor' && /^(?:ZooKeeper|etcd)$/.test(name) && cause.includes('TLS')
     const expected = isHinted ? 'only one side uses TLS' : cause
     let ended = { exitCode: EXIT.OK, text: '' }
     for (const timeoutMs of timeoutsMs) {

@@ -1,6 +1,5 @@
-import type { ProcessPauses } from '../../../governance/internal.ts'
 import type { AttemptOutcome } from '../../../governance/index.ts'
-import { causedByCaller } from '../../../governance/internal.ts'
+import { causedByCaller, type ProcessPauses } from '../../../governance/internal.ts'
 import { copyOf, type FenbuError, unwatchSignal, watchSignal } from '../../../platform/base/index.ts'
 import type { DependentCall } from '../../call-context.ts'
 import type { Deadline } from '../../core/index.ts'
