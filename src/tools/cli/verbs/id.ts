@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
-import type { IdForm, IdSources, SnowflakeLayout } from '../../../id/index.ts'
+import type { IdForm, SnowflakeLayout } from '../../../id/index.ts'
 import { isDatabaseServer, withDatabaseTls } from '../clients/database-tls.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'
@@ -75,12 +75,26 @@ async function printNext(flags: NextFlags, command: Command): Promise<void> {
   }
   if (engine === undefined)
     throw cliError('CLI_ARGUMENT_INVALID', `--scheme ${scheme} needs --url, such as fenbu://localhost`)
+  if (/^\s*(?:fenbu|zookeeper):/i.test(engine)) await checkReachable(flags, engine)
   await printShared(flags, engine)
+}
+
+/** These sources keep reconnecting, and the timeout of a generator would not say why they cannot connect. */
+async function checkReachable(flags: NextFlags, url: string): Promise<void> {
+  const { openCoordinationEngine } = await import('../../../coordination/shared.ts')
+  const tls = readTls(flags)
+  const engine = await openCoordinationEngine(url, tls && { tls })
+  await engine.ready({ timeoutMs: flags.timeoutMs }).finally(() => engine.close())
 }
 
 async function printShared(flags: NextFlags, engine: string): Promise<void> {
   const { scheme, name, form, count, timeoutMs, layout = {} } = flags
-  const sources = await openSources(flags, engine)
+  const { connect } = await import('../../../id/index.ts')
+  const tls = readTls(flags)
+
+  const sources = isDatabaseServer(engine)
+    ? connect(withDatabaseTls(engine, flags), { timeoutMs })
+    : connect(engine, { timeoutMs, ...(tls && { tls }) })
   try {
     const ids =
       scheme === 'snowflake'
@@ -92,26 +106,6 @@ async function printShared(flags: NextFlags, engine: string): Promise<void> {
   } finally {
     await sources.close()
   }
-}
-
-async function openSources(flags: NextFlags, engine: string): Promise<IdSources> {
-  const { connect, IdSources } = await import('../../../id/index.ts')
-  const { timeoutMs } = flags
-  const tls = readTls(flags)
-  if (isDatabaseServer(engine)) return connect(withDatabaseTls(engine, flags), { timeoutMs })
-
-  const options = { timeoutMs, ...(tls && { tls }) }
-  if (!/^\s*(?:fenbu|zookeeper|etcd):/i.test(engine)) return connect(engine, options)
-
-  // These sources keep reconnecting, and the timeout of a generator would not say why they cannot.
-  const locks = (await import('../../../lock/index.ts')).connect(engine, options)
-  try {
-    await locks.ready({ timeoutMs })
-  } catch (error) {
-    await locks.close()
-    throw error
-  }
-  return new IdSources(locks)
 }
 
 function inspectCommand(): Command {
