@@ -1,25 +1,10 @@
-import { validateHeaderName, validateHeaderValue } from 'node:http'
+import { Agent, type IncomingMessage, request } from 'node:http'
 import { connect, type Socket } from 'node:net'
-import {
-  HttpClient,
-  isTooLarge,
-  type HttpResponse as StreamedResponse,
-} from '../platform/engines/http/index.ts'
-import { formatAddress } from '../platform/host/index.ts'
 import type { Link, LinkEvents, LinkPeer, LinkReply, LinkRequest } from '../rpc/client/index.ts'
 import { rpcError } from '../rpc/core/index.ts'
 
 /** Idle sockets are closed before a server is likely to close them, in ms. */
 const IDLE_MS = 4_000
-/** Headers about one connection or its framing, which the client sets itself. A gateway may pass on those that it has received. */
-const CONNECTION_HEADERS = [
-  'connection',
-  'content-length',
-  'expect',
-  'keep-alive',
-  'transfer-encoding',
-  'upgrade',
-]
 
 export interface HttpRequest {
   readonly path: string
@@ -33,14 +18,10 @@ export class HttpResponse {
   readonly headers: [string, string][]
   readonly body: Uint8Array
 
-  constructor(
-    status: number,
-    headers: Readonly<Record<string, string | string[] | undefined>>,
-    body: Uint8Array,
-  ) {
-    this.status = status
-    this.headers = Object.entries(headers).flatMap(([name, values = []]) =>
-      [values].flat().map((value): [string, string] => [name, value]),
+  constructor({ statusCode, headersDistinct }: IncomingMessage, body: Uint8Array) {
+    this.status = statusCode!
+    this.headers = Object.entries(headersDistinct).flatMap(([name, values = []]) =>
+      values.map((value): [string, string] => [name, value]),
     )
     this.body = body
   }
@@ -57,14 +38,13 @@ export class HttpLink implements Link {
   readonly #peer: LinkPeer
   readonly #events: LinkEvents
   readonly #maxFrameBytes: number
-  readonly #client: HttpClient
+  readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MS })
   #probe: Socket | undefined
 
   constructor(peer: LinkPeer, events: LinkEvents, maxFrameBytes: number) {
     this.#peer = peer
     this.#events = events
     this.#maxFrameBytes = maxFrameBytes
-    this.#client = new HttpClient({ idleMs: IDLE_MS, responseBytesMax: maxFrameBytes })
     this.#handshake(
       () => events.ready(),
       (error) => events.closed(error),
@@ -77,34 +57,44 @@ export class HttpLink implements Link {
     const { path, headers } = JSON.parse(bytes.toString('utf8', 0, end)) as HttpRequest
     const body = bytes.subarray(end + 1)
     const name = `${method.method} ${method.service}${path.split('?', 1)[0]}`
-    const cancelled = new AbortController()
+    const outgoing = this.#request(method.method, path, {
+      ...metadata,
+      ...headers,
+      ...(body.length > 0 && { 'content-length': String(body.length) }),
+    })
+
+    // Node writes the request as soon as it has a connected socket. Any error before that leaves it unsent.
     let isWritten = false
-    let isConnecting = false
-
-    const responding = this.#client.send({
-      method: method.method,
-      host: formatAddress(this.#peer),
-      path,
-      headers: this.#headersOf({ ...metadata, ...headers }),
-      body,
-      signal: cancelled.signal,
-      onWrite: () => {
+    let isCancelled = false
+    outgoing.on('socket', (socket) => {
+      if (!socket.connecting) {
+        isWritten = socket.writable
+        return
+      }
+      reply.connecting()
+      socket.once('connect', () => {
         isWritten = true
-        if (isConnecting) reply.connected()
-      },
+        reply.connected()
+      })
     })
-    // The caller counts the request as sent when this method returns.
-    queueMicrotask(() => {
-      isConnecting = !isWritten && !cancelled.signal.aborted
-      if (isConnecting) reply.connecting()
-    })
-
-    // Cancelling causes an error too, which says nothing about the instance.
-    responding.then(complete).then(
-      (response) => cancelled.signal.aborted || this.#answered(name, response, reply),
-      (cause) => cancelled.signal.aborted || this.#failed(name, cause, isWritten, reply),
-    )
-    return () => cancelled.abort()
+    const lost = (cause: NodeJS.ErrnoException): void => {
+      // Cancelling causes an error too, which says nothing about the instance.
+      if (isCancelled) return
+      // The error for a host with several addresses has only a code.
+      const message = `${name}: ${cause.message || cause.code}`
+      if (isWritten) reply.lost(rpcError('RPC_CONNECTION_LOST', message, { cause }))
+      else {
+        this.#events.goAway()
+        reply.refused(rpcError('RPC_UNREACHABLE', message, { cause }))
+      }
+    }
+    outgoing.on('error', lost)
+    outgoing.on('response', (incoming) => this.#read(name, incoming.on('error', lost), reply))
+    outgoing.end(body)
+    return () => {
+      isCancelled = true
+      outgoing.destroy()
+    }
   }
 
   ping(): void {
@@ -116,45 +106,39 @@ export class HttpLink implements Link {
 
   close(): void {
     this.#probe?.destroy()
-    this.#client.close()
+    this.#agent.destroy()
   }
 
-  #headersOf(given: Readonly<Record<string, string>>): Record<string, string> {
-    const { port, hostName } = this.#peer
-    const headers = new Map(hostName === undefined ? [] : [['host', `${hostName}:${port}`]])
-    for (const [name, value] of Object.entries(given)) {
-      try {
-        validateHeaderName(name)
-        validateHeaderValue(name, value)
-      } catch (cause) {
-        const message = `a header cannot be sent: ${(cause as Error).message}`
-        throw rpcError('RPC_METADATA_INVALID', message, { cause })
-      }
-      headers.set(name.toLowerCase(), value)
+  #request(method: string, path: string, given: Record<string, string>): ReturnType<typeof request> {
+    const { host, port, hostName } = this.#peer
+    const headers = hostName === undefined ? given : { host: `${hostName}:${port}`, ...given }
+    try {
+      return request({ host, port, method, path, headers, agent: this.#agent })
+    } catch (cause) {
+      throw rpcError('RPC_METADATA_INVALID', `a header cannot be sent: ${(cause as Error).message}`, {
+        cause,
+      })
     }
-
-    for (const name of CONNECTION_HEADERS) headers.delete(name)
-    return Object.fromEntries(headers)
   }
 
-  #answered(name: string, response: HttpResponse, reply: LinkReply): void {
-    this.#events.received()
-    if (response.status < 500) reply.answered(response)
-    // An error, so that the circuit breaker counts it and a fallback applies.
-    else reply.failed(rpcError('RPC_INTERNAL', `${name}: status ${response.status}`, { cause: response }))
-  }
-
-  #failed(name: string, cause: NodeJS.ErrnoException, isWritten: boolean, reply: LinkReply): void {
-    // The error for a host with several addresses has only a code.
-    const message = `${name}: ${cause.message || cause.code}`
-    if (isTooLarge(cause)) {
+  #read(name: string, incoming: IncomingMessage, reply: LinkReply): void {
+    const chunks: Buffer[] = []
+    let length = 0
+    incoming.on('data', (chunk: Buffer) => {
+      length += chunk.length
+      chunks.push(chunk)
+      if (length <= this.#maxFrameBytes) return
       const what = `the response to ${name} exceeds maxFrameBytes, which is ${this.#maxFrameBytes}`
       reply.failed(rpcError('RPC_PAYLOAD_TOO_LARGE', what, { outcome: 'executed' }))
-    } else if (isWritten) reply.lost(rpcError('RPC_CONNECTION_LOST', message, { cause }))
-    else {
-      this.#events.goAway()
-      reply.refused(rpcError('RPC_UNREACHABLE', message, { cause }))
-    }
+      incoming.destroy()
+    })
+    incoming.on('end', () => {
+      this.#events.received()
+      const response = new HttpResponse(incoming, Buffer.concat(chunks))
+      if (response.status < 500) reply.answered(response)
+      // An error, so that the circuit breaker counts it and a fallback applies.
+      else reply.failed(rpcError('RPC_INTERNAL', `${name}: status ${response.status}`, { cause: response }))
+    })
   }
 
   #handshake(connected: () => void, failed: (error: Error) => void): void {
@@ -165,8 +149,4 @@ export class HttpLink implements Link {
     })
     this.#probe = socket.on('error', failed)
   }
-}
-
-async function complete({ status, headers, body }: StreamedResponse): Promise<HttpResponse> {
-  return new HttpResponse(status, headers, Buffer.concat(await body.toArray()))
 }

@@ -105,6 +105,7 @@ async function requestOf(
   const { pathname, search } = new URL(`http://localhost${path}`)
   // A Response serializes every kind of body as fetch does, and sets its content type.
   const message = new Response(body as string, { headers: headersOf(headers) })
+  for (const name of ['content-length', 'transfer-encoding']) message.headers.delete(name)
   const bytes = new Uint8Array(await message.arrayBuffer())
   return { path: pathname + search, headers: Object.fromEntries(message.headers), body: bytes }
 }

@@ -1,10 +1,11 @@
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { onAbort, shownError } from '../base/index.ts'
 import { peerTimers } from '../host/index.ts'
 import { type AccessReason, httpAccessReason, withAccessReason } from './access-reason.ts'
 import { ConnectionLog } from './connection-log.ts'
 import type { EngineCallOptions } from './engine.ts'
 import { closedError, engineError } from './errors.ts'
-import { type HttpClient, type HttpRequest, type HttpResponse, readText } from './http/client.ts'
+import { type HttpClient, type HttpRequest, readText } from './http-client.ts'
 import { idleTimers } from './time-limit.ts'
 
 const CALL_TIMEOUT_MS = 5_000
@@ -30,7 +31,7 @@ export interface HttpServersOptions {
 export type ReadResponse<Reply> = (
   status: number,
   text: string,
-  headers: HttpResponse['headers'],
+  headers: IncomingHttpHeaders,
 ) => Reply | undefined
 
 /** Equivalent servers of an HTTP API. Requests go to one of them, and later ones to the next when it does not answer. */
@@ -60,8 +61,8 @@ export class HttpServers {
     signal?.throwIfAborted()
     const [limit, at] = [new AbortController(), this.#at]
     const host = hosts[at % hosts.length]!
-    let answer: HttpResponse | undefined
-    const timers = isLarge ? idleTimers(() => answer?.bytesRead) : peerTimers
+    let answer: IncomingMessage | undefined
+    const timers = isLarge ? idleTimers(() => answer?.socket?.bytesRead) : peerTimers
     const timer = timers.after(timeoutMs, () => limit.abort(new Error(`no answer within ${timeoutMs} ms`)))
     const removeListener = onAbort(signal, () => limit.abort())
     this.#inFlight.add(limit)
@@ -69,8 +70,7 @@ export class HttpServers {
     let reason: AccessReason | undefined
     try {
       answer = await client.send({ method, host, path: basePath + path, headers, body, signal: limit.signal })
-      const { status } = answer
-      const text = await readText(answer)
+      const [text, status = 0] = [await readText(answer), answer.statusCode]
       const reply = read(status, text, answer.headers)
       if (reply !== undefined) {
         this.#log.connected()

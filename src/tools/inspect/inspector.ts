@@ -71,9 +71,6 @@ import {
 } from './workflows/index.ts'
 import { readZnode } from './znodes.ts'
 
-/** The codes of Node and of undici for a server that has closed the connection without a response. */
-const HANG_UPS: readonly unknown[] = ['ECONNRESET', 'UND_ERR_SOCKET']
-
 type Signal = AbortSignal | undefined
 
 export interface InDoubtList {
@@ -437,7 +434,7 @@ export class Inspector {
       return await read(url, options)
     } catch (error) {
       const cause = (error as Error).cause as NodeJS.ErrnoException | undefined
-      if (!url.startsWith('fenbu:') || !HANG_UPS.includes(cause?.code)) throw error
+      if (!url.startsWith('fenbu:') || cause?.code !== 'ECONNRESET') throw error
       const advice =
         'If the server runs, its main port does not serve the management API: start it with --management PORT, and the console with --management http://USER:PASSWORD@HOST:PORT'
       throw cliError('CLI_MANAGEMENT_FAILED', `${failureOf(error).message}. ${advice}`, { cause })

@@ -6,7 +6,7 @@ import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
 import { closedError, engineError } from '../errors.ts'
 import { parseHosts } from '../hosts.ts'
-import { HttpClient } from '../http/client.ts'
+import { HttpClient } from '../http-client.ts'
 import { HttpServers, type ReadResponse } from '../http-servers.ts'
 import { namespaceOf } from '../namespace.ts'
 import { keepQuerying } from './blocking-query.ts'
@@ -76,9 +76,9 @@ class Consul implements ConsulEngine {
   constructor(url: string, hosts: readonly string[], namespace: string, token: string, tls?: TlsOptions) {
     this.url = url
     this.namespace = namespace
-    this.#calls = new HttpClient({ tls, connectionsMax: CONNECTIONS_MAX })
-    this.#renewals = new HttpClient({ tls, connectionsMax: CONNECTIONS_MAX })
-    this.#queries = new HttpClient({ tls })
+    this.#calls = new HttpClient(tls, CONNECTIONS_MAX)
+    this.#renewals = new HttpClient(tls, CONNECTIONS_MAX)
+    this.#queries = new HttpClient(tls)
     const headers = token === '' ? {} : { 'x-consul-token': token }
     const clients = [this.#calls, this.#renewals, this.#queries]
     this.#agents = new HttpServers({

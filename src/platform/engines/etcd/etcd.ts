@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http'
 import { isFenbuError, LinkedSignal, shownError, type Timers, withoutCredentials } from '../../base/index.ts'
 import { peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
@@ -5,7 +6,7 @@ import { type AccessReason, httpAccessReason, withAccessReason } from '../access
 import { ConnectionLog } from '../connection-log.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { closedError, engineError } from '../errors.ts'
-import { HttpClient, type HttpResponse, readJson, readText } from '../http/client.ts'
+import { HttpClient, readJson, readText } from '../http-client.ts'
 import { idleTimers } from '../time-limit.ts'
 import { gatewayErrorIn, streamErrorOf } from './gateway-error.ts'
 import { prefixKeys, stripKeys } from './namespace.ts'
@@ -98,8 +99,8 @@ class Etcd implements EtcdEngine {
     this.#log = new ConnectionLog(this.name, url)
     this.#hosts = hosts
     this.#user = user
-    this.#gateway = new HttpClient({ tls })
-    this.#renewals = new HttpClient({ tls })
+    this.#gateway = new HttpClient(tls)
+    this.#renewals = new HttpClient(tls)
   }
 
   get problem(): Error | undefined {
@@ -108,7 +109,7 @@ class Etcd implements EtcdEngine {
 
   call<Reply>(path: string, request: object, options: EngineCallOptions = {}): Promise<Reply> {
     const client = options.isRenewal ? this.#renewals : this.#gateway
-    let answer: HttpResponse | undefined
+    let answer: IncomingMessage | undefined
     const exchange = async (signal: AbortSignal): Promise<Reply> => {
       answer = await this.#send(path, request, signal, client)
       const reply = await this.#orUnreachable(
@@ -119,7 +120,7 @@ class Etcd implements EtcdEngine {
       if (error !== undefined) throw this.#unreachable(String(error.message))
       return (this.#prefix ? stripKeys(reply, this.#prefix) : reply) as Reply
     }
-    const timers = options.isLarge ? idleTimers(() => answer?.bytesRead) : peerTimers
+    const timers = options.isLarge ? idleTimers(() => answer?.socket?.bytesRead) : peerTimers
     return this.#withinTime(options, exchange, timers)
   }
 
@@ -249,7 +250,7 @@ class Etcd implements EtcdEngine {
     request: object,
     signal: AbortSignal,
     client = this.#gateway,
-  ): Promise<HttpResponse> {
+  ): Promise<IncomingMessage> {
     const sent = await this.#tokenOf(this.#user, signal)
     const answer = await this.#post(path, request, sent, signal, client)
     if (answer !== 'stale-token') return answer
@@ -282,7 +283,7 @@ class Etcd implements EtcdEngine {
     signal: AbortSignal,
     client = this.#gateway,
     otherHosts = this.#hosts.length - 1,
-  ): Promise<HttpResponse | 'stale-token'> {
+  ): Promise<IncomingMessage | 'stale-token'> {
     if (this.#isClosed) throw closedError(this.url)
     const at = this.#at
     const headers = {
@@ -294,12 +295,12 @@ class Etcd implements EtcdEngine {
     const answer = await this.#orUnreachable(
       client.send({ method: 'POST', host: this.#host(), path: `/v3/${path}`, headers, body, signal }),
     )
-    if (answer.status === 200) return answer
+    if (answer.statusCode === 200) return answer
 
     const text = await this.#orUnreachable(readText(answer))
     const refusal = gatewayErrorIn(text)
     if (refusal === undefined) {
-      const { status } = answer
+      const status = answer.statusCode ?? 0
       const reason = `${text.trim().slice(0, QUOTED_LENGTH_MAX)} (HTTP status ${status})`
       if (!NOT_FORWARDED.includes(status)) throw this.#unreachable(reason)
 
@@ -311,7 +312,7 @@ class Etcd implements EtcdEngine {
       throw this.#refused(path, status === 404 ? NO_GATEWAY : reason, httpAccessReason(status, text))
     }
 
-    const { message = `HTTP status ${answer.status}`, code } = refusal
+    const { message = `HTTP status ${answer.statusCode}`, code } = refusal
     if (token !== undefined && (code === UNAUTHENTICATED || message.includes(OLD_AUTH_REVISION)))
       return 'stale-token'
     if (UNCERTAIN.includes(code) || (STREAMING.includes(path) && NOT_SERVING.includes(code)))
@@ -347,15 +348,15 @@ class Etcd implements EtcdEngine {
 }
 
 /** The reply to the only request of a stream. An error can follow it, but does not undo it. */
-async function readFirstReply(answer: HttpResponse): Promise<unknown> {
+async function readFirstReply(answer: IncomingMessage): Promise<unknown> {
   const [line = ''] = (await readText(answer)).split('\n', 1)
   return JSON.parse(line)
 }
 
 /** Yields each line of a stream, and undefined when only a part of a line has arrived. */
-async function* linesOf(answer: HttpResponse): AsyncIterable<string | undefined> {
+async function* linesOf(answer: IncomingMessage): AsyncIterable<string | undefined> {
   let rest = ''
-  for await (const chunk of answer.body.setEncoding('utf8')) {
+  for await (const chunk of answer.setEncoding('utf8')) {
     // Only the new chunk is searched, since a line can have megabytes.
     const lines = (chunk as string).split('\n')
     lines[0] = rest + lines[0]

@@ -3,7 +3,7 @@ import { formatAddress, type TlsOptions } from '../../host/index.ts'
 import type { EngineCallOptions } from '../engine.ts'
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
 import { parseHosts } from '../hosts.ts'
-import { HttpClient } from '../http/client.ts'
+import { HttpClient } from '../http-client.ts'
 import { HttpServers } from '../http-servers.ts'
 
 const PORT_DEFAULT = 8761
@@ -47,8 +47,7 @@ export function openEureka(given: string, tls: TlsOptions | undefined): EurekaEn
     ...(login && { authorization: `Basic ${Buffer.from(decodeURIComponent(login)).toString('base64')}` }),
   }
   // Renewals have a pool of their own, so that they do not wait behind large lists.
-  const pool = { tls, connectionsMax: CONNECTIONS_MAX }
-  const clients = [new HttpClient(pool), new HttpClient(pool)] as const
+  const clients = [new HttpClient(tls, CONNECTIONS_MAX), new HttpClient(tls, CONNECTIONS_MAX)] as const
   const servers = new HttpServers({
     name: 'eureka',
     url,

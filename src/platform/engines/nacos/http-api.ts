@@ -3,7 +3,7 @@ import { type Address, formatAddress, peerTimers, type TlsOptions, tlsFaultOf } 
 import { httpAccessReason, withAccessReason } from '../access-reason.ts'
 import type { EngineCallOptions } from '../engine.ts'
 import { engineError } from '../errors.ts'
-import { HttpClient, readText } from '../http/client.ts'
+import { HttpClient, readText } from '../http-client.ts'
 import { noAnswerWithin } from '../time-limit.ts'
 import { CALL_TIMEOUT_MS } from './connection.ts'
 import type { NacosLogin } from './url.ts'
@@ -24,7 +24,7 @@ export class NacosHttpApi {
 
   constructor(url: string, tls: TlsOptions | undefined) {
     this.#url = url
-    this.#client = new HttpClient({ tls })
+    this.#client = new HttpClient(tls)
   }
 
   /** Returns an access token. Fails with `ENGINE_REFUSED` or `ENGINE_UNREACHABLE`. */
@@ -69,7 +69,7 @@ export class NacosHttpApi {
         let answer = { status: 0, text: '' }
         for (const path of paths) {
           const response = await this.#client.send({ ...request, path, signal: limit })
-          answer = { status: response.status, text: await readText(response) }
+          answer = { status: response.statusCode ?? 0, text: await readText(response) }
           if (!UNKNOWN_PATH.includes(answer.status)) break
         }
         return answer

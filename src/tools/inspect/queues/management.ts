@@ -1,7 +1,10 @@
+import { once } from 'node:events'
+import { get as httpGet, type IncomingMessage } from 'node:http'
+import { get as httpsGet } from 'node:https'
+import { text } from 'node:stream/consumers'
 import { parseMqUrl } from '../../../mq/internal.ts'
 import {
   isFenbuError,
-  onAbort,
   parseExactJson,
   runWithTimeout,
   urlOption,
@@ -123,30 +126,19 @@ function send(origin: string, request: ListRequest, attempt?: AttemptOptions): P
   return new Promise((resolve, reject) => {
     const limits = { timeoutMs, timedOut, signal: options.signal }
     const body: Promise<string> = runWithTimeout(nodeTimers, limits, async (signal) => {
-      const list = new URL(`${origin}/api/${what}?${new URLSearchParams(query)}`)
-      const { HttpClient, readText } = await import('../../../platform/engines/http/index.ts')
-      const client = new HttpClient({
-        tls: list.protocol === 'https:' ? (tls ?? {}) : undefined,
-        lookup: attempt?.lookup,
-      })
-      const removeListener = onAbort(attempt?.signal, () => client.close())
-
       try {
-        const response = await client.send({
-          method: 'GET',
-          host: list.host,
-          path: list.pathname + list.search,
-          headers: { authorization: `Basic ${Buffer.from(login).toString('base64')}`, connection: 'close' },
-          body: undefined,
-          signal,
-        })
-        resolve({ origin, status: response.status, body })
-        return await readText(response)
+        const list = new URL(`${origin}/api/${what}?${new URLSearchParams(query)}`)
+        // Not `fetch`, which cannot be given certificates.
+        const get = list.protocol === 'https:' ? httpsGet : httpGet
+        const sent = get(list, { ...tls, auth: login, agent: false, signal, lookup: attempt?.lookup })
+        attempt?.signal.addEventListener('abort', () => sent.destroy())
+        // After the response has begun, its stream reports the error.
+        sent.on('error', () => undefined)
+        const [response] = (await once(sent, 'response')) as [IncomingMessage]
+        resolve({ origin, status: response.statusCode!, body })
+        return await text(response)
       } catch (cause) {
         throw failure(origin, request, 'the connection failed', cause)
-      } finally {
-        removeListener()
-        client.close()
       }
     })
     body.catch(reject)

@@ -1,2 +1,0 @@
-// Importing this file loads undici.
-export { HttpClient, type HttpResponse, isTooLarge, readText } from './client.ts'
