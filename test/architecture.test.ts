@@ -40,10 +40,16 @@ const PACKAGES = {
   'platform/installation': ['#thread-code'],
   'platform/telemetry': ['@opentelemetry/api'],
   nestjs: ['@nestjs/common', '@nestjs/core', '@nestjs/microservices', 'rxjs'],
+  'platform/bytes': ['crc-32'],
+  'platform/engines': ['@bufbuild/protobuf/wire'],
+  dubbo: ['@bufbuild/protobuf/wire'],
   dal: ['kysely'],
   workflow: ['croner'],
   mq: ['@opentelemetry/api'],
-  rpc: ['@opentelemetry/api'],
+  rpc: ['@opentelemetry/api', 'lru-cache'],
+  governance: ['lru-cache'],
+  lock: ['lru-cache'],
+  'tools/inspect': ['lru-cache'],
 }
 
 /** Code without I/O, which is compiled without Node's types and also runs in a browser. */

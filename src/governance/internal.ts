@@ -56,7 +56,6 @@ export {
   type NextStep,
   OverloadLimit,
   OWN_PAUSE_MS,
-  PauseMeter,
   PRIORITIES,
   pushBackMs,
   Race,
@@ -91,6 +90,7 @@ export {
   whoseLimit,
 } from './core/index.ts'
 export { LoopDelay } from './guard/loop-delay.ts'
+export { type ProcessPauses, processPauses } from './guard/process-pauses.ts'
 export { awaitLocalRules, checkLocalRules } from './rules/local-rules.ts'
 export { parseRuleFile } from './rules/rule-file.ts'
 export type { RuleRecord } from './rules/rule-record.ts'

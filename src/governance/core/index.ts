@@ -53,6 +53,7 @@ export {
   governanceError,
 } from './errors.ts'
 export { Fields } from './fields.ts'
+export { growingLru, type Lru } from './growing-lru.ts'
 export { AVOID_MS_MAX, AVOID_MS_MIN, Health } from './health.ts'
 export { KeyedLimiter } from './limits/keyed-limiter.ts'
 export {
@@ -116,7 +117,6 @@ export {
 export { LatencyHistogram } from './modes/latency-histogram.ts'
 export { Race } from './modes/race.ts'
 export { EJECT_AFTER_FAILURES, EJECT_MS, EJECT_MS_MAX, EJECT_SHARE_MAX } from './outlier-ejection.ts'
-export { PauseMeter } from './pause-meter.ts'
 export {
   POLICY_FIELDS,
   type PolicyOptions,

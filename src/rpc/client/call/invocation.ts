@@ -1,5 +1,5 @@
 import type { AttemptOutcome } from '../../../governance/index.ts'
-import { causedByCaller } from '../../../governance/internal.ts'
+import { causedByCaller, type ProcessPauses } from '../../../governance/internal.ts'
 import { copyOf, type FenbuError, unwatchSignal, watchSignal } from '../../../platform/base/index.ts'
 import type { DependentCall } from '../../call-context.ts'
 import type { Deadline } from '../../core/index.ts'
@@ -23,6 +23,8 @@ import { hasLiveArguments, isExpiring, type Request, shortenedToMs } from './req
 /** State shared by all invocations of a client. */
 export interface InvocationWorld extends ResultWorld, Pick<RpcWorld, 'random'> {
   readonly deadlines: DeadlineTimer<Invocation>
+  /** Undefined with a simulated clock, about which real pauses say nothing. */
+  readonly pauses: ProcessPauses | undefined
   /** Number of open streams. */
   streams: number
 }
@@ -85,8 +87,8 @@ export class Invocation implements AttemptedCall, Deadline, DependentCall, Strea
     return this.#streams?.deadlineMs ?? this.request.deadlineMs
   }
 
-  unpausedMs(nowMs: number): number {
-    return this.#world.deadlines.unpausedMs(nowMs)
+  lastPauseMs(): number {
+    return this.#world.pauses?.lastMs() ?? 0
   }
 
   readingStarted(): void {

@@ -75,19 +75,22 @@ async function printNext(flags: NextFlags, command: Command): Promise<void> {
   }
   if (engine === undefined)
     throw cliError('CLI_ARGUMENT_INVALID', `--scheme ${scheme} needs --url, such as fenbu://localhost`)
+  if (/^\s*(?:fenbu|zookeeper):/i.test(engine)) await checkReachable(flags, engine)
   await printShared(flags, engine)
+}
+
+/** These sources keep reconnecting, and the timeout of a generator would not say why they cannot connect. */
+async function checkReachable(flags: NextFlags, url: string): Promise<void> {
+  const { openCoordinationEngine } = await import('../../../coordination/shared.ts')
+  const tls = readTls(flags)
+  const engine = await openCoordinationEngine(url, tls && { tls })
+  await engine.ready({ timeoutMs: flags.timeoutMs }).finally(() => engine.close())
 }
 
 async function printShared(flags: NextFlags, engine: string): Promise<void> {
   const { scheme, name, form, count, timeoutMs, layout = {} } = flags
   const { connect } = await import('../../../id/index.ts')
   const tls = readTls(flags)
-
-  // These sources keep reconnecting, and `close` waits for that, so the probe has to come first.
-  if (/^\s*(?:fenbu|zookeeper):/i.test(engine)) {
-    const { checkTls } = await import('../../../platform/engines/index.ts')
-    await checkTls([{ url: engine, tls }], scheme === 'snowflake' ? 'LOCK_UNREACHABLE' : 'ID_SOURCE_FAILED')
-  }
 
   const sources = isDatabaseServer(engine)
     ? connect(withDatabaseTls(engine, flags), { timeoutMs })
