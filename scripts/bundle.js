@@ -3,9 +3,11 @@
 // - The entry points, the executable and the threads are replaced in place. They share the chunks of dist/bundles/modules.
 // - dist/bundles/thread-code.cjs: the code of the threads as strings, for applications that are bundled themselves.
 // - dist/bundles/lab.js: the lab's protocol code, so that the package needs none of the simulator's modules.
+// - dist/bundles/LICENSES.txt: the licences of the libraries whose code these files contain.
 // - dist/cjs: the entry points as CommonJS, for Jest. Node itself loads the ES modules for `require` too.
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join, relative, resolve, sep } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
 import { BUNDLED_MARK, SAVED_SUFFIX } from './replaced-modules.js'
 
@@ -13,17 +15,30 @@ const DISK_THREAD = 'platform/host/disk/disk-thread-main'
 const SERVER_THREAD = 'server/embedded-server-main'
 /** As deep below `dist` as `platform/installation`, whose modules locate the package's files relative to their own. */
 const CHUNKS = 'bundles/modules'
+/**
+ * The libraries that every build contains. Jest cannot load `@exodus/bytes`, which has only ES modules, and their number
+ * would slow an import. The `main` of `jsonc-parser` is UMD, whose `require` calls an application's bundler does not follow.
+ */
+const INLINED = ['@exodus/bytes', 'jsonc-parser']
+/** `root` may be a copy of the package, without its dependencies. */
+const RESOLVE = {
+  modules: ['node_modules', fileURLToPath(new URL('../node_modules', import.meta.url))],
+  mainFields: ['module', 'main'],
+}
 
 const root = resolve(process.argv[2] ?? '.')
 const dist = join(root, 'dist')
 const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 const entryPoints = Object.values(manifest.exports).filter((target) => target.require)
+/** The directory of each library that a bundle contains, by its name. */
+const libraries = new Map()
 
 await writeThreadCode()
 await writeCommonJs()
 await writeLab()
 // This comes last, because it replaces the input of the others.
 await writeModules()
+writeLicenses()
 
 async function writeThreadCode() {
   const disk = { [DISK_THREAD]: await scriptOf(DISK_THREAD, {}) }
@@ -55,7 +70,8 @@ async function writeCommonJs() {
 }
 
 async function writeLab() {
-  const build = await rolldown({ input: join(root, 'build/sim/models/lab/index.js'), platform: 'browser' })
+  const input = join(root, 'build/sim/models/lab/index.js')
+  const build = await rolldown({ input, platform: 'browser', resolve: RESOLVE, plugins: [notingLibraries()] })
   await build.write({ file: join(dist, 'bundles/lab.js') })
 }
 
@@ -83,6 +99,25 @@ async function writeModules() {
   if (misplaced) throw new Error(`${misplaced.fileName} contains a module that must be in ${CHUNKS}`)
 }
 
+function writeLicenses() {
+  const texts = [...libraries].toSorted().map(([name, directory]) => {
+    const file = readdirSync(directory).find((each) => /^licen[cs]e/i.test(each))
+    const { license } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
+    return `${name} (${license})\n\n${file ? readFileSync(join(directory, file), 'utf8') : ''}`
+  })
+  writeFileSync(join(dist, 'bundles/LICENSES.txt'), texts.join('\n\n'))
+}
+
+function notingLibraries() {
+  return {
+    name: 'libraries',
+    moduleParsed({ id }) {
+      const [directory, name] = /^.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(id.replaceAll(sep, '/')) ?? []
+      if (name) libraries.set(name, directory)
+    },
+  }
+}
+
 /** A stack trace shows this name. The last module of a chunk is usually the one that uses the others. */
 function chunkNameOf({ name, moduleIds, facadeModuleId }) {
   const last = moduleIds.findLast((id) => id.startsWith(dist)) ?? facadeModuleId
@@ -94,7 +129,10 @@ function nameOf(file) {
   return relative(dist, file).replaceAll(sep, '/').replace(/\.js$/, '')
 }
 
-/** With `threadCode`, that code is inlined. Otherwise the import of `#thread-code` is left to Node or the application's bundler. */
+/**
+ * With `threadCode`, that code and all dependencies are inlined, because a thread of a bundled application finds no
+ * packages. Otherwise the import of `#thread-code` is left to Node or the application's bundler.
+ */
 function bundle(input, threadCode) {
   const inlined = {
     name: 'thread code',
@@ -104,7 +142,10 @@ function bundle(input, threadCode) {
       id === '\0thread-code' ? `export const THREAD_CODE = ${JSON.stringify(threadCode)}` : null,
   }
   const checks = { ineffectiveDynamicImport: false, pluginTimings: false }
-  return rolldown({ input, platform: 'node', external: isPackage, plugins: [inlined], checks })
+  const contained = threadCode ? Object.keys(manifest.dependencies) : INLINED
+  const external = (id) => isPackage(id) && !contained.some((name) => `${id}/`.startsWith(`${name}/`))
+  const plugins = [inlined, notingLibraries()]
+  return rolldown({ input, platform: 'node', resolve: RESOLVE, external, plugins, checks })
 }
 
 function isPackage(id) {

@@ -1,12 +1,6 @@
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
-import {
-  assert,
-  FenbuError,
-  invalidOption,
-  parseExactJson,
-  stringifyExactJson,
-} from '../platform/base/index.ts'
+import { assert, FenbuError, invalidOption, stringifyExactJson } from '../platform/base/index.ts'
 
 /** A broker user for a test. */
 export interface TestUser {
@@ -112,11 +106,8 @@ async function read(definitions: object | string | URL): Promise<Definitions> {
   let content: unknown = definitions
   if (typeof definitions === 'string' || definitions instanceof URL)
     try {
-      const { compactJson, readInput } = await import('../platform/config/index.ts')
-      const bytes = await readInput(definitions)
-      // Refuses too large a content before it is parsed.
-      compactJson(bytes)
-      content = parseExactJson(bytes.toString().replace(/^\uFEFF/, ''), 'exact')
+      const { parseJsonText, readInput } = await import('../platform/config/index.ts')
+      content = await parseJsonText(await readInput(definitions), { hasBigints: true })
     } catch (error) {
       throw invalidOption(
         WHERE,

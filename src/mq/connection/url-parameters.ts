@@ -1,11 +1,7 @@
 import { createPrivateKey } from 'node:crypto'
 import { invalidOption, optionError, shown, shownError, TIMER_MS_MAX } from '../../platform/base/index.ts'
-import {
-  checkKeyMaterial,
-  readKeyFile,
-  type TlsOptions,
-  type TlsVerification,
-} from '../../platform/host/index.ts'
+import { readKeyFile } from '../../platform/config/shared.ts'
+import { checkKeyMaterial, type TlsOptions, type TlsVerification } from '../../platform/host/index.ts'
 import { FRAME_BYTES_MIN } from '../../protocols/amqp/index.ts'
 
 export type AuthMechanism = 'PLAIN' | 'AMQPLAIN' | 'EXTERNAL'

@@ -25,7 +25,8 @@ export async function parseJsonText(
   bytes: Uint8Array,
   { hasBigints = false }: { readonly hasBigints?: boolean } = {},
 ): Promise<unknown> {
-  const utf8 = asUtf8(bytes)
+  const { decodeText } = await import('./text.ts')
+  const utf8 = Buffer.from(decodeText(bytes))
   const { bytes: compact, keys, values, depth } = compactJson(utf8)
   const heapBytes = getHeapStatistics().heap_size_limit
   const valuesMax = Math.floor(heapBytes / LOAD_BYTES_PER_VALUE)
@@ -76,20 +77,6 @@ async function parseTree(text: string, hasBigints: boolean): Promise<unknown> {
     throw invalid(error as Position, 'unexpected text; check the commas, double quotes and backslashes')
   }
   return valueOfNode(root, hasBigints ? text : undefined)
-}
-
-/** Returns the text as UTF-8 without a byte order mark. */
-function asUtf8(bytes: Uint8Array): Buffer {
-  const encoding = encodingOf(bytes)
-  if (encoding !== 'utf-8') return Buffer.from(new TextDecoder(encoding).decode(bytes))
-  const utf8 = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-  return utf8.toString('utf8', 0, 3) === '\ufeff' ? utf8.subarray(3) : utf8
-}
-
-/** Windows PowerShell writes UTF-16 with a byte order mark. */
-function encodingOf([first, second]: Uint8Array): string {
-  if (first === 0xff && second === 0xfe) return 'utf-16le'
-  return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8'
 }
 
 /** With `source`, numbers are read exactly from it. */

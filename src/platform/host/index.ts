@@ -22,7 +22,7 @@ export {
   ServerSelector,
 } from './dialling/server-selector.ts'
 export { HOST_ERRORS, type HostErrorCode, hostError } from './errors.ts'
-export { checkServerSecret, type MaterialNames, readKeyFile, secretProblem } from './key-material.ts'
+export { checkServerSecret, type MaterialNames, secretProblem } from './key-material.ts'
 export type { ListenerStatistics } from './listening/acceptor.ts'
 /** @internal */
 export { Admission as SocketAdmission, peerShareOf } from './listening/admission.ts'

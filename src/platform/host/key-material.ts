@@ -3,7 +3,6 @@
 // error. No message of this file contains the material.
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { closeSync, openSync, readSync } from 'node:fs'
 import { createSecureContext } from 'node:tls'
 import { optionError } from '../base/index.ts'
 import { hostError } from './errors.ts'
@@ -17,8 +16,6 @@ export type MaterialNames = Readonly<Record<Part, string>>
 export type TlsMaterial = { readonly [part in Part]?: Buffer }
 
 const SERVER_SECRET_CHARS_MIN = 16
-/** Limit on a file. The bundle of all public authorities has about 220 KiB. */
-const FILE_MIB_MAX = 16
 const LABEL = '(?:TRUSTED |X509 )?CERTIFICATE'
 const AFTER_CERTIFICATE = new RegExp(`(?<=^-----END ${LABEL}-----.*\\r*\\n)`, 'm')
 /** Also matches an indented line, which OpenSSL would skip together with its certificate. */
@@ -30,13 +27,6 @@ const WITHOUT_END = new RegExp(
 )
 const PRIVATE_KEY_LINE = /-----BEGIN (?:[A-Z]+ )?PRIVATE KEY-----/
 const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: 4,ENCRYPTED/m
-/** A value that is PEM or Base64 text, and was given where a path belongs. */
-const NOT_A_PATH = /-----|\n|^LS0tLS1|^MI[A-Za-z\d+/]{60}/
-const READ_FAILURES: Readonly<Record<string, string>> = {
-  ENOENT: 'it does not exist',
-  EISDIR: 'it is a directory',
-  EACCES: 'this user has no permission',
-}
 
 /** Checks the given parts, and that the key belongs to the certificate. Throws `HOST_TLS_INVALID`. @internal */
 export function checkKeyMaterial(
@@ -86,48 +76,6 @@ export function parseCertificates(name: string, pem: unknown): readonly X509Cert
   if (certificates.length > 0) return certificates
   if (PRIVATE_KEY_LINE.test(text)) throw unusable(name, 'it contains a private key, but no certificate')
   throw unusable(name, formatProblem(text) ?? 'it contains no PEM certificate')
-}
-
-/**
- * Reads the file of a flag or URL parameter, and returns its text and its name for messages. `invalid` creates the
- * caller's error for a file that cannot be read.
- */
-export function readKeyFile(
-  option: string,
-  path: string,
-  invalid: (message: string) => Error,
-): { readonly name: string; readonly text: string } {
-  if (path.trim() === '') throw invalid(`${option} is empty; give the path of a file, or leave it out`)
-  const isPath = !NOT_A_PATH.test(path)
-  const name = isPath ? `${option} ${path}` : option
-  let text: string | undefined
-  try {
-    text = readBounded(path)
-  } catch (error) {
-    // The error is not kept as the cause, because it quotes the path.
-    const { code = 'unknown error' } = error as NodeJS.ErrnoException
-    const reason = isPath ? (READ_FAILURES[code] ?? code) : 'it takes the path of a file, not its content'
-    throw invalid(`${name} cannot be read: ${reason}`)
-  }
-  if (text === undefined) throw invalid(`${name} exceeds the limit of ${FILE_MIB_MAX} MiB`)
-  return { name, text }
-}
-
-/** Returns undefined for a file above the limit. It may be a pipe, whose size is unknown. */
-function readBounded(path: string): string | undefined {
-  const bytes = Buffer.allocUnsafe(FILE_MIB_MAX * 2 ** 20 + 1)
-  const file = openSync(path, 'r')
-  try {
-    let length = 0
-    while (length < bytes.length) {
-      const count = readSync(file, bytes, length, bytes.length - length, null)
-      if (count === 0) return bytes.toString('utf8', 0, length)
-      length += count
-    }
-    return undefined
-  } finally {
-    closeSync(file)
-  }
 }
 
 /** Checks the secret of a cluster, or that of a standalone server's administration. Throws `OPTION_INVALID`. */

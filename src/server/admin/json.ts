@@ -51,7 +51,7 @@ export function isUnsupported(error: unknown): boolean {
 export function parseBody(body: string): Fields {
   let value: unknown
   try {
-    value = body.trim() === '' ? {} : parseExactJson(body.replace(/^\uFEFF/, ''), 'exact')
+    value = body.trim() === '' ? {} : parseExactJson(body, 'exact')
   } catch {
     // The parser's message would quote the body, which may hold a password.
     throw invalid('the body is not valid JSON')

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { ByteStream } from '../../platform/base/index.ts'
+import { decodeText } from '../../platform/config/shared.ts'
 import {
   type Address,
   formatAddress,
@@ -114,6 +115,7 @@ async function readBody(
   receiving: { bytes: number },
 ): Promise<string | ManagementResponse> {
   const tooLarge = refused(413, 'payload_too_large', `the body exceeds the limit of ${BODY_BYTES_MAX} bytes`)
+  const notJson = refused(400, 'bad_request', 'the body is not valid JSON in UTF-8')
   if (Number(request.headers['content-length']) > BODY_BYTES_MAX) return tooLarge
   const parts: Buffer[] = []
   let bytes = 0
@@ -124,13 +126,18 @@ async function readBody(
       if (bytes > BODY_BYTES_MAX) return tooLarge
       if (receiving.bytes > RECEIVING_BYTES_MAX)
         return refused(503, 'service_unavailable', 'too many large requests at once; retry later')
-      if (part.some(isControlCharacter)) return refused(400, 'bad_request', 'the body is not valid JSON')
+      if (part.some(isControlCharacter)) return notJson
       parts.push(part)
     }
   } finally {
     receiving.bytes -= bytes
   }
-  return Buffer.concat(parts).toString()
+
+  try {
+    return decodeText(Buffer.concat(parts))
+  } catch {
+    return notJson
+  }
 }
 
 /** No JSON text has one, and each would take six bytes on the way to a cluster's leader. */

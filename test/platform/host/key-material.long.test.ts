@@ -78,8 +78,6 @@ const CONTENTS = [
   ['ca', Buffer.alloc(0), 'it is empty'],
   ['ca', 'Not Found\n', 'it contains no PEM certificate'],
   ['ca', GOOD.key, 'it contains a private key, but no certificate'],
-  ['ca', new X509Certificate(GOOD.ca).raw, 'it is binary'],
-  ['ca', Buffer.from(GOOD.ca, 'utf16le'), 'it is UTF-16'],
   ['ca', GOOD.ca.replaceAll('\n', '\\n'), 'it has \\n in the place'],
   ['ca', GOOD.ca.slice(0, 300), 'certificate 1 is truncated or damaged'],
   ['ca', `${GOOD.ca}-----BEGIN CERT`, 'certificate 2 is truncated or damaged'],
@@ -93,8 +91,11 @@ const CONTENTS = [
   ['key', keyOfAnotherType, 'it is not the key of'],
   ['key', encrypted, 'it is encrypted'],
 ]
+const BINARY = [new X509Certificate(GOOD.ca).raw, Buffer.from(GOOD.ca, 'utf16le')]
 const VALUES = [
   ...CONTENTS,
+  ['ca', BINARY[0], 'it is binary'],
+  ['ca', BINARY[1], 'it is UTF-16'],
   ['ca', [], 'it is empty'],
   ['ca', [GOOD.ca, ''], 'it is empty'],
   ['ca', null, 'it is neither a string nor bytes'],
@@ -102,6 +103,7 @@ const VALUES = [
 ]
 const PATHS = [
   ...CONTENTS.map(([part, content, problem]) => [part, file(content), problem]),
+  ...BINARY.map((bytes) => ['ca', file(bytes), 'it is not valid UTF-8 text']),
   ['ca', '', 'is empty'],
   ['ca', folder, 'it is a directory'],
   ['ca', file('#'.repeat(16 * 2 ** 20 + 1)), 'exceeds the limit of 16 MiB'],

@@ -1,5 +1,6 @@
 import { shown } from '../../base/index.ts'
-import { checkKeyMaterial, type MaterialNames, materialNames, readKeyFile } from '../../host/index.ts'
+import { readKeyFile } from '../../config/shared.ts'
+import { checkKeyMaterial, type MaterialNames, materialNames } from '../../host/index.ts'
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
 
 interface MysqlTls {

@@ -1,4 +1,5 @@
-import { checkKeyMaterial, type MaterialNames, readKeyFile } from '../../host/index.ts'
+import { readKeyFile } from '../../config/shared.ts'
+import { checkKeyMaterial, type MaterialNames } from '../../host/index.ts'
 import type { loadPg } from '../driver.ts'
 import { invalidEngineUrl } from '../engine-url.ts'
 
@@ -6,13 +7,15 @@ export type ClientClass = Awaited<ReturnType<typeof loadPg>>['Client']
 
 const PARAMETERS: MaterialNames = { ca: 'sslrootcert', cert: 'sslcert', key: 'sslkey' }
 
-/** Checks the files that a URL names. Throws `ENGINE_URL_INVALID` and `HOST_TLS_INVALID`. */
-export function checkTlsFiles(url: string, parameters: URLSearchParams): void {
+type TlsFiles = { ca?: string; cert?: string; key?: string }
+
+/** Checks the files that a URL names, and returns their texts. Throws `ENGINE_URL_INVALID` and `HOST_TLS_INVALID`. */
+export function checkTlsFiles(url: string, parameters: URLSearchParams): TlsFiles {
   // Of repeated parameters, the driver uses the last.
   const values = new Map(parameters)
-  if (values.get('sslmode') === 'disable') return
+  if (values.get('sslmode') === 'disable') return {}
 
-  const files: { ca?: string; cert?: string; key?: string } = {}
+  const files: TlsFiles = {}
   const names = { ...PARAMETERS }
   for (const part of ['ca', 'cert', 'key'] as const) {
     const path = values.get(PARAMETERS[part])
@@ -23,18 +26,29 @@ export function checkTlsFiles(url: string, parameters: URLSearchParams): void {
     names[part] = file.name
   }
   checkKeyMaterial(files, names)
+  return files
 }
 
 /**
- * The driver reads the files again for each connection, so it can find one that was emptied after the start. This
- * subclass of its client then fails to connect with `HOST_TLS_INVALID`.
+ * The driver reads the files again for each connection, always as UTF-8 and without a check. This subclass of its client
+ * uses their decoded texts, and fails to connect with `HOST_TLS_INVALID` if one was emptied after the start.
  */
 export function checkingClient(Client: ClientClass): ClientClass {
   return class extends Client {
+    readonly #url: string
+
+    constructor(config?: ConstructorParameters<ClientClass>[0]) {
+      super(config)
+      this.#url = (typeof config === 'object' ? config.connectionString : config) ?? ''
+    }
+
     override connect(callback?: (...result: never[]) => void): never {
       try {
         const ssl: unknown = this.ssl
-        if (typeof ssl === 'object' && ssl !== null) checkKeyMaterial(ssl, PARAMETERS)
+        if (typeof ssl === 'object' && ssl !== null) {
+          const parameters = new URLSearchParams(/\?(.*)/s.exec(this.#url)?.[1])
+          checkKeyMaterial(Object.assign(ssl, checkTlsFiles(this.#url, parameters)), PARAMETERS)
+        }
       } catch (error) {
         return (callback ? process.nextTick(callback, error) : Promise.reject(error)) as never
       }

@@ -1,5 +1,6 @@
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
+import { decodeText } from '../../../platform/config/shared.ts'
 import { cliError } from '../errors.ts'
 import { printMessage, printPrompt } from '../output/output.ts'
 import { readStandardInput } from './data-argument.ts'
@@ -14,7 +15,12 @@ export async function readNewPassword(): Promise<string> {
 }
 
 async function piped(): Promise<string> {
-  return new TextDecoder().decode(await readStandardInput()).replace(/\r?\n$/, '')
+  const bytes = await readStandardInput()
+  try {
+    return decodeText(bytes).replace(/\r?\n$/, '')
+  } catch (error) {
+    throw invalid(`the password on standard input cannot be read: ${(error as Error).message}`)
+  }
 }
 
 async function prompted(): Promise<string> {

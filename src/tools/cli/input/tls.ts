@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
-import { checkKeyMaterial, checkValidity, readKeyFile } from '../../../platform/host/index.ts'
+import { readKeyFile } from '../../../platform/config/shared.ts'
+import { checkKeyMaterial, checkValidity } from '../../../platform/host/index.ts'
 import { cliError } from '../errors.ts'
 import { withHome } from './paths.ts'
 import { nameOf, type SettingSources } from './settings.ts'

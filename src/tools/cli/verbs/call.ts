@@ -1,9 +1,10 @@
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import type { Readable } from 'node:stream'
+import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { isFenbuError, parseExactJson } from '../../../platform/base/index.ts'
 import { JSON_BYTES_MAX, tooLarge } from '../../../platform/config/index.ts'
+import { decodeStream } from '../../../platform/config/shared.ts'
 import type { Registry } from '../../../registry/index.ts'
 import { readable } from '../../inspect/internal.ts'
 import { createCaller } from '../../inspect/services/index.ts'
@@ -152,25 +153,26 @@ async function write(text: string | undefined): Promise<boolean> {
 /** Yields the JSON values on standard input, at the pace of the provider. */
 async function* inputLines(): AsyncGenerator<unknown, void> {
   let number = 0
-  const lines = createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY })
-  limitLines(process.stdin)
-  for await (const line of lines) {
+  const input = Readable.from(inputText(), { highWaterMark: 1 })
+  for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
     number++
     if (line.trim() !== '') yield parseLine(line, number)
   }
 }
 
-/** Fails the stream at too long a line. The input may be endless, but each line is held in memory. */
-function limitLines(input: Readable): void {
+/** Throws `CLI_INPUT_INVALID`, also at too long a line. The input may be endless, but each line is held in memory. */
+async function* inputText(): AsyncGenerator<string, void> {
   let lineBytes = 0
-  input.on('data', (part: Buffer) => {
-    const lastBreak = Math.max(part.lastIndexOf('\n'), part.lastIndexOf('\r'))
-    lineBytes = lastBreak === -1 ? lineBytes + part.length : part.length - lastBreak - 1
-    if (lineBytes > JSON_BYTES_MAX)
-      input.destroy(
-        cliError('CLI_INPUT_INVALID', tooLarge('a line of standard input', JSON_BYTES_MAX).message),
-      )
-  })
+  try {
+    for await (const part of decodeStream(process.stdin)) {
+      const lastBreak = Math.max(part.lastIndexOf('\n'), part.lastIndexOf('\r'))
+      lineBytes = (lastBreak === -1 ? lineBytes : 0) + Buffer.byteLength(part.slice(lastBreak + 1))
+      if (lineBytes > JSON_BYTES_MAX) throw tooLarge('a line', JSON_BYTES_MAX)
+      yield part
+    }
+  } catch (error) {
+    throw cliError('CLI_INPUT_INVALID', `standard input cannot be read: ${(error as Error).message}`)
+  }
 }
 
 function parseLine(line: string, number: number): unknown {
