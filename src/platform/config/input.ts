@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 
-/** Limit on a file or on standard input. It leaves room for the largest JSON content, indented and in UTF-16. */
+/** Limit on a file or on standard input. It leaves room for the largest definitions, indented and in UTF-16. */
 const INPUT_BYTES_MAX = 256 * 2 ** 20
 
 /**

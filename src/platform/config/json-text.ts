@@ -1,106 +1,100 @@
 import { isDeepStrictEqual } from 'node:util'
-import { getHeapStatistics } from 'node:v8'
-import type { ValueNode } from '@humanwhocodes/momoa'
+import type { JSONVisitor } from 'jsonc-parser'
 import { parseExactJson } from '../base/index.ts'
-import { compactJson } from './compact-json.ts'
+import { jsonBytesMax, jsonValuesMax, RAISE_HEAP } from './json-limits.ts'
 
-/** `JSON.parse` accepts a nesting at which the code that reads its result would overflow the stack. */
-const PLAIN_DEPTH_MAX = 100
-/** Heap for each value of a file, in bytes: what a server needs to import it as definitions, and what a syntax tree needs. */
-const LOAD_BYTES_PER_VALUE = 500
-const TREE_BYTES_PER_VALUE = 700
+/** The parser and the code that reads its result are recursive. */
+const DEPTH_MAX = 1_000
 
-interface Position {
-  readonly line: number
-  readonly column: number
-}
+/** Both count from 0. */
+type Position = readonly [line: number, column: number]
 
 /**
- * Parses JSON that may have comments, trailing commas and a byte order mark, in UTF-8 or UTF-16. A key with two different
- * values is refused. Rejects with a `SyntaxError` that gives the position but quotes no value, because files hold passwords.
- * With `hasBigints`, an integer that a number would change becomes a bigint. Rejects with a `RangeError`, before it parses
- * anything, if the content exceeds `JSON_BYTES_MAX` or what the heap can hold.
+ * Parses JSON that may have comments and trailing commas. A key with two different values is refused. With `hasBigints`,
+ * an integer that a number would change becomes a bigint. Rejects with a `SyntaxError` that gives the position but quotes
+ * no value, because files hold passwords, and with a `RangeError` above a limit of `json-limits.ts`.
  */
 export async function parseJsonText(
   bytes: Uint8Array,
   { hasBigints = false }: { readonly hasBigints?: boolean } = {},
 ): Promise<unknown> {
-  const { decodeText } = await import('./text.ts')
-  const utf8 = Buffer.from(decodeText(bytes))
-  const { bytes: compact, keys, values, depth } = compactJson(utf8)
-  const heapBytes = getHeapStatistics().heap_size_limit
-  const valuesMax = Math.floor(heapBytes / LOAD_BYTES_PER_VALUE)
-  if (values > valuesMax)
-    throw new RangeError(
-      `its ${values} values exceed the limit of ${valuesMax} for this process's heap; raise it with NODE_OPTIONS=--max-old-space-size=MiB`,
-    )
-
-  const value = depth > PLAIN_DEPTH_MAX ? undefined : parsePlain(compact, hasBigints)
-  if (value !== undefined && keysIn(value) === keys) return value
-
-  // Only a syntax tree tells where an error is, and whether a repeated key has the same value.
-  if (values * TREE_BYTES_PER_VALUE + utf8.length > getHeapStatistics().total_available_size)
-    throw new SyntaxError(
-      'the file is incomplete, has a syntax error or repeats a key, and is too large to find the place; check it with a tool such as jq',
-    )
-  return await parseTree(utf8.toString(), hasBigints)
-}
-
-/** Returns undefined unless the bytes are valid JSON and valid UTF-8. */
-function parsePlain(bytes: Uint8Array, hasBigints: boolean): unknown {
-  try {
-    const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
-    if (text.includes('\ufffd')) return undefined
-    return hasBigints ? parseExactJson(text, 'exact') : JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
-
-function keysIn(value: unknown): number {
-  if (typeof value !== 'object' || value === null) return 0
-  const inner = Object.values(value)
-  return inner.reduce((sum: number, one) => sum + keysIn(one), Array.isArray(value) ? 0 : inner.length)
-}
-
-async function parseTree(text: string, hasBigints: boolean): Promise<unknown> {
-  const { parse } = await import('@humanwhocodes/momoa')
+  if (bytes.length > jsonBytesMax())
+    throw new RangeError(`it exceeds the limit of ${jsonBytesMax()} bytes; ${RAISE_HEAP}`)
+  const [{ decodeText }, { visit }] = await Promise.all([import('./text.ts'), import('jsonc-parser')])
+  const text = decodeText(bytes)
   if (text.trim() === '') throw new SyntaxError('the file is empty')
-  if (text.includes('\0'))
-    throw new SyntaxError('the file is binary, or UTF-16 without a byte order mark; save it as UTF-8')
-  let root: ValueNode
-  try {
-    root = parse(text, { mode: 'jsonc', allowTrailingCommas: true }).body
-  } catch (error) {
-    if (error instanceof RangeError) throw new SyntaxError('the values are nested too deeply')
-    if (/end of input/.test((error as Error).message)) throw new SyntaxError('the file ends too early')
-    throw invalid(error as Position, 'unexpected text; check the commas, double quotes and backslashes')
+
+  // The library's own `parse` would round large integers, keep the last of two keys, and let `__proto__` set a prototype.
+  const builder = new ValueBuilder()
+  const visitor: JSONVisitor = {
+    onObjectBegin: (_offset, _length, line, column) => builder.begin(new Map(), [line, column]),
+    onArrayBegin: (_offset, _length, line, column) => builder.begin([], [line, column]),
+    onObjectEnd: () => builder.end(),
+    onArrayEnd: () => builder.end(),
+    onObjectProperty: (key, _offset, _length, line, column) => builder.key(key, [line, column]),
+    onLiteralValue(_value, offset, length) {
+      // The library's strings are slices, which would keep the whole text in memory.
+      const literal = text.slice(offset, offset + length)
+      builder.add(hasBigints ? parseExactJson(literal, 'exact') : JSON.parse(literal))
+    },
+    onError(_code, offset, _length, line, column) {
+      const reason =
+        offset === text.length
+          ? 'the file ends too early'
+          : 'unexpected text; check the commas, double quotes and backslashes'
+      throw invalid([line, column], reason)
+    },
   }
-  return valueOfNode(root, hasBigints ? text : undefined)
+  visit(text, visitor, { allowTrailingComma: true })
+  return builder.result
 }
 
-/** With `source`, numbers are read exactly from it. */
-function valueOfNode(node: ValueNode, source?: string): unknown {
-  if (node.type === 'Number' && source !== undefined)
-    return parseExactJson(source.slice(node.loc.start.offset, node.loc.end.offset), 'exact')
-  if (node.type === 'String' && node.value.includes('\ufffd'))
-    throw invalid(node.loc.start, 'the string is not valid UTF-8; save the file as UTF-8')
-  if (node.type === 'Array') return node.elements.map(({ value }) => valueOfNode(value, source))
-  if (node.type !== 'Object') return 'value' in node ? node.value : null
-  const entries = new Map<unknown, unknown>()
-  for (const { name, value, loc } of node.members) {
-    const key = valueOfNode(name as ValueNode)
-    const given = valueOfNode(value, source)
-    if (entries.has(key) && !isDeepStrictEqual(entries.get(key), given))
-      throw invalid(
-        loc.start,
-        `the key ${JSON.stringify(key)} occurs twice with different values; remove one`,
-      )
-    entries.set(key, given)
-  }
-  return Object.fromEntries(entries)
+/** An object or array whose end is still to come. */
+interface Container {
+  readonly members: Map<string, unknown> | unknown[]
+  /** The latest key of an object, and its position. */
+  key: string
+  position: Position
 }
 
-function invalid({ line, column }: Position, reason: string): SyntaxError {
-  return new SyntaxError(`line ${line}, column ${column}: ${reason}`)
+class ValueBuilder {
+  result: unknown
+  readonly #open: Container[] = []
+  readonly #valuesMax = jsonValuesMax()
+  #values = 0
+
+  begin(members: Container['members'], position: Position): void {
+    if (this.#open.length === DEPTH_MAX)
+      throw invalid(position, `the values are nested too deeply; the limit is ${DEPTH_MAX} levels`)
+    this.#open.push({ members, key: '', position })
+  }
+
+  key(key: string, position: Position): void {
+    Object.assign(this.#open.at(-1)!, { key, position })
+  }
+
+  end(): void {
+    const { members } = this.#open.pop()!
+    this.add(members instanceof Map ? Object.fromEntries(members) : members)
+  }
+
+  add(value: unknown): void {
+    if (++this.#values > this.#valuesMax)
+      throw new RangeError(`it exceeds the limit of ${this.#valuesMax} values; ${RAISE_HEAP}`)
+
+    const parent = this.#open.at(-1)
+    if (parent === undefined) {
+      this.result = value
+      return
+    }
+    const { members, key, position } = parent
+    if (Array.isArray(members)) members.push(value)
+    else if (!members.has(key)) members.set(key, value)
+    else if (!isDeepStrictEqual(members.get(key), value))
+      throw invalid(position, `the key ${JSON.stringify(key)} occurs twice with different values; remove one`)
+  }
+}
+
+function invalid([line, column]: Position, reason: string): SyntaxError {
+  return new SyntaxError(`line ${line + 1}, column ${column + 1}: ${reason}`)
 }

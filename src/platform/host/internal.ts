@@ -1,2 +1,3 @@
-// The timers alone, for an entry point that must not load the listeners and connections of `index.ts`.
+// The timers and the heap's limit, for an entry point that must not load the listeners and connections of `index.ts`.
+export { limitForHeap } from './heap.ts'
 export { nodeTaskWorld, nodeTimers, nodeUnrefTimers } from './world.ts'

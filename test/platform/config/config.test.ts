@@ -18,6 +18,8 @@ describe('JSON as people write it', () => {
     ['{"a": 1,\n "a": 2}', 'line 2, column 2: the key "a" occurs twice'],
     ['{"password": hunter2}', /^line 1, column 14: unexpected text(?!.*hunter2)/],
     ['{"a": "\xb6\xa9"}', 'not valid UTF-8'],
+    ['/* a\r\n b */ {\r\n"a": [1,', 'line 3, column 9: the file ends too early'],
+    ['{"a": "b\\c"}', 'line 1, column 7: unexpected text'],
     [' ', 'empty'],
     ['['.repeat(100_000), 'nested too deeply'],
   ])('is refused with its cause (%#)', async (source, cause) => {
@@ -28,6 +30,11 @@ describe('JSON as people write it', () => {
     expect(await parseJsonText(Buffer.from('{"a": {"b": 1, "c": 2}, "a": {"c": 2, "b": 1.0}}'))).toEqual({
       a: { b: 1, c: 2 },
     })
+  })
+
+  it('has __proto__ as an ordinary key', async () => {
+    const value = await parseJsonText(Buffer.from('{"__proto__": {"isAdmin": true}}'))
+    expect([Object.keys(value), value.isAdmin]).toEqual([['__proto__'], undefined])
   })
 
   it('has the value that JSON.parse gives', async () => {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
-import { compactJson, JSON_BYTES_MAX, parseJsonText, readInput } from '../../../src/platform/config/index.ts'
+import { parseJsonText, readInput } from '../../../src/platform/config/index.ts'
 import { firstSeed } from '../../effort.ts'
 import { EXIT, fenbu } from '../../tools/cli/command-line.ts'
 
@@ -36,32 +36,29 @@ it.each([
   })
 })
 
-it('limits the content of JSON before parsing it, and does not count white space and comments', async () => {
-  const text = (length) => `  /* note */ "${'a'.repeat(length)}"  `
-  expect(compactJson(Buffer.from(text(JSON_BYTES_MAX - 2))).bytes.length).toBe(JSON_BYTES_MAX)
-  await expect(parseJsonText(Buffer.from(`${text(JSON_BYTES_MAX - 2)}?`))).rejects.toThrow('limit of 32 MiB')
-})
-
-it('refuses more values than a small heap can load, instead of crashing', () => {
-  const input = `[${'{"a":{}},'.repeat(1_000_000)}0]`
+it.each([
+  ['bytes', `"${'a'.repeat(4 * 2 ** 20)}"`, 'limit of 4194304 bytes; raise the heap'],
+  ['values', `[${'{},'.repeat(1_000_000)}0]`, 'limit of 131072 values; raise the heap'],
+])('refuses more %s than a small heap allows, instead of crashing', (_, input, refusal) => {
   const program = `
     const { parseJsonText, readInput } = await import('./dist/platform/config/index.js')
     await parseJsonText(await readInput(process.stdin)).catch((error) => console.log(error.message))`
   const args = ['--max-old-space-size=32', '--input-type=module', '--eval', program]
-  expect(spawnSync(process.execPath, args, { input, encoding: 'utf8' }).stdout).toContain(
-    'its 1000001 values exceed the limit',
-  )
+  expect(spawnSync(process.execPath, args, { input, encoding: 'utf8' }).stdout).toContain(refusal)
 })
 
-it('reads any text as the syntax tree does', async () => {
-  const tokens = String.raw`[ ] [ ] { } , , : 1 2 - tr ue "a" "a": "\"/*" "\\" / // /* */ \u0041`.split(' ')
+it('accepts the texts that JSON.parse accepts, and quotes no other', async () => {
+  const tokens = String.raw`[ ] [ ] { } 1, :1 0 2 - . e tr ue "a" "a": "\"/*" "\\" " \u0041`.split(' ')
   const texts = fc.array(fc.constantFrom(...tokens, ' ', '\n', '\r'), { maxLength: 6 })
-  const outcome = (text) => parseJsonText(Buffer.from(text)).catch((error) => error.name)
   await fc.assert(
     fc.asyncProperty(texts, async (parts) => {
-      const rest = `"value":[${parts.join('')}]}`
-      // A repeated key needs the tree.
-      expect(await outcome(`{"key":0,${rest}`)).toEqual(await outcome(`{"key":0,"key":0,${rest}`))
+      const text = `[${parts.join('')} 0]`
+      const [plain, ours] = await Promise.allSettled([
+        (async () => JSON.parse(text))(),
+        parseJsonText(Buffer.from(text)),
+      ])
+      if (plain.status === 'fulfilled') expect(ours).toEqual(plain)
+      else if (!/,\s*[\]}]|\/\*/.test(text)) expect(ours.reason.message).toMatch(/^line \d+, column \d+: /)
     }),
     { seed: firstSeed, numRuns: 3_000 },
   )

@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { isFenbuError, parseExactJson } from '../../../platform/base/index.ts'
-import { JSON_BYTES_MAX, tooLarge } from '../../../platform/config/index.ts'
+import { tooLarge } from '../../../platform/config/index.ts'
 import { decodeStream } from '../../../platform/config/shared.ts'
 import type { Registry } from '../../../registry/index.ts'
 import { readable } from '../../inspect/internal.ts'
@@ -14,6 +14,9 @@ import { wholeNumber } from '../input/numbers.ts'
 import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../input/provider-flags.ts'
 import { readTls, type TlsFlags } from '../input/tls.ts'
 import { printText } from '../output/output.ts'
+
+/** Limit on a line of `--input`. */
+const LINE_BYTES_MAX = 32 * 2 ** 20
 
 interface CallFlags extends TlsFlags, ProviderFlags {
   readonly url: string
@@ -167,7 +170,7 @@ async function* inputText(): AsyncGenerator<string, void> {
     for await (const part of decodeStream(process.stdin)) {
       const lastBreak = Math.max(part.lastIndexOf('\n'), part.lastIndexOf('\r'))
       lineBytes = (lastBreak === -1 ? lineBytes : 0) + Buffer.byteLength(part.slice(lastBreak + 1))
-      if (lineBytes > JSON_BYTES_MAX) throw tooLarge('a line', JSON_BYTES_MAX)
+      if (lineBytes > LINE_BYTES_MAX) throw tooLarge('a line', LINE_BYTES_MAX)
       yield part
     }
   } catch (error) {

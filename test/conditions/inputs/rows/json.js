@@ -20,7 +20,7 @@ export const rows = {
     [`${name} by file`]: {
       atStart: true,
       above: 31 * MIB,
-      refusal: /values exceed the limit|nested too deeply/,
+      refusal: /limit of 1048576 values|nested too deeply/,
       send: (server, bytes) => server.start('--config', server.file(shape(bytes))),
     },
   })),
@@ -53,9 +53,9 @@ export const rows = {
   },
   'users by file': {
     atStart: true,
-    below: 127_000,
-    above: 190_000,
-    refusal: /values exceed the limit/,
+    below: 131_000,
+    above: 132_000,
+    refusal: /limit of 1048576 values/,
     send: (server, count) => server.start('--amqp-users', server.file(users(count))),
   },
   'users by API': {
@@ -68,7 +68,7 @@ export const rows = {
     [`one large value in ${flag}`]: {
       atStart: true,
       above: 32 * MIB,
-      refusal: /limit of 32 MiB/,
+      refusal: /limit of 33554432 bytes/,
       send: (server, bytes) => server.start(flag, server.file({ host: 'x'.repeat(bytes) })),
     },
   })),
