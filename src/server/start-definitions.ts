@@ -1,9 +1,8 @@
 import { optionError, stringifyExactJson } from '../platform/base/index.ts'
 import { warnAtStart } from '../platform/telemetry/index.ts'
 import type { ManagementRequest, ManagementResponse } from './admin/index.ts'
+import { bodyLimit } from './admin/shared.ts'
 
-/** The same limit as for an import over HTTP. */
-const BYTES_MAX = 32 * 2 ** 20
 /** The lists of RabbitMQ's export. The import warns of those that it does not support. */
 const SECTIONS =
   /^(?:vhosts|users|(?:topic_)?permissions|exchanges|queues|bindings|(?:operator_)?policies|(?:global_)?parameters)$/
@@ -15,8 +14,8 @@ const WARNINGS_MAX = 1_000
 /** The request that imports the option `definitions`. Throws `OPTION_INVALID`. */
 export function definitionsRequest(definitions: object): ManagementRequest {
   const { text: body } = stringifyExactJson(definitions)!
-  if (Buffer.byteLength(body) > BYTES_MAX)
-    throw invalid(`they exceed the limit of 32 MiB (${BYTES_MAX} bytes)`)
+  const limit = bodyLimit()
+  if (Buffer.byteLength(body) > limit.bytes) throw invalid(`they exceed ${limit.text}`)
 
   const keys = Object.keys(definitions)
   if (!keys.some((key) => SECTIONS.test(key))) {

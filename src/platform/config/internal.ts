@@ -1,2 +1,3 @@
-// The parsers of values alone, for a server's start, which need not load the code that reads files.
+// The limits and the parsers of values alone, for a server, which need not load the code that reads files.
+export { jsonBytesMax, jsonValuesMax, RAISE_HEAP } from './json-limits.ts'
 export { parseDuration, parseSize } from './quantities.ts'

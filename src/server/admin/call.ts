@@ -1,6 +1,5 @@
 import { mqError } from '../../protocols/amqp/index.ts'
 import { type Broker, type Changed, hostsOf, User, type VirtualHost } from '../broker/core/index.ts'
-import { HeapBudget } from './heap-budget.ts'
 import { type Fields, parseBody, toJson } from './json.ts'
 import type { ManagedBroker, ManagedConnection } from './managed-broker.ts'
 
@@ -48,8 +47,6 @@ export class Call {
   /** The parameters of the path. */
   readonly path: Texts<'vhost' | 'name' | 'user' | 'source' | 'kind' | 'key'>
   readonly query: Texts<'page' | 'name' | 'sort' | 'columns'>
-  /** The number of copies of the parsed body in memory. */
-  protected readonly parsedCopies: number = 1
   readonly #body: string
 
   constructor(server: ManagedBroker, user: User, path: Call['path'], query: Call['query'], body: string) {
@@ -61,9 +58,8 @@ export class Call {
     this.#body = body
   }
 
-  /** Returns the fields of the body, overridden by the parameters of the path. Throws if they exceed the budget. */
-  fields(budget: HeapBudget = new HeapBudget(this.server)): Fields {
-    budget.addBody(this.#body, this.parsedCopies)
+  /** Returns the fields of the body, overridden by the parameters of the path. */
+  fields(): Fields {
     return { ...parseBody(this.#body), ...this.path }
   }
 
@@ -124,9 +120,6 @@ export class Call {
 
 /** A request of the server itself, which has every role and is no user. */
 export class ServerCall extends Call {
-  /** The server's options keep the definitions too. */
-  protected override readonly parsedCopies: number = 2
-
   constructor(server: ManagedBroker, body: string) {
     super(server, new User('', server.broker.users), {}, {}, body)
   }

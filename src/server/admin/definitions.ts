@@ -1,13 +1,17 @@
 // Export and import of RabbitMQ's definitions.json.
 import { isFenbuError } from '../../platform/base/index.ts'
+import { RAISE_HEAP } from '../../platform/config/internal.ts'
+import { limitForHeap } from '../../platform/host/index.ts'
 import { type FieldTable, isSameValue } from '../../protocols/amqp/index.ts'
 import {
   type AccountChange,
   type Broker,
+  bindingWeight,
   type Changed,
   type ExchangeDeclaration,
   exchangeTypeOf,
   INITIAL_USER,
+  kibibytesOf,
   type Policy,
   Queue,
   type QueueDeclaration,
@@ -30,17 +34,6 @@ import {
 } from './definition-entries.ts'
 import { readUser } from './entries.ts'
 import { checkFirstPolicies } from './first-policies.ts'
-import { HeapBudget } from './heap-budget.ts'
-import {
-  ACCOUNT_BYTES,
-  bindingBytes,
-  exchangeBytes,
-  HOST_BYTES,
-  policyBytes,
-  queueBytes,
-  TRIE_NODE_BYTES,
-  warningBytes,
-} from './heap-estimates.ts'
 import {
   choice,
   type Fields,
@@ -77,6 +70,8 @@ import { topicPermissionRecords } from './topic-permission-routes.ts'
 
 /** Number of warnings of one import that also go to the server's log. */
 const LOGGED_WARNINGS_MAX = 20
+/** An import may have one entry, and the broker after it one object, for this many bytes of the heap. */
+const HEAP_BYTES_PER_ENTRY = 2_048
 
 export const DEFINITION_ROUTES: readonly Route[] = ['definitions', 'definitions/:vhost'].flatMap(
   (path): Route[] => [
@@ -139,7 +134,7 @@ const latestImports = new WeakMap<Broker, Promise<unknown>>()
 
 /** Checks all entries before it changes anything. Importing the same definitions again completes an interrupted import. */
 export function importDefinitions(call: Call): Promise<ManagementResponse> {
-  // Imports run one at a time, because the heap budget of each must include the objects of the one before it.
+  // Imports run one at a time, because the limit of each must count the objects of the one before it.
   const previous = latestImports.get(call.broker) ?? Promise.resolve()
   // A leader that steps down fails both the running import and the waiting ones.
   const { server } = call
@@ -153,11 +148,10 @@ export function importDefinitions(call: Call): Promise<ManagementResponse> {
 
 /** Checks the entries, and changes the accounts. The parsed body is garbage once this has returned. */
 async function beginImport(call: Call): Promise<ImportPlan> {
-  const budget = new HeapBudget(call.server)
-  const document = call.fields(budget)
+  const document = call.fields()
   const policyProblem = policySections(document) && (await whyPoliciesMustWait(call))
   return await call.change((track) => {
-    const checked = new ImportPlan(call, budget, document, policyProblem)
+    const checked = new ImportPlan(call, document, policyProblem)
     for (const change of checked.accounts.splice(0)) call.broker.changes.changeAccount(change, track())
     return checked
   })
@@ -217,20 +211,27 @@ class ImportPlan {
   readonly warnings: string[] = []
   deletesGuest = false
   readonly #call: Call
-  readonly #budget: HeapBudget
+  readonly #entriesMax = limitForHeap(Number.POSITIVE_INFINITY, HEAP_BYTES_PER_ENTRY)
+  /** The present and the planned objects of all virtual hosts, counted like `VirtualHost.size`. */
+  #objects = 0
   /** Stands for each new virtual host. */
   readonly #emptyHost = new VirtualHost('')
-  /** The prefixes of the new topic bindings, each with its virtual host and exchange. */
-  readonly #trieNodes = new Set<string>()
   readonly #hosts = new Map<string, HostPlan>()
   readonly #users = new Set<string>()
   /** The `keyOf` each skipped entry. */
   readonly #skipped = new Set<string>()
 
   /** `policyProblem` is the reason why no policy can be stored now. */
-  constructor(call: Call, budget: HeapBudget, document: Fields, policyProblem: string | undefined) {
+  constructor(call: Call, document: Fields, policyProblem: string | undefined) {
     this.#call = call
-    this.#budget = budget
+    const entries = Object.values(document).reduce(
+      (sum: number, list) => sum + (Array.isArray(list) ? list.length : 0),
+      0,
+    )
+    if (entries > this.#entriesMax)
+      throw invalid(`${entries} entries exceed the limit of ${this.#entriesMax}; ${RAISE_HEAP}`)
+
+    for (const { size } of call.broker.state.hosts.values()) this.#objects += size
     const each = (section: string, read: (entry: Fields, label: string) => unknown): void =>
       this.#each(section, document[section] ?? [], read)
     for (const host of call.hosts()) this.#addHost(host.name, host)
@@ -245,7 +246,6 @@ class ImportPlan {
     each('exchanges', (entry, label) => this.#exchange(entry, label))
     each('queues', (entry, label) => this.#queue(entry, label))
     each('bindings', (entry) => this.#binding(entry))
-    this.#trieNodes.clear()
     each('policies', (entry, label) => this.#policy(entry, label, false))
     each('parameters', (entry, label) => {
       if (isOperatorPolicy(entry))
@@ -261,7 +261,6 @@ class ImportPlan {
       const labels: string[] = []
       each(section, (entry, label) => {
         if (section === 'parameters' && isOperatorPolicy(entry)) return
-        budget.addTemporary(warningBytes(label))
         labels.push(label)
       })
       if (labels.length > 0)
@@ -293,7 +292,7 @@ class ImportPlan {
         if (!host.exchanges.has(one.name)) changes.declareExchange(host, one, track())
       for (const one of queues.values())
         if (!host.queues.has(one.name)) changes.declareQueue(host, one, undefined, track())
-      // The budget has no room for the plan beside the objects.
+      // A large plan must not stay in memory beside its objects.
       exchanges.clear()
       queues.clear()
     }
@@ -332,7 +331,7 @@ class ImportPlan {
       } catch (error) {
         if (!isFenbuError(error)) throw error
         if (!isUnsupported(error)) throw invalid(`${label}: ${error.message}. Nothing was imported`)
-        this.#warn(`${label} was ignored: ${error.message}`)
+        this.warnings.push(`${label} was ignored: ${error.message}`)
         this.#skipped.add(keyOf(section, this.#call.path.vhost ?? entry?.vhost, name))
       }
     }
@@ -376,23 +375,32 @@ class ImportPlan {
       )
   }
 
+  /** Only new objects are counted, so a broker above the limit can repeat an import. */
+  #addObjects(count: number): void {
+    this.#objects += count
+    if (this.#objects > this.#entriesMax)
+      throw invalid(
+        `the broker would exceed the limit of ${this.#entriesMax} queues, exchanges and bindings; ${RAISE_HEAP}`,
+      )
+  }
+
   #host(entry: Fields, label: string): void {
     const host = nameIn(entry, 'name')
-    if (this.#hosts.has(host)) this.#changeAccounts({ type: 'put-host', host })
+    if (this.#hosts.has(host)) this.accounts.push({ type: 'put-host', host })
     else {
-      this.#changeAccounts(...hostChanges(this.#call, host))
+      this.accounts.push(...hostChanges(this.#call, host))
       this.#addHost(host, this.#emptyHost)
-      this.#budget.addStored(HOST_BYTES)
+      this.#addObjects(this.#emptyHost.size)
     }
 
     const plan = this.#hosts.get(host)!
     const queueType = importedDefaultQueueType(entry) ?? plan.defaultQueueType
     if (queueType === plan.defaultQueueType) return
     if (queueType === 'stream')
-      this.#warn(`${label}: the default queue type stream was ignored; streams are not supported`)
+      this.warnings.push(`${label}: the default queue type stream was ignored; streams are not supported`)
     else {
       plan.defaultQueueType = queueType
-      this.#changeAccounts({ type: 'put-default-queue-type', host, queueType })
+      this.accounts.push({ type: 'put-default-queue-type', host, queueType })
     }
   }
 
@@ -403,15 +411,13 @@ class ImportPlan {
     const user = this.#readUser(hasPassword ? entry : { name: entry['name'], tags: entry['tags'] }, label)
     this.#users.add(user.name)
     if (broker.users.isConfigured(user.name)) {
-      this.#warn(`${label} was ignored: the server's configuration sets this user`)
+      this.warnings.push(`${label} was ignored: the server's configuration sets this user`)
       return
     }
-    this.#changeAccounts(...userChanges(this.#call, user))
-    // The same import at the next start must find room beside this user and its permissions.
-    if (!broker.users.has(user.name)) this.#budget.addTemporary(ACCOUNT_BYTES)
+    this.accounts.push(...userChanges(this.#call, user))
     if (hasPassword) return
     const result = broker.users.has(user.name) ? 'keeps its present one' : 'cannot log in until it gets one'
-    this.#warn(`${label} has no password or password_hash, and ${result}`)
+    this.warnings.push(`${label} has no password or password_hash, and ${result}`)
   }
 
   /** As in RabbitMQ, the users that a server imports at its start take the place of the default administrator. */
@@ -419,7 +425,7 @@ class ImportPlan {
     const { name } = INITIAL_USER
     const isReplaced = this.#call instanceof ServerCall && this.#users.size > 0 && !this.#users.has(name)
     this.deletesGuest = isReplaced && this.#call.broker.users.hasGuestLogin()
-    if (this.deletesGuest) this.#changeAccounts({ type: 'delete-user', user: name })
+    if (this.deletesGuest) this.accounts.push({ type: 'delete-user', user: name })
   }
 
   /** True if the user will exist after the import. */
@@ -436,7 +442,9 @@ class ImportPlan {
     } catch (error) {
       if (!isUnsupported(error)) throw error
       const user = readUser(server, { name: entry['name'], tags: entry['tags'], password_hash: '' })
-      this.#warn(`${label} cannot log in until it gets a new password, because ${(error as Error).message}`)
+      this.warnings.push(
+        `${label} cannot log in until it gets a new password, because ${(error as Error).message}`,
+      )
       return user
     }
   }
@@ -445,20 +453,22 @@ class ImportPlan {
     const { users } = this.#call.broker
     const user = nameIn(entry, 'user')
     const host = this.#hostOf(entry).name
-    const permissions = importedPermissions(entry, (problem) => this.#warn(`${label} ${problem}`))
+    const permissions = importedPermissions(entry, (problem) => this.warnings.push(`${label} ${problem}`))
     if (!this.#hasUser(user)) throw this.#missing('user', undefined, user)
     if (users.hasConfiguredPermissions(user, host) || (users.isConfigured(user) && !users.has(user)))
-      this.#warn(`${label} was ignored: the server's configuration sets these permissions`)
-    else this.#changeAccounts({ type: 'put-permissions', user, host, permissions })
+      this.warnings.push(`${label} was ignored: the server's configuration sets these permissions`)
+    else this.accounts.push({ type: 'put-permissions', user, host, permissions })
   }
 
   #topicPermissions(entry: Fields, label: string): void {
     try {
-      const permissions = importedTopicPermissions(entry, (problem) => this.#warn(`${label} ${problem}`))
+      const permissions = importedTopicPermissions(entry, (problem) =>
+        this.warnings.push(`${label} ${problem}`),
+      )
       const { user, host } = permissions
       if (!this.#hosts.has(host)) throw this.#missing('vhost', undefined, host)
       if (!this.#hasUser(user)) throw this.#missing('user', undefined, user)
-      this.#changeAccounts({ type: 'put-topic-permissions', ...permissions })
+      this.accounts.push({ type: 'put-topic-permissions', ...permissions })
     } catch (error) {
       // Such an entry restricts nobody, so it is skipped with a warning and does not fail the import.
       throw isFenbuError(error) ? unsupported(error.message) : error
@@ -474,7 +484,7 @@ class ImportPlan {
     const present = plan.host.exchanges.get(exchange.name) ?? plan.exchanges.get(exchange.name)
     if (present === undefined) {
       plan.exchanges.set(exchange.name, exchange)
-      this.#budget.addStored(exchangeBytes(exchange))
+      this.#addObjects(1 + kibibytesOf(exchange.args))
     } else if (present.type !== exchange.type || differs(present, exchange)) this.#kept(label)
     this.#checkObjectLimit(plan)
   }
@@ -487,7 +497,7 @@ class ImportPlan {
     if (present === undefined) {
       checkNewQueue(queue)
       plan.queues.set(queue.name, queue)
-      this.#budget.addStored(queueBytes(queue))
+      this.#addObjects(1 + kibibytesOf(queue.args))
     } else if (differs(present, queue) && differs(present, given)) this.#kept(label)
     this.#checkObjectLimit(plan)
   }
@@ -515,24 +525,15 @@ class ImportPlan {
     if (presentFrom && presentTo && host.findBinding(presentFrom, presentTo, routingKey, args)) return
     plan.bindings.push({ source, destination, isToQueue, routingKey, args })
     this.#checkObjectLimit(plan)
-    this.#budget.addStored(bindingBytes(type.name, routingKey, args))
-    if (type.name === 'topic')
-      this.#countTrieNodes(
-        `${plan.name} ${source}`,
-        routingKey,
-        presentFrom?.matcher.countNewNodes?.(routingKey),
-      )
+    this.#addObjects(bindingWeight(type, routingKey, args))
   }
 
   #policy(entry: Fields, label: string, isOperator: boolean): void {
     const { plan, policy } = this.#readPolicy(entry, isOperator)
     plan.policies.push(policy)
-    // The same import at the next start must find room beside this policy.
-    this.#budget.addTemporary(policyBytes(policy))
-    if (plan.host.policies.all.length === 0) this.#budget.addStored(policyBytes(policy))
 
     const keys = keysWithoutEffect(policy)
-    if (keys.length > 0) this.#warn(`${label} has keys that fenbu does not apply: ${toJson(keys)}`)
+    if (keys.length > 0) this.warnings.push(`${label} has keys that fenbu does not apply: ${toJson(keys)}`)
   }
 
   /** A policy that would set nothing here is skipped with a warning if it cannot be stored. */
@@ -558,32 +559,12 @@ class ImportPlan {
     for (const { policies } of plans) policies.length = 0
     if (!areNeeded) return
     // A refused start would stop the rolling upgrade that removes the problem. That member imports its policies later.
-    if (this.#call instanceof ServerCall) this.#warn(`the policies are not in effect yet: ${problem}`)
+    if (this.#call instanceof ServerCall) this.warnings.push(`the policies are not in effect yet: ${problem}`)
     else throw invalid(`${problem}. Nothing was imported`)
   }
 
-  /** Counts the last `newNodes` words of a pattern, except those that an earlier binding of the import shares. */
-  #countTrieNodes(exchange: string, pattern: string, newNodes: number = pattern.split('.').length): void {
-    const path = `${exchange}.${pattern}`
-    const before = this.#trieNodes.size
-    for (let end = path.length, left = newNodes; left > 0; left--, end = path.lastIndexOf('.', end - 1))
-      this.#trieNodes.add(path.slice(0, end))
-    this.#budget.addStored((this.#trieNodes.size - before) * TRIE_NODE_BYTES)
-  }
-
-  /** A change may only repeat what is stored, so it counts as temporary. */
-  #changeAccounts(...changes: AccountChange[]): void {
-    this.#budget.addTemporary(changes.length * ACCOUNT_BYTES)
-    this.accounts.push(...changes)
-  }
-
-  #warn(warning: string): void {
-    this.#budget.addTemporary(warningBytes(warning))
-    this.warnings.push(warning)
-  }
-
   #kept(label: string): void {
-    this.#warn(`${label} exists with other properties, which were kept`)
+    this.warnings.push(`${label} exists with other properties, which were kept`)
   }
 }
 

@@ -1,6 +1,12 @@
 // JSON of the management API: AMQP tables as objects, and the checks of request bodies.
-import { isFenbuError, parseExactJson, stringifyExactJson } from '../../platform/base/index.ts'
+import {
+  endOfJsonString,
+  isFenbuError,
+  parseExactJson,
+  stringifyExactJson,
+} from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
+import { jsonValuesMax, RAISE_HEAP } from '../../platform/config/internal.ts'
 import {
   EMPTY_TABLE,
   type FieldTable,
@@ -49,6 +55,10 @@ export function isUnsupported(error: unknown): boolean {
 }
 
 export function parseBody(body: string): Fields {
+  const valuesMax = jsonValuesMax()
+  if (body.length > valuesMax && countValues(body) > valuesMax)
+    throw invalid(`the JSON exceeds the limit of ${valuesMax} values; ${RAISE_HEAP}`)
+
   let value: unknown
   try {
     value = body.trim() === '' ? {} : parseExactJson(body, 'exact')
@@ -57,6 +67,20 @@ export function parseBody(body: string): Fields {
     throw invalid('the body is not valid JSON')
   }
   return fieldsOf(value, 'the body')
+}
+
+/** Counts without parsing. Each value but the outermost is the first of its container, or follows a comma. */
+function countValues(json: string): number {
+  let count = 1
+  let isAfterOpening = false
+  for (let at = 0; at < json.length; at++) {
+    const character = json[at]!
+    if (character <= ' ') continue
+    if (character === ',' || (isAfterOpening && character !== ']' && character !== '}')) count++
+    isAfterOpening = character === '[' || character === '{'
+    if (character === '"') at = endOfJsonString(json, at)
+  }
+  return count
 }
 
 export function fieldsOf(value: unknown, what: string): Fields {

@@ -3,9 +3,7 @@ import type { AmqpConnection, Broker, MessageCounters, PasswordHash } from '../b
 /** The serving broker, as the management API needs it. */
 export interface ManagedBroker {
   readonly broker: Broker
-  /** The heap that long-lived objects can use. */
-  readonly heapBytes: number
-  /** `maxObjects`, except that its default does not follow the heap: an import has its own, closer estimate of the heap. */
+  /** `maxObjects`, except that its default does not follow the heap: an import has a limit of its own for all virtual hosts together. */
   readonly maxImportedObjects: number
   /** The clients that have completed the handshake. */
   connections(): readonly ManagedConnection[]

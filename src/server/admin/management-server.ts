@@ -11,11 +11,10 @@ import {
   parseAddress,
   type TlsOptions,
 } from '../../platform/host/index.ts'
+import { BODY_BYTES_MAX, bodyLimit } from './body-limit.ts'
 import { type ManagementResponse, refused } from './call.ts'
 import type { ManagementRequest } from './management-request.ts'
 
-/** Limit on a request body. It holds a message of 16 MiB in base64, or about 200,000 entries of definitions. */
-const BODY_BYTES_MAX = 32 * 2 ** 20
 /** Limit on all bodies that are being received. */
 const RECEIVING_BYTES_MAX = 4 * BODY_BYTES_MAX
 /** The statuses that a client without credentials can get. It must not keep its connection. */
@@ -114,16 +113,17 @@ async function readBody(
   request: IncomingMessage,
   receiving: { bytes: number },
 ): Promise<string | ManagementResponse> {
-  const tooLarge = refused(413, 'payload_too_large', `the body exceeds the limit of ${BODY_BYTES_MAX} bytes`)
+  const limit = bodyLimit()
+  const tooLarge = refused(413, 'payload_too_large', `the body exceeds ${limit.text}`)
   const notJson = refused(400, 'bad_request', 'the body is not valid JSON in UTF-8')
-  if (Number(request.headers['content-length']) > BODY_BYTES_MAX) return tooLarge
+  if (Number(request.headers['content-length']) > limit.bytes) return tooLarge
   const parts: Buffer[] = []
   let bytes = 0
   try {
     for await (const part of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
       bytes += part.length
       receiving.bytes += part.length
-      if (bytes > BODY_BYTES_MAX) return tooLarge
+      if (bytes > limit.bytes) return tooLarge
       if (receiving.bytes > RECEIVING_BYTES_MAX)
         return refused(503, 'service_unavailable', 'too many large requests at once; retry later')
       if (part.some(isControlCharacter)) return notJson

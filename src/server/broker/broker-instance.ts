@@ -1,5 +1,5 @@
 import type { FenbuError, Timer, World } from '../../platform/base/index.ts'
-import { type Connection, oldSpaceBytes, verifyPasswordHash } from '../../platform/host/index.ts'
+import { type Connection, verifyPasswordHash } from '../../platform/host/index.ts'
 import { PACKAGE_VERSION } from '../../platform/installation/index.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import { mqError } from '../../protocols/amqp/index.ts'
@@ -42,7 +42,6 @@ export class BrokerInstance {
   membersWithoutPolicies: () => Promise<readonly string[]> = async () => []
   readonly warn: (message: string) => void
   readonly hashPassword: (password: string) => PasswordHash = hashPassword
-  readonly heapBytes: number = oldSpaceBytes()
   maxImportedObjects: number = BROKER_DEFAULTS.maxObjects
   readonly #world: World
   /** The management requests in progress, by the function that fails each. */

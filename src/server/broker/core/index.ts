@@ -46,5 +46,5 @@ export {
   QUEUE_POLICY_KEYS,
 } from './topology/policies.ts'
 export type { Changed } from './topology/topology-changes.ts'
-export { VirtualHost } from './topology/virtual-host.ts'
+export { bindingWeight, kibibytesOf, VirtualHost } from './topology/virtual-host.ts'
 export { compilePattern, User, type UserDefinition, type UserOverview } from './users.ts'

@@ -16,7 +16,11 @@ const users = (count) =>
 
 export const rows = {
   ...forEach(Object.entries(SHAPES), ([name, shape]) => ({
-    [`${name} by HTTP`]: { above: 31 * MIB, refusal: /400 .*would not fit/, send: declaring(shape) },
+    [`${name} by HTTP`]: {
+      above: 31 * MIB,
+      refusal: /400 .*limit of 1048576 values/,
+      send: declaring(shape),
+    },
     [`${name} by file`]: {
       atStart: true,
       above: 31 * MIB,
@@ -33,7 +37,7 @@ export const rows = {
   'arguments of many tables': {
     heapMib: 48,
     gate: ['above'],
-    above: 2 * MIB,
+    above: 0.7 * MIB,
     refusal: /exceeds 122880 bytes/,
     send: declaring((bytes) => `[${'{"a":0},'.repeat(bytes / 8)}0]`),
   },
@@ -41,8 +45,20 @@ export const rows = {
     heapMib: 48,
     gate: ['above'],
     above: 1.5 * MIB,
-    refusal: /would not fit/,
+    refusal: /limit of 196608 values/,
     send: declaring((bytes) => `[${'{},'.repeat(bytes / 3)}9223372036854775807]`),
+  },
+  'distinct keys and a 64-bit integer, just within the limit of values': {
+    above: 524_000,
+    refusal: /exceeds 122880 bytes/,
+    send: declaring((count) => `[${listOf(count, (at) => `{"k${at}":0}`)},9223372036854775807]`),
+  },
+  'a body above an eighth of the heap': {
+    heapMib: 48,
+    gate: ['above'],
+    above: 6 * MIB,
+    refusal: /413 .*limit of 6291456 bytes; raise the heap/,
+    send: declaring((bytes) => `"${'x'.repeat(bytes)}"`),
   },
   'tags of a user': {
     below: 64,

@@ -58,12 +58,12 @@ export const rows = {
   // The crash is a known defect. The messages must survive it.
   'a get whose response exceeds the heap': {
     heapMib: 48,
-    below: 3,
+    below: 5,
     gate: ['below'],
     stored: async (server) => (await server.request('GET queues/%2F/a')).messages,
     async send(server, count) {
       await server.request('PUT queues/%2F/a', {})
-      for (let sent = 0; sent < count; sent++) await publish(server, Buffer.alloc(6 * MIB))
+      for (let sent = 0; sent < count; sent++) await publish(server, Buffer.alloc(4 * MIB))
       await assert.rejects(server.request('POST queues/%2F/a/get', { count, ackmode: 'ack_requeue_false' }))
     },
   },

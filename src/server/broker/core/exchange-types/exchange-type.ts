@@ -5,10 +5,6 @@ import type { Binding } from '../topology/binding.ts'
 export interface Matcher {
   add(binding: Binding): void
   remove(binding: Binding): void
-  /** The size of its trie, if it has one, for an estimate of its memory. */
-  countNodes?(): number
-  /** The number of nodes that a binding with this pattern would add to that trie. */
-  countNewNodes?(pattern: string): number
   /** Calls `found` for each matching binding. Several may have the same destination. `message` is the record. */
   match(
     routingKeys: readonly string[],

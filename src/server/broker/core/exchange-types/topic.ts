@@ -35,20 +35,6 @@ class TopicMatcher implements Matcher {
     removeBelow(this.#root, wordsOf(binding.routingKey), 0, binding)
   }
 
-  countNodes(): number {
-    return nodesBelow(this.#root)
-  }
-
-  countNewNodes(pattern: string): number {
-    let at: Word | undefined = this.#root
-    let count = 0
-    for (const text of wordsOf(pattern)) {
-      at = at?.next.get(text)
-      if (at === undefined) count++
-    }
-    return count
-  }
-
   match(routingKeys: readonly string[], _headers: unknown, found: (binding: Binding) => void): void {
     if (lastKeys.keys !== routingKeys) lastKeys = new KeyPositions(routingKeys)
     visit(this.#root, lastKeys, lastKeys.starts, found)
@@ -68,12 +54,6 @@ function visit(at: Word, keys: KeyPositions, positions: bigint, found: (binding:
     const after = keys.after(positions, text)
     if (after !== 0n) visit(next, keys, after, found)
   }
-}
-
-function nodesBelow({ next }: Word): number {
-  let count = next.size
-  for (const child of next.values()) count += nodesBelow(child)
-  return count
 }
 
 function word(): Word {

@@ -144,13 +144,17 @@ export class VirtualHost {
   }
 }
 
-/** Returns a binding's weight for `maxObjects`. A topic binding needs one trie node per word. */
 function weightOf({ source, routingKey, args }: Binding): number {
-  return (source.kind.name === 'topic' ? routingKey.split('.').length : 1) + kibibytesOf(args)
+  return bindingWeight(source.kind, routingKey, args)
+}
+
+/** Returns a binding's weight for `maxObjects`. A topic binding needs one trie node per word. */
+export function bindingWeight(kind: Exchange['kind'], routingKey: string, args: FieldTable): number {
+  return (kind.name === 'topic' ? routingKey.split('.').length : 1) + kibibytesOf(args)
 }
 
 /** Returns the encoded size in KiB, rounded down. */
-function kibibytesOf(args: FieldTable): number {
+export function kibibytesOf(args: FieldTable): number {
   if (args.size === 0) return 0
   const writer = new ByteWriter()
   writeTable(writer, args)
