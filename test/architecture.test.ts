@@ -35,7 +35,7 @@ const SHARED_FILES = [
 
 /** The packages that a module may import. Only `platform/engines` imports others, the drivers, and does so dynamically. */
 const PACKAGES = {
-  'tools/cli': ['commander'],
+  'tools/cli': ['commander', 'string-width'],
   'platform/config': ['@exodus/bytes/encoding-lite.js', 'jsonc-parser'],
   'platform/installation': ['#thread-code'],
   'platform/telemetry': ['@opentelemetry/api'],

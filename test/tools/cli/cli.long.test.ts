@@ -9,7 +9,7 @@ import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type App, connect } from '../../../src/index.ts'
 import { createRpcServer, currentCall } from '../../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../../src/testing/index.ts'
-import { displayWidth, formatTable } from '../../../src/tools/cli/output/table.ts'
+import { formatTable } from '../../../src/tools/cli/output/table.ts'
 import { refusedAddress } from '../../free-port.ts'
 import { gate } from '../../rpc/fixture.ts'
 import { Client } from '../../server/broker/client.ts'
@@ -403,7 +403,8 @@ describe('fenbu call and services', () => {
 
 describe('a table', () => {
   it('aligns wide characters on a terminal and uses tabs elsewhere', () => {
-    expect(['键盘', 'a', '👍', '가', 'é'].map(displayWidth)).toEqual([4, 1, 2, 2, 1])
+    const wide = ['👍', '가', 'ｱ', 'e\u0301'].map((cell) => [cell, '1'])
+    expect(formatTable(['AB', 'N'], wide, true)).toBe('AB  N\n👍  1\n가  1\nｱ   1\ne\u0301   1\n')
     const rows = [
       ['键盘', '1'],
       ['abcde', '2'],

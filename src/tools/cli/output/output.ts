@@ -1,9 +1,8 @@
 import { escapeControls, stringifyExactJson } from '../../../platform/base/index.ts'
 import { cliError } from '../errors.ts'
-import { formatTable } from './table.ts'
 
-// Every command writes through this file. Names, values and error messages come from clients and engines, so each line
-// is escaped here: it can neither send a command to the terminal nor add a line or a column.
+// Every command writes through this file or `table.ts`. Names, values and error messages come from clients and engines,
+// so each line is escaped: it can neither send a command to the terminal nor add a line or a column.
 
 /** Writes lines to stdout. Returns false if the caller should wait for `drain`. */
 export function print(...lines: readonly string[]): boolean {
@@ -22,11 +21,7 @@ export function printPrompt(prompt: string): void {
 
 /** Writes one line of tab-separated cells. */
 export function printRow(cells: readonly string[]): void {
-  process.stdout.write(formatTable(cells, [], false))
-}
-
-export function printTable(heading: readonly string[], rows: readonly (readonly string[])[]): void {
-  process.stdout.write(formatTable(heading, rows, process.stdout.isTTY === true))
+  process.stdout.write(`${cells.map(escapeControls).join('\t')}\n`)
 }
 
 /** Writes a JSON document; `indent` 0 puts it on one line. */

@@ -1,4 +1,9 @@
+import stringWidth from 'string-width'
 import { escapeControls } from '../../../platform/base/index.ts'
+
+export function printTable(heading: readonly string[], rows: readonly (readonly string[])[]): void {
+  process.stdout.write(formatTable(heading, rows, process.stdout.isTTY === true))
+}
 
 /** Formats a table: aligned columns for a terminal, tab-separated otherwise. */
 export function formatTable(
@@ -8,7 +13,7 @@ export function formatTable(
 ): string {
   const lines = [heading, ...rows].map((cells) => cells.map(escapeControls))
   if (!terminal) return lines.map((cells) => `${cells.join('\t')}\n`).join('')
-  const widths = heading.map((_, at) => Math.max(...lines.map((cells) => displayWidth(cells[at] ?? ''))))
+  const widths = heading.map((_, at) => Math.max(...lines.map((cells) => stringWidth(cells[at] ?? ''))))
   return lines
     .map(
       (cells) =>
@@ -21,16 +26,5 @@ export function formatTable(
 }
 
 function padded(cell: string, width: number): string {
-  return cell + ' '.repeat(width - displayWidth(cell))
+  return cell + ' '.repeat(width - stringWidth(cell))
 }
-
-/** Chinese, Japanese and Korean characters and emoji take two columns. */
-export function displayWidth(text: string): number {
-  let width = 0
-  for (const { segment } of graphemes.segment(text)) width += WIDE.test(segment) ? 2 : 1
-  return width
-}
-
-const graphemes = new Intl.Segmenter()
-const WIDE =
-  /^(?:\p{Script=Han}|\p{Script=Hangul}|\p{Script=Hiragana}|\p{Script=Katakana}|\p{Emoji_Presentation}|[\u3000-\u303f\uff01-\uff60])/u

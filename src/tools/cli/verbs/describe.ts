@@ -7,7 +7,8 @@ import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { type ProviderFlags, readProviderCredentials, withProviderFlags } from '../input/provider-flags.ts'
 import { readTls, type TlsFlags } from '../input/tls.ts'
-import { print, printJson, printTable } from '../output/output.ts'
+import { print, printJson } from '../output/output.ts'
+import { printTable } from '../output/table.ts'
 
 interface DescribeFlags extends TlsFlags, ProviderFlags {
   readonly url: string

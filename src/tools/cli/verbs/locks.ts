@@ -3,8 +3,9 @@ import type { LockEntry, LockRow } from '../../inspect/index.ts'
 import { type CoordinationFlags, readDigest, withCoordinationFlags } from '../clients/with-coordination.ts'
 import { cliError } from '../errors.ts'
 import { readTls } from '../input/tls.ts'
-import { printJson, printMessage, printTable } from '../output/output.ts'
+import { printJson, printMessage } from '../output/output.ts'
 import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../output/paging.ts'
+import { printTable } from '../output/table.ts'
 
 interface LocksFlags extends CoordinationFlags, PageFlags {
   readonly json?: true

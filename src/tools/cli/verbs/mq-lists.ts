@@ -5,8 +5,9 @@ import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { readTls, withTlsFlags } from '../input/tls.ts'
 import { withUrlFlag } from '../input/url-flag.ts'
-import { printJson, printTable } from '../output/output.ts'
+import { printJson } from '../output/output.ts'
 import { type Page, type PageFlags, printNextPage, selectPage, withPageFlags } from '../output/paging.ts'
+import { printTable } from '../output/table.ts'
 
 /** An item of a management API list, from fenbu or RabbitMQ. */
 interface Item {

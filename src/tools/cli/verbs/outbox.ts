@@ -5,8 +5,9 @@ import type { NamedOutbox } from '../clients/with-outboxes.ts'
 import { cliError } from '../errors.ts'
 import { type TlsFlags, withTlsFlags } from '../input/tls.ts'
 import { withUrlFlag } from '../input/url-flag.ts'
-import { print, printJson, printMessage, printTable, saveJsonLine } from '../output/output.ts'
+import { print, printJson, printMessage, saveJsonLine } from '../output/output.ts'
 import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../output/paging.ts'
+import { printTable } from '../output/table.ts'
 
 interface Flags extends TlsFlags {
   readonly url: readonly string[]

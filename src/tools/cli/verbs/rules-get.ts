@@ -2,7 +2,8 @@ import { Command } from 'commander'
 import type { RuleStore } from '../../../governance/internal.ts'
 import { activeRules, type RulesFlags, withRules, withRulesFlags } from '../clients/with-rules.ts'
 import { wholeNumber } from '../input/numbers.ts'
-import { printJson, printTable } from '../output/output.ts'
+import { printJson } from '../output/output.ts'
+import { printTable } from '../output/table.ts'
 
 interface GetFlags extends RulesFlags {
   readonly list?: true

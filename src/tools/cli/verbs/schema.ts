@@ -8,8 +8,9 @@ import type { SchemaDatabase, TableStatus } from '../clients/schema-database.ts'
 import { cliError } from '../errors.ts'
 import { type TlsFlags, withTlsFlags } from '../input/tls.ts'
 import { oneUrl } from '../input/url-flag.ts'
-import { print, printJson, printMessage, printTable, printText } from '../output/output.ts'
+import { print, printJson, printMessage, printText } from '../output/output.ts'
 import { creationScript, type Modules, tablesOf, upgradeScript } from '../output/schema-script.ts'
+import { printTable } from '../output/table.ts'
 
 interface Flags extends TlsFlags {
   readonly url?: string

@@ -8,7 +8,8 @@ import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { duration } from '../input/quantities.ts'
 import type { TlsFlags } from '../input/tls.ts'
-import { printJson, printMessage, printTable } from '../output/output.ts'
+import { printJson, printMessage } from '../output/output.ts'
+import { printTable } from '../output/table.ts'
 
 interface ServicesFlags extends TlsFlags {
   readonly url: string

@@ -22,8 +22,9 @@ import { type AccessFlags, withAccessFlags, withCoordination } from '../clients/
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../input/numbers.ts'
 import { withUrlFlag } from '../input/url-flag.ts'
-import { print, printJson, printMessage, printTable } from '../output/output.ts'
+import { print, printJson, printMessage } from '../output/output.ts'
 import { type PageFlags, printNextPage, selectPage, withPageFlags } from '../output/paging.ts'
+import { printTable } from '../output/table.ts'
 
 interface Flags extends AccessFlags {
   readonly url: string

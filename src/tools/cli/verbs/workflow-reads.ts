@@ -6,7 +6,8 @@ import type { RunAction, RunFilter, RunReport, RunSummary, VersionCount } from '
 import { WORKFLOW_ERRORS } from '../../../workflow/internal.ts'
 import { commandOf, errorText, isDelayed, jsonOf } from '../../inspect/workflows/index.ts'
 import { type WorkflowFlags, withRun, withWorkflows } from '../clients/with-workflows.ts'
-import { print, printMessage, printTable, printText } from '../output/output.ts'
+import { print, printMessage, printText } from '../output/output.ts'
+import { printTable } from '../output/table.ts'
 
 interface ReadFlags extends WorkflowFlags {
   readonly json?: true
