@@ -25,8 +25,6 @@ const WITHOUT_END = new RegExp(
   `^(?:\\xef\\xbb\\xbf)?-----BEGIN ${LABEL}-----(?![\\w+/=\\s]*\\n-----END ${LABEL}-----(?!.*-----BEGIN))`,
   'm',
 )
-const PRIVATE_KEY_LINE = /-----BEGIN (?:[A-Z]+ )?PRIVATE KEY-----/
-const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|^Proc-Type: 4,ENCRYPTED/m
 
 /** Checks the given parts, and that the key belongs to the certificate. Throws `HOST_TLS_INVALID`. @internal */
 export function checkKeyMaterial(
@@ -66,7 +64,7 @@ export function parseCertificates(name: string, pem: unknown): readonly X509Cert
         if (WITHOUT_END.test(piece)) throw new Error('the END line is missing')
         return new X509Certificate(Buffer.from(piece, 'latin1'))
       } catch (cause) {
-        throw unusable(name, formatProblem(piece) ?? `certificate ${at + 1} is truncated or damaged`, cause)
+        throw unusable(name, `certificate ${at + 1} is truncated or damaged`, cause)
       }
     })
 
@@ -74,8 +72,7 @@ export function parseCertificates(name: string, pem: unknown): readonly X509Cert
   if (/\n-----BEGIN[A-Z\d ]*-{0,4}\s*$/.test(text))
     throw unusable(name, `certificate ${certificates.length + 1} is truncated or damaged`)
   if (certificates.length > 0) return certificates
-  if (PRIVATE_KEY_LINE.test(text)) throw unusable(name, 'it contains a private key, but no certificate')
-  throw unusable(name, formatProblem(text) ?? 'it contains no PEM certificate')
+  throw unusable(name, 'it contains no PEM certificate; its text needs a line -----BEGIN CERTIFICATE-----')
 }
 
 /** Checks the secret of a cluster, or that of a standalone server's administration. Throws `OPTION_INVALID`. */
@@ -123,26 +120,9 @@ function parsePrivateKey(name: string, pem: Buffer): KeyObject {
   try {
     return createPrivateKey(pem)
   } catch (cause) {
-    const text = pem.toString('latin1')
-    if (ENCRYPTED_KEY.test(text))
-      throw unusable(name, 'it is encrypted with a passphrase; decrypt it with: openssl pkey -in FILE')
-    const problem = PRIVATE_KEY_LINE.test(text)
-      ? 'it is truncated or damaged'
-      : 'it contains no PEM private key'
-    throw unusable(name, formatProblem(text) ?? problem, cause)
+    const problem = 'it contains no PEM private key, or a damaged or encrypted one'
+    throw unusable(name, `${problem}; convert or decrypt a key with: openssl pkey -in FILE`, cause)
   }
-}
-
-/** Recognizes common ways in which a valid certificate or key is saved in a form that Node's TLS does not read. */
-function formatProblem(text: string): string | undefined {
-  // An ASN.1 sequence. In a file that was read as UTF-8, the byte of its length has become a replacement character.
-  if (/^0(?:[\x81-\x83]|\xef\xbf\xbd)/.test(text)) return 'it is binary (DER or PKCS #12); convert it to PEM'
-  if (text.includes('-\0-\0')) return 'it is UTF-16 text; save it as UTF-8'
-  if (text.includes('-----\\n')) return 'it has \\n in the place of its line breaks'
-  if (/^[ \t]+-----BEGIN /m.test(text)) return 'its BEGIN line is indented'
-  if (/^[^\n]{1,200}\.(?:pem|crt|cer|key)$/i.test(text))
-    return 'it is a file name; pass the content of the file'
-  return undefined
 }
 
 function unusable(name: string, problem: string, cause?: unknown): Error {

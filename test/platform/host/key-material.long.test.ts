@@ -77,8 +77,8 @@ const CONTENTS = [
   ['ca', ' \r\n', 'it is empty'],
   ['ca', Buffer.alloc(0), 'it is empty'],
   ['ca', 'Not Found\n', 'it contains no PEM certificate'],
-  ['ca', GOOD.key, 'it contains a private key, but no certificate'],
-  ['ca', GOOD.ca.replaceAll('\n', '\\n'), 'it has \\n in the place'],
+  ['ca', GOOD.key, 'it contains no PEM certificate'],
+  ['ca', GOOD.ca.replaceAll('\n', '\\n'), 'it contains no PEM certificate'],
   ['ca', GOOD.ca.slice(0, 300), 'certificate 1 is truncated or damaged'],
   ['ca', `${GOOD.ca}-----BEGIN CERT`, 'certificate 2 is truncated or damaged'],
   ['ca', GOOD.ca + OTHER_CA.replace('\nMII', '\n!II') + GOOD.ca, 'certificate 2 is truncated or damaged'],
@@ -86,20 +86,19 @@ const CONTENTS = [
   ['ca', OTHER_CA.replace(/-----END.*\n/, '') + GOOD.ca, 'certificate 1 is truncated or damaged'],
   ['cert', GOOD.cert + GOOD.ca.slice(0, 300), 'certificate 2 is truncated or damaged'],
   ['key', GOOD.cert, 'it contains no PEM private key'],
-  ['key', GOOD.key.slice(0, 100), 'it is truncated or damaged'],
+  ['key', GOOD.key.slice(0, 100), 'or a damaged or encrypted one'],
   ['key', pem('client.key'), 'it is not the key of'],
   ['key', keyOfAnotherType, 'it is not the key of'],
-  ['key', encrypted, 'it is encrypted'],
+  ['key', encrypted, 'or a damaged or encrypted one'],
 ]
 const BINARY = [new X509Certificate(GOOD.ca).raw, Buffer.from(GOOD.ca, 'utf16le')]
 const VALUES = [
   ...CONTENTS,
-  ['ca', BINARY[0], 'it is binary'],
-  ['ca', BINARY[1], 'it is UTF-16'],
+  ...BINARY.map((bytes) => ['ca', bytes, 'it contains no PEM certificate']),
   ['ca', [], 'it is empty'],
   ['ca', [GOOD.ca, ''], 'it is empty'],
   ['ca', null, 'it is neither a string nor bytes'],
-  ['ca', 'certificates/ca.crt', 'it is a file name'],
+  ['ca', 'certificates/ca.crt', 'it contains no PEM certificate'],
 ]
 const PATHS = [
   ...CONTENTS.map(([part, content, problem]) => [part, file(content), problem]),
