@@ -6,10 +6,10 @@ import {
   isMysql,
   isPostgres,
   isUnencryptedScheme,
-  mysqlRequiresTls,
-  postgresRequiresTls,
   type TlsOptions,
 } from '../platform/engines/index.ts'
+import { mysqlRequiresTls } from '../platform/engines/mysql/shared.ts'
+import { postgresRequiresTls } from '../platform/engines/postgres/shared.ts'
 import type { ResolvedConnectOptions, TargetTls } from './options.ts'
 import type { ResolvedTargets } from './targets.ts'
 

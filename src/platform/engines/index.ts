@@ -46,7 +46,6 @@ export { mysqlDiskFindings, mysqlFindings, mysqlReplicationFindings } from './my
 export { ignoresReadOnly, mysqlGrants, mysqlPrivilegesIn } from './mysql/grants.ts'
 export { MYSQL_FAILS_IF_READ_ONLY, MYSQL_IS_READ_ONLY } from './mysql/read-only.ts'
 export { mysqlRows, mysqlStatement, mysqlTableOf } from './mysql/statements.ts'
-export { mysqlRequiresTls } from './mysql/url.ts'
 export { OwnedSockets } from './owned-sockets.ts'
 export { postgresFindings } from './postgres/findings.ts'
 export {
@@ -58,7 +57,6 @@ export {
 } from './postgres/fragments.ts'
 export { postgresLiteral, postgresStatement } from './postgres/literals.ts'
 export type { PostgresClient } from './postgres/postgres.ts'
-export { postgresRequiresTls } from './postgres/url.ts'
 export { checkRedisClient, type RedisClient } from './redis/client.ts'
 export {
   canServeAs,

@@ -2,6 +2,7 @@ import { Socket, type SocketConnectOpts } from 'node:net'
 import { loadPg } from '../driver.ts'
 import type { OwnedSockets } from '../owned-sockets.ts'
 import { withinTime } from '../time-limit.ts'
+import { checkingClient } from './tls-files.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
 
 /** Time that the server gets to accept a connection and answer, in ms. */
@@ -38,10 +39,10 @@ export function hasNoSynchronousStandby(
 }
 
 async function standbyNames(url: string, socket: Socket): Promise<unknown> {
-  const pg = await loadPg()
+  const Client = checkingClient((await loadPg()).Client)
   // Every version of pg 8 takes a socket; its types name only the factory of later ones.
   const stream = socket as unknown as () => Socket
-  const client = new pg.Client({ ...(await postgresConfig(parsePostgresUrl(url), pg.Client)), stream })
+  const client = new Client({ ...(await postgresConfig(parsePostgresUrl(url), Client)), stream })
   client.on('error', () => {})
   await client.connect()
   const { rows } = await client.query('show synchronous_standby_names')
