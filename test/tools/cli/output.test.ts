@@ -60,10 +60,10 @@ it.each([
   expect(stderr).not.toContain('hunter2')
 })
 
-it('no command writes past output.ts', () => {
+it('no command writes past the files of output/', () => {
   const files = readdirSync('src/tools/cli', { recursive: true }).filter((file) => file.endsWith('.ts'))
   const writers = files.filter((file) =>
     /std(out|err)\.write|console\.(?!ts\b)\w/.test(readFileSync(`src/tools/cli/${file}`, 'utf8')),
   )
-  expect(writers.sort()).toEqual(['output/output.ts', 'output/progress.ts'])
+  expect(writers.sort()).toEqual(['output/output.ts', 'output/progress.ts', 'output/table.ts'])
 })
