@@ -76,7 +76,8 @@ describe('the package, installed into an empty project', () => {
     expect(Object.keys(manifest.scripts).filter((name) => /^(pre|post)?install$/.test(name))).toEqual([])
     const installed = readdirSync(join(project, 'node_modules')).filter((name) => !name.startsWith('.'))
     const declared = Object.keys(manifest.dependencies).map((name) => name.split('/')[0]!)
-    expect(installed.sort()).toEqual([...new Set([...declared, 'fenbu'])].sort())
+    const ofStringWidth = ['ansi-regex', 'get-east-asian-width', 'strip-ansi']
+    expect(installed.sort()).toEqual([...new Set([...declared, ...ofStringWidth, 'fenbu'])].sort())
   })
 
   it('holds no tests, sources, build leftovers or simulator', () => {
@@ -88,6 +89,11 @@ describe('the package, installed into an empty project', () => {
     expect(files).toEqual(
       expect.arrayContaining(['README.md', 'README.zh-CN.md', 'examples/shop/page/index.html']),
     )
+  })
+
+  it('holds the licences of the libraries that its bundles contain', () => {
+    const licenses = readFileSync(join(project, 'node_modules/fenbu/dist/bundles/LICENSES.txt'), 'utf8')
+    expect(licenses).toMatch(/^@exodus\/bytes \(MIT\).*Copyright.*^jsonc-parser \(MIT\).*Copyright/ms)
   })
 
   it('holds every file that its pages link to', () => {

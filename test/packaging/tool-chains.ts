@@ -5,9 +5,20 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { attempt, EMBEDDED_PROGRAM, EMBEDDED_RESULT, run } from './empty-project.ts'
 
+/** Statements that need the decoder of text and the parser of JSON with comments. They count the rules of a file. */
+const readingRules = (file) => `
+  const source = rulesFromFile(${JSON.stringify(file)})
+  const rules = (await source.ready()).book.document.rules.length
+  await source.close()`
+
 /** Tests of other people's tools, in a project that has nothing but the packed package. */
 export function toolChains(projectOf) {
   const write = (name, text) => writeFileSync(join(projectOf(), name), text)
+  function rulesFile() {
+    const text = '\ufeff// 规则\r\n{ "format": 1, "rules": [{ "service": "order", "timeoutMs": "2s" },] }'
+    write('rules.json', Buffer.from(text, 'utf16le'))
+    return join(projectOf(), 'rules.json')
+  }
 
   describe('in other tool chains', () => {
     it('has types for every entry point with "module": "commonjs"', async () => {
@@ -38,7 +49,10 @@ export function toolChains(projectOf) {
       write(
         'shop.test.cjs',
         `const { connect, isFenbuError } = require('fenbu')
+        const { rulesFromFile } = require('fenbu/governance')
         test('embedded', async () => {
+          ${readingRules(rulesFile())}
+          expect(rules).toBe(1)
           ${EMBEDDED_PROGRAM}
           expect(result).toBe('${EMBEDDED_RESULT}')
           const onCallTrace = jest.fn()
@@ -66,7 +80,8 @@ export function toolChains(projectOf) {
       onTestFinished(() => rmSync(elsewhere, { recursive: true }))
       const outfile = join(elsewhere, format === 'esm' ? 'app.mjs' : 'app.cjs')
       const contents = `import { connect } from 'fenbu'
-        async function main() { ${EMBEDDED_PROGRAM}; console.log(result) }
+        import { rulesFromFile } from 'fenbu/governance'
+        async function main() { ${EMBEDDED_PROGRAM}; ${readingRules(rulesFile())}; console.log(result, rules) }
         main()`
       const stdin = { contents, resolveDir: projectOf() }
       const { warnings } = await build({
@@ -79,7 +94,7 @@ export function toolChains(projectOf) {
       })
       expect(warnings).toEqual([])
       expect(attempt('node', [outfile], elsewhere)).toMatchObject({
-        stdout: `${EMBEDDED_RESULT}\n`,
+        stdout: `${EMBEDDED_RESULT} 1\n`,
         stderr: '',
       })
     })
