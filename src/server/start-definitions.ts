@@ -14,7 +14,7 @@ const WARNINGS_MAX = 1_000
 /** The request that imports the option `definitions`. Throws `OPTION_INVALID`. */
 export function definitionsRequest(definitions: object): ManagementRequest {
   const { text: body } = stringifyExactJson(definitions)!
-  const limit = bodyLimit()
+  const limit = bodyLimit('start')
   if (Buffer.byteLength(body) > limit.bytes) throw invalid(`they exceed ${limit.text}`)
 
   const keys = Object.keys(definitions)

@@ -3,9 +3,9 @@ import { limitForHeap } from '../host/internal.ts'
 
 export const RAISE_HEAP = 'raise the heap with NODE_OPTIONS=--max-old-space-size=MiB'
 
-/** Limit on the bytes of a JSON text: an eighth of the heap, and at most `max`. */
-export function jsonBytesMax(max: number = Number.POSITIVE_INFINITY): number {
-  return limitForHeap(max, 8)
+/** Limit on the bytes of a JSON file: an eighth of the heap. */
+export function jsonBytesMax(): number {
+  return limitForHeap(Number.POSITIVE_INFINITY, 8)
 }
 
 /** Limit on the values of a JSON text, including its objects and arrays: one for each 256 bytes of the heap. */

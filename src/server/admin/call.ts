@@ -58,6 +58,10 @@ export class Call {
     this.#body = body
   }
 
+  get bodyBytes(): number {
+    return Buffer.byteLength(this.#body)
+  }
+
   /** Returns the fields of the body, overridden by the parameters of the path. */
   fields(): Fields {
     return { ...parseBody(this.#body), ...this.path }

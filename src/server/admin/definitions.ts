@@ -22,6 +22,7 @@ import {
   withDefaultQueueType,
 } from '../broker/core/index.ts'
 import { disconnectDeleted, hostChanges, permissionRecords, userChanges } from './account-routes.ts'
+import { bodyLimit } from './body-limit.ts'
 import { type Call, type ManagementResponse, NO_CONTENT, ok, type Route, ServerCall } from './call.ts'
 import {
   checkNewQueue,
@@ -148,6 +149,9 @@ export function importDefinitions(call: Call): Promise<ManagementResponse> {
 
 /** Checks the entries, and changes the accounts. The parsed body is garbage once this has returned. */
 async function beginImport(call: Call): Promise<ImportPlan> {
+  const limit = bodyLimit('import')
+  if (call.bodyBytes > limit.bytes) throw invalid(`the definitions exceed ${limit.text}`)
+
   const document = call.fields()
   const policyProblem = policySections(document) && (await whyPoliciesMustWait(call))
   return await call.change((track) => {

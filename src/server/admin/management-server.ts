@@ -113,7 +113,7 @@ async function readBody(
   request: IncomingMessage,
   receiving: { bytes: number },
 ): Promise<string | ManagementResponse> {
-  const limit = bodyLimit()
+  const limit = bodyLimit('request')
   const tooLarge = refused(413, 'payload_too_large', `the body exceeds ${limit.text}`)
   const notJson = refused(400, 'bad_request', 'the body is not valid JSON in UTF-8')
   if (Number(request.headers['content-length']) > limit.bytes) return tooLarge

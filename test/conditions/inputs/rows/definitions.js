@@ -24,6 +24,9 @@ const bindings = (count, source, suffix = '') => ({
     arguments: {},
   })),
 })
+const namesOf = (length) => ({
+  queues: listOf(131_066, (at) => ({ name: `键${'q'.repeat(length)}${at}`, vhost: '/' })),
+})
 const hosts = (count) => ({ vhosts: listOf(count, (at) => ({ name: `v${at}` })) })
 
 const post = (server, definitions) => server.request('POST definitions', definitions)
@@ -48,6 +51,7 @@ function row(way, inputOf, fields) {
 export const rows = {
   ...forEach(Object.keys(WAYS), (way) => ({
     [`one large value by ${way}`]: row(way, (bytes) => ({ queues: [], description: 'x'.repeat(bytes) }), {
+      heapMib: 1024,
       below: 32 * MIB - 64,
       above: 32 * MIB,
       refusal: /limit of 33554432 bytes/,
@@ -55,8 +59,11 @@ export const rows = {
   })),
 
   // The heap allows 131,072 objects, and a virtual host starts with six.
-  ...forEach(Object.keys(WAYS), (way) => ({
-    [`queues by ${way}`]: row(way, queues, { below: 131_066, above: 131_067, stored: countQueues }),
+  'queues by HTTP': row('HTTP', queues, { below: 131_066, above: 131_067, stored: countQueues }),
+  // These reach the limits of objects and of bytes together. One Chinese character doubles the memory of a text.
+  'long names by HTTP': row('HTTP', namesOf, { below: 95, above: 96 }),
+  ...forEach(['file', 'API'], (way) => ({
+    [`long names by ${way}`]: row(way, namesOf, { below: 31, above: 32 }),
   })),
   'queues with arguments': row(
     'HTTP',
@@ -64,12 +71,8 @@ export const rows = {
       queues(count, {
         arguments: { 'x-queue-type': 'quorum', 'x-dead-letter-exchange': 'dlx', 'x-message-ttl': 1000 },
       }),
-    { below: 116_508, above: 116_509, stored: countQueues },
+    { below: 106_000, above: 109_000, stored: countQueues },
   ),
-  'queues with long names by file': row('file', (count) => queues(count, {}, `键${'q'.repeat(170)}`), {
-    below: 131_066,
-    stored: countQueues,
-  }),
   exchanges: row(
     'HTTP',
     (count) => ({ exchanges: listOf(count, (at) => entry(`x${at}`, { type: 'direct', internal: false })) }),
