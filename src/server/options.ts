@@ -77,7 +77,8 @@ export interface ServerOptions {
   /**
    * Definitions in the format of RabbitMQ's `definitions.json`, imported at each start before the server is ready. Invalid
    * ones fail the start and change nothing; entries that only RabbitMQ supports are skipped with a warning. At most 32 MiB as
-   * JSON. A cluster member waits for the broker's leader. If they have users, `guest` is deleted unless it is one of them.
+   * JSON, and a thirty-second of the heap. A cluster member waits for the broker's leader. If they have users, `guest` is
+   * deleted unless it is one of them.
    */
   readonly definitions?: object
   /** Limits of the data sets. Their clients authenticate as the users of `coordination.requireAuth`. */
