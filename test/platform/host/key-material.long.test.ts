@@ -78,7 +78,7 @@ const CONTENTS = [
   ['ca', Buffer.alloc(0), 'it is empty'],
   ['ca', 'Not Found\n', 'it contains no PEM certificate'],
   ['ca', GOOD.key, 'it contains no PEM certificate'],
-  ['ca', GOOD.ca.replaceAll('\n', '\\n'), 'it contains no PEM certificate'],
+  ['ca', GOOD.ca.replaceAll('\n', '\\n'), 'certificate 1 is truncated or damaged'],
   ['ca', GOOD.ca.slice(0, 300), 'certificate 1 is truncated or damaged'],
   ['ca', `${GOOD.ca}-----BEGIN CERT`, 'certificate 2 is truncated or damaged'],
   ['ca', GOOD.ca + OTHER_CA.replace('\nMII', '\n!II') + GOOD.ca, 'certificate 2 is truncated or damaged'],
