@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { ByteStream } from '../../platform/base/index.ts'
+import { decodeText } from '../../platform/config/shared.ts'
 import {
   type Address,
   formatAddress,
@@ -10,11 +11,10 @@ import {
   parseAddress,
   type TlsOptions,
 } from '../../platform/host/index.ts'
+import { BODY_BYTES_MAX, bodyLimit } from './body-limit.ts'
 import { type ManagementResponse, refused } from './call.ts'
 import type { ManagementRequest } from './management-request.ts'
 
-/** Limit on a request body. It holds a message of 16 MiB in base64, or about 200,000 entries of definitions. */
-const BODY_BYTES_MAX = 32 * 2 ** 20
 /** Limit on all bodies that are being received. */
 const RECEIVING_BYTES_MAX = 4 * BODY_BYTES_MAX
 /** The statuses that a client without credentials can get. It must not keep its connection. */
@@ -113,24 +113,31 @@ async function readBody(
   request: IncomingMessage,
   receiving: { bytes: number },
 ): Promise<string | ManagementResponse> {
-  const tooLarge = refused(413, 'payload_too_large', `the body exceeds the limit of ${BODY_BYTES_MAX} bytes`)
-  if (Number(request.headers['content-length']) > BODY_BYTES_MAX) return tooLarge
+  const limit = bodyLimit('request')
+  const tooLarge = refused(413, 'payload_too_large', `the body exceeds ${limit.text}`)
+  const notJson = refused(400, 'bad_request', 'the body is not valid JSON in UTF-8')
+  if (Number(request.headers['content-length']) > limit.bytes) return tooLarge
   const parts: Buffer[] = []
   let bytes = 0
   try {
     for await (const part of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
       bytes += part.length
       receiving.bytes += part.length
-      if (bytes > BODY_BYTES_MAX) return tooLarge
+      if (bytes > limit.bytes) return tooLarge
       if (receiving.bytes > RECEIVING_BYTES_MAX)
         return refused(503, 'service_unavailable', 'too many large requests at once; retry later')
-      if (part.some(isControlCharacter)) return refused(400, 'bad_request', 'the body is not valid JSON')
+      if (part.some(isControlCharacter)) return notJson
       parts.push(part)
     }
   } finally {
     receiving.bytes -= bytes
   }
-  return Buffer.concat(parts).toString()
+
+  try {
+    return decodeText(Buffer.concat(parts))
+  } catch {
+    return notJson
+  }
 }
 
 /** No JSON text has one, and each would take six bytes on the way to a cluster's leader. */

@@ -16,11 +16,15 @@ const users = (count) =>
 
 export const rows = {
   ...forEach(Object.entries(SHAPES), ([name, shape]) => ({
-    [`${name} by HTTP`]: { above: 31 * MIB, refusal: /400 .*would not fit/, send: declaring(shape) },
+    [`${name} by HTTP`]: {
+      above: 31 * MIB,
+      refusal: /400 .*limit of 1048576 values/,
+      send: declaring(shape),
+    },
     [`${name} by file`]: {
       atStart: true,
       above: 31 * MIB,
-      refusal: /values exceed the limit|nested too deeply/,
+      refusal: /limit of 1048576 values|nested too deeply/,
       send: (server, bytes) => server.start('--config', server.file(shape(bytes))),
     },
   })),
@@ -33,7 +37,7 @@ export const rows = {
   'arguments of many tables': {
     heapMib: 48,
     gate: ['above'],
-    above: 2 * MIB,
+    above: 0.7 * MIB,
     refusal: /exceeds 122880 bytes/,
     send: declaring((bytes) => `[${'{"a":0},'.repeat(bytes / 8)}0]`),
   },
@@ -41,8 +45,20 @@ export const rows = {
     heapMib: 48,
     gate: ['above'],
     above: 1.5 * MIB,
-    refusal: /would not fit/,
+    refusal: /limit of 196608 values/,
     send: declaring((bytes) => `[${'{},'.repeat(bytes / 3)}9223372036854775807]`),
+  },
+  'distinct keys and a 64-bit integer, just within the limit of values': {
+    above: 524_000,
+    refusal: /exceeds 122880 bytes/,
+    send: declaring((count) => `[${listOf(count, (at) => `{"k${at}":0}`)},9223372036854775807]`),
+  },
+  'a body above an eighth of the heap': {
+    heapMib: 48,
+    gate: ['above'],
+    above: 6 * MIB,
+    refusal: /413 .*limit of 6291456 bytes; raise the heap/,
+    send: declaring((bytes) => `"${'x'.repeat(bytes)}"`),
   },
   'tags of a user': {
     below: 64,
@@ -53,9 +69,9 @@ export const rows = {
   },
   'users by file': {
     atStart: true,
-    below: 127_000,
-    above: 190_000,
-    refusal: /values exceed the limit/,
+    below: 131_000,
+    above: 132_000,
+    refusal: /limit of 1048576 values/,
     send: (server, count) => server.start('--amqp-users', server.file(users(count))),
   },
   'users by API': {
@@ -68,7 +84,7 @@ export const rows = {
     [`one large value in ${flag}`]: {
       atStart: true,
       above: 32 * MIB,
-      refusal: /limit of 32 MiB/,
+      refusal: /limit of 33554432 bytes/,
       send: (server, bytes) => server.start(flag, server.file({ host: 'x'.repeat(bytes) })),
     },
   })),
