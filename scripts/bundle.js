@@ -18,9 +18,8 @@ const CHUNKS = 'bundles/modules'
 /**
  * The libraries that every build contains. Jest cannot load `@exodus/bytes`, which has only ES modules, and their number
  * would slow an import. The `main` of `jsonc-parser` is UMD, whose `require` calls an application's bundler does not follow.
- * `undici` requires Node's modules, which fails in an application that esbuild bundles as an ES module.
  */
-const INLINED = ['@exodus/bytes', 'jsonc-parser', 'undici']
+const INLINED = ['@exodus/bytes', 'jsonc-parser']
 /** `root` may be a copy of the package, without its dependencies. */
 const RESOLVE = {
   modules: ['node_modules', fileURLToPath(new URL('../node_modules', import.meta.url))],
@@ -109,17 +108,6 @@ function writeLicenses() {
   writeFileSync(join(dist, 'bundles/LICENSES.txt'), texts.join('\n\n'))
 }
 
-/** An ES module has no `require`, and the usual substitute needs `import.meta.url`, which a CommonJS bundle of an application lacks. */
-function withoutRequire() {
-  return {
-    name: 'built-in modules',
-    transform: {
-      filter: { id: /node_modules/ },
-      handler: (code) => code.replace(/\brequire(?=\('node:)/g, 'process.getBuiltinModule'),
-    },
-  }
-}
-
 function notingLibraries() {
   return {
     name: 'libraries',
@@ -156,7 +144,7 @@ function bundle(input, threadCode) {
   const checks = { ineffectiveDynamicImport: false, pluginTimings: false }
   const contained = threadCode ? Object.keys(manifest.dependencies) : INLINED
   const external = (id) => isPackage(id) && !contained.some((name) => `${id}/`.startsWith(`${name}/`))
-  const plugins = [inlined, withoutRequire(), notingLibraries()]
+  const plugins = [inlined, notingLibraries()]
   return rolldown({ input, platform: 'node', resolve: RESOLVE, external, plugins, checks })
 }
 

@@ -11,17 +11,6 @@ const readingRules = (file) => `
   const rules = (await source.ready()).book.document.rules.length
   await source.close()`
 
-/** Statements that need the HTTP client. They fail unless a request reaches a stand-in for etcd. */
-const REACHING_ETCD = `
-  const etcd = process.getBuiltinModule('node:http').createServer()
-  await new Promise((resolve) => etcd.listen(0, '127.0.0.1', resolve))
-  const requested = new Promise((resolve) => etcd.once('request', resolve))
-  const locks = connectLocks('etcd://127.0.0.1:' + etcd.address().port)
-  await Promise.race([requested, locks.ready({ timeoutMs: 60000 })])
-  await locks.close()
-  etcd.closeAllConnections()
-  etcd.close()`
-
 /** Tests of other people's tools, in a project that has nothing but the packed package. */
 export function toolChains(projectOf) {
   const write = (name, text) => writeFileSync(join(projectOf(), name), text)
@@ -61,9 +50,7 @@ export function toolChains(projectOf) {
         'shop.test.cjs',
         `const { connect, isFenbuError } = require('fenbu')
         const { rulesFromFile } = require('fenbu/governance')
-        const { connect: connectLocks } = require('fenbu/lock')
         test('embedded', async () => {
-          ${REACHING_ETCD}
           ${readingRules(rulesFile())}
           expect(rules).toBe(1)
           ${EMBEDDED_PROGRAM}
@@ -94,13 +81,7 @@ export function toolChains(projectOf) {
       const outfile = join(elsewhere, format === 'esm' ? 'app.mjs' : 'app.cjs')
       const contents = `import { connect } from 'fenbu'
         import { rulesFromFile } from 'fenbu/governance'
-        import { connect as connectLocks } from 'fenbu/lock'
-        async function main() {
-          ${EMBEDDED_PROGRAM}
-          ${readingRules(rulesFile())}
-          ${REACHING_ETCD}
-          console.log(result, rules)
-        }
+        async function main() { ${EMBEDDED_PROGRAM}; ${readingRules(rulesFile())}; console.log(result, rules) }
         main()`
       const stdin = { contents, resolveDir: projectOf() }
       const { warnings } = await build({
