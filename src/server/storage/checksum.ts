@@ -2,7 +2,7 @@
 import * as zlib from 'node:zlib'
 import { crc32 } from '../../platform/bytes/index.ts'
 
-/** Size from which zlib's native CRC is faster than the JavaScript one. Without it, group commit needs a seventh more CPU time. */
+/** Size from which zlib's native CRC is faster than the JavaScript one. Without it, group commit needs a tenth more CPU time. */
 const NATIVE_BYTES_MIN = 512
 
 /** CRC-32 of `bytes[start, end)`, seeded: the same function as `crc32` of `bytes`, faster for whole batches. */
