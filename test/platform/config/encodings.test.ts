@@ -125,6 +125,6 @@ it('pg, which reads the files of its URL itself, gets their decoded text', async
   const query = new URLSearchParams({ sslmode: 'verify-full', sslrootcert, sslcert, sslkey })
   const pool = await openPostgresPool(`postgres://a@127.0.0.1:${database.address().port}/shop?${query}`)
   onTestFinished(() => pool.end())
-  await expect(pool.query('select 1')).rejects.toThrow()
+  await expect(pool.query('select 1')).rejects.toThrow(/Connection terminated|ECONNRESET/)
   expect(hasClientCertificate).toBe(true)
 })
