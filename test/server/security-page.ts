@@ -1,7 +1,7 @@
 // Runs the commands of docs/operating/security.md as root, and its servers under another account.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chownSync, cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chownSync, cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
@@ -10,6 +10,15 @@ const PAGE = readFileSync('docs/operating/security.md', 'utf8')
 /** Stands for the page's account `fenbu`. */
 export const SERVER_ACCOUNT = { uid: 65534, gid: 65534 }
 
+/** The directories of the direct and indirect dependencies of a package. */
+function dependenciesOf(directory) {
+  const { dependencies = {} } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
+  return Object.keys(dependencies).flatMap((name) => {
+    const path = [join(directory, 'node_modules', name), join('node_modules', name)].find(existsSync)
+    return [path, ...dependenciesOf(path)]
+  })
+}
+
 /** Creates a working directory with a copy of the package, because the server's account may have no access to this one. */
 export function installForServerAccount() {
   expect(process.getuid(), 'only root can start a server under another account').toBe(0)
@@ -17,13 +26,8 @@ export function installForServerAccount() {
   onTestFinished(() => rmSync(folder, { recursive: true }))
   chownSync(folder, SERVER_ACCOUNT.uid, SERVER_ACCOUNT.gid)
 
-  const { dependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
   const filter = (path) => !/\.(?:ts|map)$/.test(path)
-  for (const path of [
-    'package.json',
-    'dist',
-    ...Object.keys(dependencies).map((name) => `node_modules/${name}`),
-  ])
+  for (const path of ['package.json', 'dist', ...dependenciesOf('.')])
     cpSync(path, join(folder, 'package', path), { recursive: true, filter })
 
   const substitute = (line) =>

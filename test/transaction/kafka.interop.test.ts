@@ -1,6 +1,14 @@
 import { execFile } from 'node:child_process'
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { resolve } from 'node:path'
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { trace } from '@opentelemetry/api'
 import pg from 'pg'
@@ -107,6 +115,12 @@ it('the programs of the guide for kafkajs, NestJS and BullMQ compile and print t
   mkdirSync(`${cwd}/node_modules/fenbu`, { recursive: true })
   copyFileSync('package.json', `${cwd}/node_modules/fenbu/package.json`)
   symlinkSync(resolve('dist'), `${cwd}/node_modules/fenbu/dist`)
+  // Its own dependencies are not those of the same names that other packages of test/interop have installed.
+  for (const name of Object.keys(JSON.parse(readFileSync('package.json', 'utf8')).dependencies)) {
+    const link = `${cwd}/node_modules/fenbu/node_modules/${name}`
+    mkdirSync(dirname(link), { recursive: true })
+    symlinkSync(resolve('node_modules', name), link)
+  }
 
   for (const { name, code } of programs)
     writeFileSync(`${cwd}/${name}.ts`, code.replace(/8_000(?=,\s+logLevel)/, '2_000'))

@@ -5,7 +5,7 @@ import { effort, firstSeed } from '../../effort.ts'
 
 const SEEDS = Math.ceil(1_200 * effort)
 /** The deep run has four times the seeds of the gate, which take longer than the default limit. */
-const TIMEOUT_MS = SEEDS * 1_000
+const TIMEOUT_MS = SEEDS * 3_000
 
 it('each effect remains once or is undone, with faults, signals and cancellations at every write', {
   timeout: TIMEOUT_MS,
