@@ -12,8 +12,7 @@ const cache: string[] = new Array<string>(SLOTS).fill('')
 
 /**
  * Decodes `bytes[start, end)` as UTF-8; ill-formed text is `BYTES_INVALID`. Names that a protocol repeats (paths,
- * methods, the keys of records) are cached, so that each is allocated and hashed only once. Without the cache, a small RPC call
- * needs about a fifth more CPU time.
+ * methods, exchanges) are cached, so that each is allocated and hashed only once.
  */
 export function readText(bytes: Uint8Array, start: number, end: number): string {
   if (end - start > CACHED_BYTES_MAX) return decode(bytes, start, end)

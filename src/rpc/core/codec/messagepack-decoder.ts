@@ -4,7 +4,7 @@ import { DEPTH_MAX, HEAVY_OBJECT_COST, OBJECT_COST, objectsMax, tooManyObjects }
 import { keysCollide } from './colliding-keys.ts'
 import type { HostTypes } from './host-types.ts'
 import { BIGINT_BYTES_MAX, EXTENSION, UINT32 } from './messagepack-format.ts'
-import { readText } from './text.ts'
+import { readText, TextCache } from './text.ts'
 
 /** The largest time value of a Date (ECMA-262 §21.4.1.1). */
 const DATE_MS_MAX = 8.64e15
@@ -19,6 +19,7 @@ const LOADED = new DataView(LOADED_BYTES.buffer)
  */
 export class MessagePackDecoder {
   readonly #host: HostTypes
+  readonly #keys = new TextCache()
   #bytes: Uint8Array = new Uint8Array(0)
   #at = 0
   #end = 0
@@ -138,7 +139,11 @@ export class MessagePackDecoder {
 
   #key(): string {
     const head = this.#bytes[this.#take(1)]!
-    if (head >= 0xa0 && head < 0xc0) return this.#text(head & 0x1f)
+    if (head >= 0xa0 && head < 0xc0) {
+      const length = head & 0x1f
+      const at = this.#take(length)
+      return this.#keys.read(this.#bytes, at, length)
+    }
     this.#at--
     const key = this.#value(DEPTH_MAX)
     if (typeof key === 'string') return key
