@@ -22,7 +22,9 @@ const DECLARERS = 50
 export async function run({ log, quick }) {
   const cli = join(publish(), 'cli/main.js')
   const data = await mkdtemp(join(tmpdir(), 'fenbu-bench-'))
-  const browser = await chromium.launch({ executablePath: process.env.FENBU_CHROMIUM ?? '/usr/bin/chromium' })
+  const browser = await chromium.launch({
+    executablePath: process.env.FENBU_CHROMIUM ?? '/usr/bin/chromium-headless-shell',
+  })
   const cases = []
   try {
     for (const queues of QUEUES) {
