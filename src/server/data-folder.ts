@@ -94,17 +94,16 @@ function unusable(folder: string, cause: unknown): FenbuError {
 /**
  * Replaces `mkdir` with `recursive`, which never returns on a file system that cannot create folders, such as /proc.
  */
-async function makeFolders(folder: string, mode?: number): Promise<boolean> {
+async function makeFolders(folder: string, mode?: number, hasParent = false): Promise<boolean> {
   try {
     await mkdir(folder, mode)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     const there = await stat(folder).catch(() => undefined)
     if (there?.isDirectory()) return false
-    const parent = dirname(folder)
-    if (code !== 'ENOENT' || (await stat(parent).catch(() => undefined)) !== undefined) throw error
-    await makeFolders(parent)
-    return await makeFolders(folder, mode)
+    if (code !== 'ENOENT' || hasParent) throw error
+    await makeFolders(dirname(folder))
+    return await makeFolders(folder, mode, true)
   }
   await syncNames(dirname(folder))
   return true
