@@ -6,7 +6,7 @@ import { abortable, awaitUndo, isFenbuError, withoutCredentials } from '../platf
 import { causesOf, nodeTimers } from '../platform/host/index.ts'
 import { useLogger } from '../platform/telemetry/index.ts'
 import type { Registry } from '../registry/index.ts'
-import { REGISTRY_DEFAULTS } from '../registry/internal.ts'
+import { CACHE_TIMEOUT_MS } from '../registry/internal.ts'
 import { closeAll } from './close-all.ts'
 import { ConnectedApp, type Engines } from './connected-app.ts'
 import { openDataSets } from './data-sets.ts'
@@ -187,14 +187,13 @@ async function waitForAll(
     await waitForEngine('lock', urlOf(targets.registry), locks.ready(limits), options)
 }
 
-/** Resolves when the registry has answered, or when `cacheTimeoutMs` has passed and cached lists are available. */
+/** Resolves when the registry has answered, or when `CACHE_TIMEOUT_MS` has passed and cached lists are available. */
 async function registryUsable(registry: Registry, options: ResolvedConnectOptions): Promise<void> {
-  const { signal, timeoutMs, registry: own } = options
+  const { signal, timeoutMs } = options
   const startable = registry.status().cache === 'filled'
-  const cacheTimeoutMs = own.cacheTimeoutMs ?? REGISTRY_DEFAULTS.cacheTimeoutMs
   try {
     await registry.ready({
-      timeoutMs: startable ? Math.max(1, cacheTimeoutMs) : timeoutMs,
+      timeoutMs: startable ? CACHE_TIMEOUT_MS : timeoutMs,
       ...(signal && { signal }),
     })
   } catch (error) {

@@ -26,7 +26,7 @@ export class EmbeddedServers {
       port: 0,
       ...(data === '' ? { temporary: true } : { data }),
       // The stored sessions belong to an earlier process, and cannot be resumed on a new port.
-      coordination: { endSessionsAtStart: true },
+      hasLostClients: true,
     })
     server.onDeath((error) => {
       this.#notes.push(`${url}: ${describeProblem(error)}`)

@@ -1,24 +1,22 @@
 import { coordinationError } from '../protocols/zookeeper/index.ts'
 import type { Call } from './call.ts'
 
-export interface CallBounds {
-  readonly maxCalls: number
-  readonly maxCallBytes: number
-}
+/** Limit on the request bytes of the pending calls. */
+const BYTES_MAX = 64 * 1024 * 1024
 
 /**
  * A client's pending calls: those sent, whose replies arrive in the same order, and those that wait for a connection.
  * Their total is bounded in number and bytes.
  */
 export class CallQueue {
-  readonly #bounds: CallBounds
+  readonly #callsMax: number
   #sent: Call[] = []
   #sentHead = 0
   #waiting: Call[] = []
   #bytes = 0
 
-  constructor(bounds: CallBounds) {
-    this.#bounds = bounds
+  constructor(callsMax: number) {
+    this.#callsMax = callsMax
   }
 
   get size(): number {
@@ -36,11 +34,10 @@ export class CallQueue {
 
   /** Throws `COORDINATION_TOO_MANY_IN_FLIGHT` if another call would exceed a limit. */
   checkCapacity(what: string): void {
-    const { maxCalls, maxCallBytes } = this.#bounds
-    if (this.size < maxCalls && this.#bytes < maxCallBytes) return
+    if (this.size < this.#callsMax && this.#bytes < BYTES_MAX) return
     throw coordinationError(
       'COORDINATION_TOO_MANY_IN_FLIGHT',
-      `${what}: ${this.size} calls of ${this.#bytes} bytes are in flight; allowed: ${maxCalls} calls, ${maxCallBytes} bytes`,
+      `${what}: ${this.size} calls of ${this.#bytes} bytes are in flight; allowed: ${this.#callsMax} calls, ${BYTES_MAX} bytes`,
     )
   }
 

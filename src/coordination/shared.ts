@@ -6,6 +6,7 @@ import type { ZooKeeperEngine } from './engine/zookeeper.ts'
 import type { CoordinationClientOptions } from './options.ts'
 
 export type { CoordinationClient } from './client.ts'
+export type { OwnCallOptions } from './options.ts'
 export type { CoordinationClientOptions, ZooKeeperEngine }
 
 /**

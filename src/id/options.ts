@@ -48,10 +48,8 @@ export interface SnowflakeOptions<Form extends IdForm = 'bigint'> extends IdOpti
 export interface SegmentIdOptions<Form extends IdForm = 'bigint'> extends IdOptions<Form> {
   /** Initial and smallest range size. Default 1000. */
   readonly stepMin?: number
-  /** Largest range size. Default 1,000,000. */
+  /** Largest range size. Between the two, the size adapts so that a range lasts 15 minutes. Default 1,000,000. */
   readonly stepMax?: number
-  /** Target lifetime of a range, in ms; the range size adapts to it. Default 15 minutes. */
-  readonly lastsMs?: number
   /** The first id. Default 1. */
   readonly start?: number
   /** Increment between ids. n counters with `start` 1 to n and `stride` n never collide. Default 1. */
@@ -61,7 +59,6 @@ export interface SegmentIdOptions<Form extends IdForm = 'bigint'> extends IdOpti
 const SEGMENT_DEFAULTS = {
   stepMin: 1_000,
   stepMax: 1_000_000,
-  lastsMs: 900_000,
   start: 1,
   stride: 1,
 } as const
@@ -131,7 +128,6 @@ export function resolveSegmentOptions(
   return {
     stepMin,
     stepMax: wholeNumberOption(where, 'stepMax', options.stepMax, Math.max(stepMin, d.stepMax), stepMin),
-    lastsMs: wholeNumberOption(where, 'lastsMs', options.lastsMs, d.lastsMs, 1),
     start: wholeNumberOption(where, 'start', options.start, d.start, 1),
     stride: wholeNumberOption(where, 'stride', options.stride, d.stride, 1),
   }

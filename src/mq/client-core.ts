@@ -465,7 +465,7 @@ function both(
 }
 
 function connectionSetup(url: MqUrl, options: ResolvedMqClientOptions): ConnectionSetup {
-  const { name, tls, heartbeatSeconds, reconnectDelayMsMax, maxUnconfirmedBytes, maxWaitingBytes } = options
+  const { name, tls, heartbeatSeconds, maxUnconfirmedBytes, maxWaitingBytes } = options
   const { user, password, isSecure } = url
   const { mechanisms, channelMax = 0, frameMax = 0 } = url.parameters
   return {
@@ -482,7 +482,6 @@ function connectionSetup(url: MqUrl, options: ResolvedMqClientOptions): Connecti
       frameMax,
     },
     tls: isSecure ? (tls ?? {}) : tls,
-    reconnectDelayMsMax,
     // One message may be larger than the confirm window, and framing adds overhead.
     maxUnsentBytes: maxUnconfirmedBytes + 2 * maxWaitingBytes,
     history: { warned: new RecentSet(WARNED_MIN, () => new Set<string>()), hasMetChannelLimit: false },

@@ -36,8 +36,6 @@ export interface MqClientOptions {
    * the broker's value. If too small, a busy broker is taken for a dead one.
    */
   readonly heartbeatSeconds?: number
-  /** Maximum backoff between connection attempts, in ms. Default 2,000. */
-  readonly reconnectDelayMsMax?: number
 }
 
 export interface ResolvedMqClientOptions {
@@ -48,7 +46,6 @@ export interface ResolvedMqClientOptions {
   readonly maxWaitingBytes: number
   readonly drainTimeoutMs: number
   readonly heartbeatSeconds: number
-  readonly reconnectDelayMsMax: number
 }
 
 const MQ_CLIENT_DEFAULTS: ResolvedMqClientOptions = {
@@ -59,7 +56,6 @@ const MQ_CLIENT_DEFAULTS: ResolvedMqClientOptions = {
   maxWaitingBytes: 64 * 1024 * 1024,
   drainTimeoutMs: 30_000,
   heartbeatSeconds: 10,
-  reconnectDelayMsMax: 2_000,
 }
 
 const WHERE = 'mq'
@@ -89,7 +85,6 @@ export function resolveMqClientOptions(
     maxWaitingBytes: number('maxWaitingBytes', 1),
     drainTimeoutMs: number('drainTimeoutMs', 0, TIMER_MS_MAX),
     heartbeatSeconds: number('heartbeatSeconds', 0, 0xffff),
-    reconnectDelayMsMax: number('reconnectDelayMsMax', 1, TIMER_MS_MAX),
   }
 }
 

@@ -4,7 +4,7 @@ import type { CacheFile } from './cache-file.ts'
 import type { Instance, InstanceDescription } from './core/index.ts'
 import { registryError } from './errors.ts'
 import type { RegistryPart } from './merged-registry.ts'
-import { timeoutOption } from './options.ts'
+import { CACHE_TIMEOUT_MS, timeoutOption } from './options.ts'
 import { OrphanedRecords } from './orphaned-records.ts'
 import { checkServiceName, newInstance } from './own-instance.ts'
 import { OwnRegistration } from './own-registration.ts'
@@ -23,7 +23,7 @@ export class EngineRegistry implements RegistryPart {
   readonly #ending = new Set<Promise<void>>()
   readonly #unsubscribe: () => void
   readonly #cacheTimer: Timer | undefined
-  /** True once `cacheTimeoutMs` has passed, from when cached lists may be used. */
+  /** True once `CACHE_TIMEOUT_MS` has passed, from when cached lists may be used. */
   #cacheTimedOut = false
   #closing: Promise<void> | undefined
 
@@ -32,7 +32,7 @@ export class EngineRegistry implements RegistryPart {
     this.#orphans = new OrphanedRecords(context)
     this.#cache = cache
     this.#unsubscribe = context.driver.onState(() => this.#onState())
-    this.#cacheTimer = cache && nodeTimers.after(context.options.cacheTimeoutMs, () => this.#onCacheTimeout())
+    this.#cacheTimer = cache && nodeTimers.after(CACHE_TIMEOUT_MS, () => this.#onCacheTimeout())
   }
 
   async register(description: InstanceDescription, options: WaitOptions = {}): Promise<RegistrationHandle> {

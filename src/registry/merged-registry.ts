@@ -10,6 +10,7 @@ import {
   mergeLists,
   sameList,
 } from './core/index.ts'
+import { CACHE_TIMEOUT_MS } from './options.ts'
 import { newInstance } from './own-instance.ts'
 import type {
   OpenedRegistry,
@@ -33,13 +34,11 @@ export interface RegistryPart extends OpenedRegistry {
  */
 export class MergedRegistry implements OpenedRegistry {
   readonly #parts: readonly RegistryPart[]
-  readonly #firstListTimeoutMs: number
   readonly #watched = new Map<string, { readonly list: ServiceList; readonly stop: () => void }>()
 
-  /** After `firstListTimeoutMs`, the first list of a service is delivered without the registries that have none. */
-  constructor(parts: readonly RegistryPart[], firstListTimeoutMs: number) {
+  /** After `CACHE_TIMEOUT_MS`, the first list of a service is delivered without the registries that have none. */
+  constructor(parts: readonly RegistryPart[]) {
     this.#parts = parts
-    this.#firstListTimeoutMs = firstListTimeoutMs
   }
 
   async register(description: InstanceDescription, options: WaitOptions = {}): Promise<RegistrationHandle> {
@@ -136,7 +135,7 @@ export class MergedRegistry implements OpenedRegistry {
       if (list.current?.source !== source || !sameList(list.current.instances, instances))
         list.publish(instances, source)
     }
-    const timer = nodeTimers.after(this.#firstListTimeoutMs, () => {
+    const timer = nodeTimers.after(CACHE_TIMEOUT_MS, () => {
       waitsForAll = false
       merge()
     })

@@ -53,7 +53,7 @@ export async function openRegistries(
   }
   if (parts.length === 1) return parts[0]!
   const { MergedRegistry } = await import('./merged-registry.ts')
-  return new MergedRegistry(parts, all[0]!.options.cacheTimeoutMs)
+  return new MergedRegistry(parts)
 }
 
 async function openPart(

@@ -16,8 +16,6 @@ export interface RegistryOptions {
   readonly app?: string
   /** Folder of the cache file, or false for none. Default: `fenbu` in the user's cache folder. */
   readonly cacheFolder?: string | false
-  /** Time that startup waits for the registry before it falls back to the cached lists, in ms. Default 500. */
-  readonly cacheTimeoutMs?: number
   /** Top-level znode, or first part of the keys. Default `fenbu`. Applications with different roots do not see each other. */
   readonly root?: string
   /** Shortest interval between two reads of a list, in ms; changes in between are coalesced. Default 100. */
@@ -49,10 +47,12 @@ export interface RegistryOptions {
   readonly coordination?: CoordinationClient
 }
 
+/** Time that startup waits for the registry before it falls back to the cached lists, or to its other registries, in ms. */
+export const CACHE_TIMEOUT_MS = 500
+
 export interface ResolvedRegistryOptions {
   readonly app: string | undefined
   readonly cacheFolder: string | false | undefined
-  readonly cacheTimeoutMs: number
   readonly root: string
   readonly coalesceMs: number
   readonly verifyMs: number
@@ -68,7 +68,6 @@ export interface ResolvedRegistryOptions {
 export const REGISTRY_DEFAULTS: ResolvedRegistryOptions = {
   app: undefined,
   cacheFolder: undefined,
-  cacheTimeoutMs: 500,
   root: DEFAULT_ROOT,
   coalesceMs: 100,
   verifyMs: 10_000,
@@ -103,7 +102,6 @@ export function resolveRegistryOptions(options: RegistryOptions = {}): ResolvedR
   return {
     app: options.app === undefined ? undefined : stringOption(where, 'app', options.app, ''),
     cacheFolder: options.cacheFolder === false ? false : folderOption(options.cacheFolder),
-    cacheTimeoutMs: duration('cacheTimeoutMs', 0),
     root,
     coalesceMs: duration('coalesceMs', 0),
     verifyMs: duration('verifyMs', 1),

@@ -81,6 +81,12 @@ export interface ServerOptions {
    * deleted unless it is one of them.
    */
   readonly definitions?: object
+  /**
+   * True if all clients have ended with the server's last process, as with `embedded:`. Their sessions end at the start.
+   *
+   * @internal
+   */
+  readonly hasLostClients?: boolean
   /** Limits of the data sets. Their clients authenticate as the users of `coordination.requireAuth`. */
   readonly kv?: {
     /**
@@ -141,6 +147,7 @@ export interface ResolvedServerOptions {
   readonly cluster: ClusterOptions | undefined
   readonly mq: MqServerOptions
   readonly definitions: object | undefined
+  readonly hasLostClients: boolean
   readonly kv: { readonly maxBytes: number }
   readonly zookeeperPort: number | undefined
   readonly amqpPort: number | undefined
@@ -171,6 +178,7 @@ const SERVER_DEFAULTS: ResolvedServerOptions = {
   cluster: undefined,
   mq: {},
   definitions: undefined,
+  hasLostClients: false,
   kv: { maxBytes: 2 ** 30 },
   zookeeperPort: undefined,
   amqpPort: undefined,
@@ -219,6 +227,7 @@ export function resolveServerOptions(options: ServerOptions = {}): ResolvedServe
     cluster: options.cluster,
     mq: options.mq ?? d.mq,
     definitions: definitionsOption(options, only),
+    hasLostClients: options.hasLostClients === true,
     kv: kvOption(options.kv),
     monitoringPort: portOption('monitoringPort', options.monitoringPort),
     monitoringHost: stringOption(where, 'monitoringHost', options.monitoringHost, d.monitoringHost),

@@ -193,6 +193,7 @@ export class StandaloneServer extends BaseServer {
       ...setup,
       folder: COORDINATION_FOLDER,
       options,
+      hasLostClients: this.options.hasLostClients,
       facts: { disk: this.diskSpace },
     })
   }

@@ -19,7 +19,7 @@ interface OrderService {
 const FAST: ConnectOptions = {
   sessionTimeoutMs: 1_000,
   consume: { timeoutMs: 30_000 },
-  registry: { coalesceMs: 20, verifyMs: 300, cacheTimeoutMs: 100, cacheFolder: false },
+  registry: { coalesceMs: 20, verifyMs: 300, cacheFolder: false },
 }
 
 describe('an application', () => {

@@ -54,12 +54,11 @@ beforeEach(() => {
   start()
 })
 
-function start(renewSession = true): void {
+function start(): void {
   machine = new SessionMachine({
     attemptTimeoutMs: 3_000,
     closeTimeoutMs: 2_000,
     retryDelayMs: (failures) => 100 * (failures + 1),
-    renewSession,
   })
   machine.start(0, out)
   expect(since()).toEqual(['dial'])
@@ -309,33 +308,5 @@ describe('the session of a client', () => {
     expect(machine.connected).toBe(false)
     joinAt(1_100, short)
     expect(since()).toEqual(['handshake 1', 'close-session'])
-  })
-
-  it.each<[string, () => void]>([
-    ['by the clock', () => passUntil(9_000, 100)],
-    [
-      'because a server refuses it',
-      () => {
-        machine.tick(200, undefined, out)
-        machine.opened(210, out)
-        machine.refused(220, out)
-      },
-    ],
-    [
-      'because a server gives another one',
-      () => {
-        machine.tick(200, undefined, out)
-        joinAt(210, second)
-      },
-    ],
-  ])('is not replaced if new sessions are disabled: lost %s, it closes the client', (_how, lose) => {
-    start(false)
-    connectAt(0, first)
-    machine.disconnected(100, out)
-    since()
-    lose()
-    expect(since().slice(-3)).toEqual(['lost', 'hang-up', 'closed'])
-    expect(machine.wakeAtMs(10_000)).toBeUndefined()
-    expect(machine.count).toBe(1)
   })
 })

@@ -302,14 +302,15 @@ describe('the client', () => {
     await client.close()
   })
 
-  it('ends with its session where no other is wanted', async () => {
+  it('ends with its session if a listener closes it then', async () => {
     await start(SHORT)
-    const client = connect(engine!.url, { sessionTimeoutMs: 1_500, renewSession: false })
+    const client = connect(engine!.url, { sessionTimeoutMs: 1_500 })
     await client.ready()
     const states: string[] = []
     const ended = new Promise<void>((resolve) => {
       client.onState((state) => {
         states.push(state)
+        if (state === 'lost') void client.close()
         if (state === 'closed') resolve()
       })
     })

@@ -186,7 +186,7 @@ class Story {
   }
 
   async #count(process: SimulatedProcess, sources: IdSources, random: Random): Promise<'killed' | 'ended'> {
-    const bills = sources.segment('bill', { form: 'number', stepMin: 3, stepMax: 50, lastsMs: 100 })
+    const bills = sources.segment('bill', { form: 'number', stepMin: 3, stepMax: 12 })
     const logs = sources.strict('log', { form: 'number' })
     let lastBill = 0
     while (this.#isRunning && !chance(random, 0.01)) {

@@ -9,7 +9,7 @@ function open(start = 1, counter = undefined) {
   let sum = 0
   const add = vi.fn(async (by) => (sum += by))
   const world = { clock: time.clock, timers: time.timers, draw: () => 0, keepAlive: () => () => {} }
-  const sizes = { stepMin: 10, stepMax: 10, lastsMs: 1_000, start, stride: 1 }
+  const sizes = { stepMin: 10, stepMax: 10, start, stride: 1 }
   return {
     time,
     add,

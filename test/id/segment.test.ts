@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { type IdRange, Segment } from '../../src/id/core/index.ts'
 
-const OPTIONS = { stepMin: 10, stepMax: 80, lastsMs: 1000 }
+const OPTIONS = { stepMin: 10, stepMax: 80 }
+const MINUTE = 60_000
 
 function range(first: number, count: number, stride = 1): IdRange {
   return { first, last: first + (count - 1) * stride, stride }
@@ -15,7 +16,7 @@ test('prefetches when a tenth is used, so that no caller waits', () => {
   expect(ids.wanted()).toBe(0)
   expect(ids.take()).toBe(100)
   expect(ids.wanted()).toBe(10)
-  ids.add(range(200, 10), 1500)
+  ids.add(range(200, 10), 20 * MINUTE)
   expect(ids.wanted()).toBe(0)
   expect(ids.left).toBe(19)
 })
@@ -36,7 +37,7 @@ test('doubles the range size when ranges are used up quickly, and halves it when
     ids.add(range(asked.length * 1000, asked.at(-1) as number), nowMs)
     while (ids.take() !== undefined);
   }
-  for (const nowMs of [0, 100, 200, 300, 400, 500]) use(nowMs)
-  for (const nowMs of [5000, 10_000, 11_500, 15_000, 20_000, 25_000]) use(nowMs)
+  for (const minute of [0, 1, 2, 3, 4, 18]) use(minute * MINUTE)
+  for (const minute of [49, 80, 100, 140, 180, 220]) use(minute * MINUTE)
   expect(asked).toEqual([10, 10, 20, 40, 80, 80, 80, 40, 20, 20, 10, 10])
 })

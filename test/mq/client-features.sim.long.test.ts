@@ -167,7 +167,7 @@ describe('an ordered queue', () => {
   it('skips no message of a key when connections break, the broker loses power and consumers pause', async () => {
     for (let seed = 0; seed < Math.ceil(12 * effort); seed++) {
       const [broker, random] = [await started(`order ${seed}`), seededRandom(`faults ${seed}`)]
-      const clients = range(3).map(() => broker.client({ reconnectDelayMsMax: 100 }))
+      const clients = range(3).map(() => broker.client())
       const [next, faults] = [range(6).map(() => 0), [] as string[]]
       const handle = async (n: number, { key, redelivered }: MessageContext) => {
         const at = Number(key)

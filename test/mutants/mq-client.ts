@@ -338,7 +338,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq client connects again without a pause',
     file: 'src/mq/connection/recovering-connection.ts',
-    find: 'if (wasOpen && lastedMs > this.#setup.reconnectDelayMsMax) this.#failures = 0',
+    find: 'if (wasOpen && lastedMs > RECONNECT_DELAY_MS_MAX) this.#failures = 0',
     replace: 'if (wasOpen) this.#failures = 0',
     why: 'Clients flood a broker that ends every connection.',
     tests: HOSTILE,

@@ -35,7 +35,6 @@ const FAST: RegistryOptions = {
   coalesceMs: 20,
   verifyMs: 60_000,
   confirmGraceMs: 1_500,
-  cacheTimeoutMs: 100,
   registerTimeoutMs: 60_000,
 }
 

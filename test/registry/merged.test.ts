@@ -57,10 +57,7 @@ describe('a list of registries', () => {
     onTestFinished(() => proxy.close())
     proxy.refuseConnections()
     const up = newUrl()
-    const [both, single] = [
-      await open([`fenbu://127.0.0.1:${proxy.address.port}`, up], { cacheTimeoutMs: 10 }),
-      await open(up),
-    ]
+    const [both, single] = [await open([`fenbu://127.0.0.1:${proxy.address.port}`, up]), await open(up)]
     const { instance } = await single.register(order(7001))
     expect(await both.watch('order').ready()).toMatchObject({ source: 'kept', instances: [instance] })
     expect(both.status()).toMatchObject({ state: 'suspended', doubtful: { order: 'kept' } })

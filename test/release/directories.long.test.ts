@@ -59,7 +59,7 @@ describe.concurrent.each(RELEASES)('what %s has written', (release) => {
 
   it('opens whole: the registry cache, while the registry is down', async ({ expect, onTestFinished }) => {
     const { directory, expected } = await unpack(release, 'registry-cache', onTestFinished)
-    const options = { app: 'gateway', cacheFolder: directory, cacheTimeoutMs: 1 }
+    const options = { app: 'gateway', cacheFolder: directory }
     const registry = await openRegistry(`fenbu://127.0.0.1:${REGISTRY_PORT}`, options)
     onTestFinished(() => registry.close())
     expect(registry.status().cache).toBe('filled')

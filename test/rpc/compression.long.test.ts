@@ -85,8 +85,8 @@ describe.each(['messagepack', 'json'] as const)('with compression on both sides,
 })
 
 describe('what crosses', () => {
-  async function answerTo(value: unknown, compression = {}) {
-    const server = await serve(undefined, { compression, maxFrameBytes: 8 * MiB })
+  async function answerTo(value: unknown) {
+    const server = await serve(undefined, { compression: {}, maxFrameBytes: 8 * MiB })
     await server.provide('echo', { echo: () => value })
     const hello = { features: FEATURES, maxFrameBytes: 8 * MiB }
     const raw = await RawClient.greeted(server.address, 'echo', 'echo', hello)
@@ -115,7 +115,6 @@ describe('what crosses', () => {
       algorithm: 'deflate',
       inflatedBytes: LONG.length + 3,
     })
-    expect(compressed(await answerTo(LONG, { thresholdBytes: LONG.length + 10 }))).toBe(false)
     expect(compressed(await answerTo('x'.repeat(1_000)))).toBe(false)
     expect(compressed(await answerTo('x'.repeat(1_100)))).toBe(true)
   })

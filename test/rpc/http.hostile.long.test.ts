@@ -268,15 +268,19 @@ describe('requests that are sent ahead', () => {
 
 describe('bodies that never end', () => {
   it('have one bound together, and leave room when they go', async () => {
-    const port = await open({ maxBodyBytes: 1000, maxBodyBytesTotal: 1500 })
-    const held = connect(port, '127.0.0.1')
-    atEnd(() => held.destroy())
-    held.write(
-      `POST /echo/same HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 1000\r\n\r\n"${'x'.repeat(900)}`,
-    )
+    // Sixteen bodies of this size exceed 64 MiB, and so determine the bound.
+    const maxBodyBytes = 5 * 2 ** 20
+    const port = await open({ maxBodyBytes })
+    const head = `POST /echo/same HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: ${maxBodyBytes}\r\n\r\n`
+    const unfinished = Buffer.from(head + 'x'.repeat(maxBodyBytes - 1))
+    const held = Array.from({ length: 16 }, () => connect(port, '127.0.0.1'))
+    for (const socket of held) {
+      atEnd(() => socket.destroy())
+      socket.write(unfinished)
+    }
     const body = `"${'y'.repeat(900)}"`
     await expect.poll(async () => (await send(port, { body })).status).toBe(503)
-    held.destroy()
+    held[0].destroy()
     await expect.poll(async () => (await send(port, { body })).status).toBe(200)
   })
 })

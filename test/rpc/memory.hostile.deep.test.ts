@@ -250,7 +250,7 @@ const ATTACKS: readonly Attack[] = [
   },
   {
     name: '200 HTTP connections send bodies without an end',
-    // maxBodyBytesTotal.
+    // The budget of the bodies being received.
     heldMib: 64 + 16,
     async run(server) {
       const head =

@@ -28,7 +28,7 @@ import { CallQueue } from '../call-queue.ts'
 import type { Chroot } from '../chroot.ts'
 import type { Credential } from '../credentials.ts'
 import { Listeners } from '../listeners.ts'
-import { type ResolvedClientOptions, resolveCallTimeout } from '../options.ts'
+import { type OwnCallOptions, type ResolvedClientOptions, resolveCallTimeout } from '../options.ts'
 import { encodeRequest, type Request } from '../request.ts'
 import type { CoordinationUrl } from '../url.ts'
 import { Watches } from '../watch/watches.ts'
@@ -91,7 +91,7 @@ export class ClientSession {
     this.#chroot = chroot
     this.#options = options
     this.watches = new Watches(chroot)
-    this.#calls = new CallQueue(options)
+    this.#calls = new CallQueue(options.maxCalls)
     this.#connector = new Connector(url, options)
     this.#authentication = new Authentication([...url.credentials, ...options.credentials])
     this.#alarm = new Alarm(this.#clock, this.#timers, () => this.#tick())
@@ -99,7 +99,6 @@ export class ClientSession {
       attemptTimeoutMs: Math.min(ATTEMPT_TIMEOUT_MS_MAX, options.sessionTimeoutMs / 2),
       closeTimeoutMs: CLOSE_SILENCE_MS,
       retryDelayMs: (failures) => this.#connector.delayMs(failures),
-      renewSession: options.renewSession,
     })
     this.#closed = new Promise((resolve) => {
       this.#resolveClosed = resolve
@@ -159,7 +158,7 @@ export class ClientSession {
   /** Resolves once a server has accepted the credentials; from then on every connection has them. */
   addAuth(credential: Credential, options: CallOptions = {}): Promise<void> {
     return this.#wait('addAuth', options, (resolve, reject) => {
-      if (this.#isClosed) throw callErrors.closed('addAuth')
+      if (this.#closeAsked) throw callErrors.closed('addAuth')
       let isAccepted = false
       const link = this.#machine.joined ? this.#link : undefined
       const forget = this.#authentication.add(credential, link, (error) => {
@@ -187,22 +186,17 @@ export class ClientSession {
     return boundedWait<void>(this.#timers, { timeoutMs, signal, timedOut }, begin)
   }
 
-  /** True after `close`, or after the session was lost with `renewSession` off. */
-  get #isClosed(): boolean {
-    return this.#closeAsked || this.state === 'closed'
-  }
-
   /** The link, if requests can be sent now. */
   get #connectedLink(): ServerLink | undefined {
     return this.#machine.connected ? this.#link : undefined
   }
 
   /** Sends a request, or queues it until there is a connection. Rejects as documented on `CoordinationClient`. */
-  call<Fields, Result>(request: Request<Fields, Result>, options: CallOptions = {}): Promise<Result> {
+  call<Fields, Result>(request: Request<Fields, Result>, options: OwnCallOptions = {}): Promise<Result> {
     return new Promise((resolve, reject) => {
       options.signal?.throwIfAborted()
       const { what } = request
-      if (this.#isClosed) throw callErrors.closed(what)
+      if (this.#closeAsked) throw callErrors.closed(what)
       const timeoutMs = resolveCallTimeout(options.timeoutMs, this.#options.callTimeoutMs)
       if (!options.isRenewal) this.#calls.checkCapacity(what)
       const xid = this.#takeXid()

@@ -17,6 +17,8 @@ import type { CoordinationUrl } from '../url.ts'
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
 /** Longest time for a server to accept a connection and answer the handshake. */
 export const ATTEMPT_TIMEOUT_MS_MAX = 5_000
+/** Longest backoff between connection attempts. A shorter one would flood a restarting server. */
+const RECONNECT_DELAY_MS_MAX = 1_000
 
 const protocol: Protocol = {
   name: 'zookeeper client',
@@ -47,7 +49,7 @@ export class Connector {
 
   /** Backoff after `failures` consecutive failures, in ms. */
   delayMs(failures: number): number {
-    return reconnectDelayMs(failures, this.#hostCount, this.#options.reconnectDelayMsMax, nodeRandom)
+    return reconnectDelayMs(failures, this.#hostCount, RECONNECT_DELAY_MS_MAX, nodeRandom)
   }
 
   /** Selects the first server that answers `greeting`, or without one, that accepts a connection. */

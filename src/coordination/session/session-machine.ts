@@ -43,8 +43,6 @@ export interface SessionConfig {
   readonly closeTimeoutMs: number
   /** Backoff with jitter after `failures` consecutive failures, in ms. */
   retryDelayMs(failures: number): number
-  /** Whether a new session is opened after one is lost. Otherwise the machine closes. */
-  readonly renewSession: boolean
 }
 
 type Phase =
@@ -156,7 +154,6 @@ export class SessionMachine {
     }
     if (former?.id !== session.id) {
       if (former !== undefined) this.#lose(out)
-      if (this.state === 'closed') return
       this.#count++
       this.#fresh = true
     }
@@ -196,7 +193,6 @@ export class SessionMachine {
   refused(nowMs: number, out: SessionOutput): void {
     const known = this.#session !== undefined
     if (known) this.#lose(out)
-    if (this.state === 'closed') return
     this.#session = undefined
     this.#lost = false
     out.disconnect('the server refused the session')
@@ -290,7 +286,7 @@ export class SessionMachine {
     const wasJoined = this.joined
     if (wasJoined) out.disconnect('the session timeout passed without an answer')
     this.#lose(out)
-    if (wasJoined && this.state !== 'closed') this.#dial(nowMs, out)
+    if (wasJoined) this.#dial(nowMs, out)
   }
 
   #checkResponsive(nowMs: number, oldestUnansweredMs: number | undefined, out: SessionOutput): void {
@@ -346,9 +342,6 @@ export class SessionMachine {
     // The application never saw a session that did not reach `connected`.
     if (this.#state === 'connecting') return
     this.#enter('lost', out)
-    if (this.#config.renewSession) return
-    out.disconnect('the session is lost, and renewSession is off')
-    this.#end(out)
   }
 
   #end(out: SessionOutput): void {

@@ -7,13 +7,14 @@ export interface IdRange {
   readonly stride: number
 }
 
+/** Target lifetime of a range, in ms; it determines how long ids last during a store outage. */
+const LASTS_MS = 900_000
+
 export interface SegmentOptions {
   /** Initial and smallest range size. */
   readonly stepMin: number
   /** Largest range size. A killed process loses at most twice this many ids. */
   readonly stepMax: number
-  /** Target lifetime of a range, in ms; it determines how long ids last during a store outage. */
-  readonly lastsMs: number
 }
 
 /**
@@ -68,11 +69,11 @@ export class Segment {
   }
 
   #adapt(nowMs: number): void {
-    const { stepMin, stepMax, lastsMs } = this.#options
-    const lastedMs = this.#fetchedMs === undefined ? lastsMs : nowMs - this.#fetchedMs
+    const { stepMin, stepMax } = this.#options
+    const lastedMs = this.#fetchedMs === undefined ? LASTS_MS : nowMs - this.#fetchedMs
     this.#fetchedMs = nowMs
-    if (lastedMs < lastsMs) this.#step = Math.min(stepMax, this.#step * 2)
-    else if (lastedMs > 2 * lastsMs) this.#step = Math.max(stepMin, Math.ceil(this.#step / 2))
+    if (lastedMs < LASTS_MS) this.#step = Math.min(stepMax, this.#step * 2)
+    else if (lastedMs > 2 * LASTS_MS) this.#step = Math.max(stepMin, Math.ceil(this.#step / 2))
   }
 
   get #leftInCurrent(): number {

@@ -18,6 +18,9 @@ import type { HandshakeSettings } from './client-handshake.ts'
 import { isChannelLimit } from './refusals.ts'
 import type { MqUrl } from './url.ts'
 
+/** Longest backoff between connection attempts. */
+const RECONNECT_DELAY_MS_MAX = 2_000
+
 /** A publisher or consumer that must set up its channels again after every reconnect. */
 export interface ConnectionListener {
   /** A new connection is open. All channels of the previous one have been closed. */
@@ -34,8 +37,6 @@ export interface ConnectionSetup {
   readonly url: MqUrl
   readonly handshake: HandshakeSettings
   readonly tls: TlsOptions | undefined
-  /** Maximum backoff between connection attempts, in ms. */
-  readonly reconnectDelayMsMax: number
   /** Maximum size of the socket's write buffer, in bytes. */
   readonly maxUnsentBytes: number
   readonly history: TopologyHistory
@@ -252,7 +253,7 @@ export class RecoveringConnection {
     this.#link = undefined
     this.#isOpen = false
     const lastedMs = this.#world.clock.monotonicMs() - this.#openedMs
-    if (wasOpen && lastedMs > this.#setup.reconnectDelayMsMax) this.#failures = 0
+    if (wasOpen && lastedMs > RECONNECT_DELAY_MS_MAX) this.#failures = 0
     this.#failed(reason)
     this.#retry()
   }
@@ -272,9 +273,9 @@ export class RecoveringConnection {
 
   #retry(): void {
     if (this.#isClosed) return
-    const { url, reconnectDelayMsMax } = this.#setup
+    const { url } = this.#setup
     const { timers, random } = this.#world
-    const delayMs = reconnectDelayMs(this.#failures - 1, url.hosts.length, reconnectDelayMsMax, random)
+    const delayMs = reconnectDelayMs(this.#failures - 1, url.hosts.length, RECONNECT_DELAY_MS_MAX, random)
     this.#backoff = timers.after(delayMs, () => this.#dial())
   }
 }

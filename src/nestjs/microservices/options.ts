@@ -108,7 +108,7 @@ const RMQ_OPTIONS: Readonly<Record<string, string>> = {
     'use concurrency if it is above 0 and noAck is false; otherwise remove it, because it had no effect',
   isGlobalPrefetchCount: 'remove it, because concurrency applies to one transport',
   noAssert: 'use declare: false',
-  socketOptions: 'use mq: { tls, heartbeatSeconds, reconnectDelayMsMax }',
+  socketOptions: 'use mq: { tls, heartbeatSeconds }',
   maxConnectionAttempts: 'use timeoutMs, which limits the start',
   exchange: USE_BINDINGS,
   exchangeType: USE_BINDINGS,

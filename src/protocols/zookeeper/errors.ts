@@ -197,7 +197,7 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   COORDINATION_TOO_MANY_IN_FLIGHT: {
     outcome: 'not-executed',
     meaning: 'The calls in flight exceed the limit on their number or their bytes.',
-    remedy: 'Wait for some of them, or raise maxCalls and maxCallBytes.',
+    remedy: 'Wait for some of them, or raise maxCalls. Together they may have 64 MiB.',
   },
   COORDINATION_TOO_MANY_SESSIONS: {
     outcome: 'not-executed',

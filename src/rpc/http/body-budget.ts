@@ -1,12 +1,16 @@
 import { rpcError } from '../core/index.ts'
 
+const BYTES_MIN = 64 * 1024 * 1024
+/** Number of the largest bodies that fit at least. */
+const BODIES_MIN = 16
+
 /** Memory budget for the request bodies that one endpoint is receiving. */
 export class BodyBudget {
   readonly #bytesMax: number
   #bytes = 0
 
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax
+  constructor(maxBodyBytes: number) {
+    this.#bytesMax = Math.max(BYTES_MIN, BODIES_MIN * maxBodyBytes)
   }
 
   /** Throws `RPC_OVERLOADED`. */
@@ -14,7 +18,7 @@ export class BodyBudget {
     if (this.#bytes + bytes > this.#bytesMax)
       throw rpcError(
         'RPC_OVERLOADED',
-        `request bodies being received total ${this.#bytes + bytes} bytes; maxBodyBytesTotal is ${this.#bytesMax}`,
+        `request bodies being received total ${this.#bytes + bytes} bytes; the limit is ${this.#bytesMax}, and at least ${BODIES_MIN} times maxBodyBytes`,
       )
     this.#bytes += bytes
   }

@@ -45,7 +45,7 @@ export class HttpEndpoint {
     this.#lifecycle = lifecycle
     this.#options = options
     this.#backend = backend
-    this.#bodies = new BodyBudget(options.maxBodyBytesTotal)
+    this.#bodies = new BodyBudget(options.maxBodyBytes)
     this.#limits = {
       bodyBytesMax: options.maxBodyBytes,
       answerBytesMax: shared.maxFrameBytes,

@@ -36,10 +36,11 @@ export interface HttpOptions {
   readonly hosts?: readonly string[]
   /** Timeout of calls that send none, in ms. Default 10,000. */
   readonly timeoutMs?: number
-  /** Maximum size of a request body, in bytes. Default 1 MiB. */
+  /**
+   * Maximum size of a request body, in bytes. Default 1 MiB. The bodies being received may have 64 MiB together, or 16
+   * times this size if that is more.
+   */
   readonly maxBodyBytes?: number
-  /** Maximum total size of the request bodies being received, in bytes. Default 64 MiB. */
-  readonly maxBodyBytesTotal?: number
   /** Maximum number of sockets; further ones are closed at once. One peer may use a quarter. Default 1,000. */
   readonly maxConnections?: number
   /**
@@ -58,7 +59,6 @@ export interface ResolvedHttpOptions {
   readonly hosts: readonly string[]
   readonly timeoutMs: number
   readonly maxBodyBytes: number
-  readonly maxBodyBytesTotal: number
   readonly maxConnections: number
   readonly keepAliveMs: number
 }
@@ -72,7 +72,6 @@ const HTTP_DEFAULTS: ResolvedHttpOptions = {
   hosts: [],
   timeoutMs: 10_000,
   maxBodyBytes: 1024 * 1024,
-  maxBodyBytesTotal: 64 * 1024 * 1024,
   maxConnections: 1_000,
   keepAliveMs: 75_000,
 }
@@ -87,7 +86,7 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
   const d = HTTP_DEFAULTS
   checkKnownOptions(where, options, Object.keys(d))
   const number = (
-    name: 'port' | 'timeoutMs' | 'maxBodyBytes' | 'maxBodyBytesTotal' | 'maxConnections' | 'keepAliveMs',
+    name: 'port' | 'timeoutMs' | 'maxBodyBytes' | 'maxConnections' | 'keepAliveMs',
     min: number,
     max: number,
   ): number => wholeNumberOption(where, name, options[name], d[name], min, max)
@@ -105,7 +104,6 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
     hosts: hosts.map((name) => name.toLowerCase()),
     timeoutMs: number('timeoutMs', 1, TIMEOUT_MS_MAX),
     maxBodyBytes: number('maxBodyBytes', 1, GIB),
-    maxBodyBytesTotal: number('maxBodyBytesTotal', 1, GIB),
     maxConnections: number('maxConnections', 1, 1_000_000),
     keepAliveMs: number('keepAliveMs', 1, TIMEOUT_MS_MAX),
   }

@@ -58,6 +58,8 @@ export interface DrainOptions {
    * Other work of this process that may call its own services, such as message handlers. Until it has settled and the
    * calls in flight have ended, calls from this process are still accepted; other callers are refused from the start.
    * `timeoutMs` does not limit the wait for it.
+   *
+   * @internal
    */
   readonly ownWork?: Promise<unknown>
 }

@@ -4,6 +4,8 @@ import { type CompressedBody, compressionInvalid, encodeCompressed, FRAGMENT_BYT
 import type { ResolvedCompressionOptions } from './compression-options.ts'
 import { schedulePoolJob } from './thread-pool.ts'
 
+/** Compressing a smaller body costs more time than it saves on the network. */
+const THRESHOLD_BYTES = 1024
 /** Bodies up to this size are compressed synchronously, in under a millisecond. Larger ones use the thread pool. */
 const PACK_NOW_BYTES_MAX: number = FRAGMENT_BYTES
 /** The same limit for decompression, which is several times faster. */
@@ -35,7 +37,7 @@ export class Compression {
 
   /** True if a body of this size reaches the threshold. */
   takes(bytes: number): boolean {
-    return bytes >= this.#options.thresholdBytes
+    return bytes >= THRESHOLD_BYTES
   }
 
   /** Compresses a body of at most one fragment synchronously. Returns undefined if it is better sent uncompressed. */

@@ -37,6 +37,8 @@ export interface CoordinationServerSetup {
    * acknowledged.
    */
   readonly onFailure?: (error: FenbuError) => void
+  /** True if the clients of the stored sessions have ended with this standalone server's last process. */
+  readonly hasLostClients?: boolean
   readonly facts?: ServerFacts
   readonly options?: CoordinationServerOptions
   readonly replica?: ReplicaOptions
@@ -131,6 +133,7 @@ export class CoordinationServer {
       access.replica = replica
       if (!cluster) await replica.readBarrier()
       shared.start(!cluster)
+      if (setup.hasLostClients) shared.endSessions()
       return new CoordinationServer(coordinator, replica, ownLog)
     } catch (error) {
       coordinator?.stop()

@@ -57,9 +57,8 @@ export const STORAGE_ERRORS: ErrorTable<StorageErrorCode> = {
   },
   STORAGE_OVERLOADED: {
     outcome: 'not-executed',
-    meaning: 'The writes that wait for the disk exceed maxPendingBytes.',
-    remedy:
-      'Write less at once, or use a faster disk. If you open the log yourself, you can raise maxPendingBytes.',
+    meaning: 'The writes that wait for the disk exceed 64 MiB.',
+    remedy: 'Write less at once, or use a faster disk.',
   },
   STORAGE_TOO_LARGE: {
     outcome: 'not-executed',

@@ -12,7 +12,7 @@ import { BatchBuilder } from './batch-builder.ts'
 import { type BatchPosition, beginBatch, finishBatch } from './batch-codec.ts'
 import { CommitQueue, type CommitUnit, type CopyUnit, type StreamPriority } from './commit-queue.ts'
 import { type StorageErrorCode, storageError } from './errors.ts'
-import type { ResolvedWriteAheadLogOptions } from './options.ts'
+import { PENDING_BYTES_MAX, type ResolvedWriteAheadLogOptions } from './options.ts'
 import type { LogRecord } from './record-codec.ts'
 import { encodeSyncMarker } from './recovery.ts'
 import { batchRoomOf } from './segment.ts'
@@ -24,6 +24,11 @@ const WRITE_END = new UserHook('the callback of a write')
 
 /** Initial size of the buffer in which batches are built. It grows to the largest batch. */
 const WRITER_BYTES = 1 << 20
+/**
+ * Idle time after which the log writes a sync marker, which records that the last batch is durable, in ms. Until then,
+ * recovery takes damage to that batch for a torn write, and truncates it instead of reporting it.
+ */
+const MARK_AFTER_MS = 20
 
 /** An encoded batch that is being written. */
 interface Batch {
@@ -107,7 +112,7 @@ export class GroupCommit {
 
   /** Size of the largest unit that is accepted, in bytes. */
   get maxUnitBytes(): number {
-    return Math.min(this.#options.maxBatchBytes, this.#options.maxPendingBytes)
+    return this.#options.maxBatchBytes
   }
 
   get failure(): FenbuError<StorageErrorCode> | undefined {
@@ -127,15 +132,15 @@ export class GroupCommit {
     priority: StreamPriority,
     addsRecords: boolean,
   ): FenbuError<StorageErrorCode> | undefined {
-    const { maxBatchBytes, maxPendingBytes } = this.#options
+    const { maxBatchBytes } = this.#options
     if (this.#failure) return notExecuted(this.#failure)
     if (this.#closed) return storageError('STORAGE_CLOSED', 'the log was closed by this process')
     if (bytes > maxBatchBytes)
       return storageError('STORAGE_TOO_LARGE', `a write of ${bytes} bytes; maxBatchBytes is ${maxBatchBytes}`)
-    if (this.#queue.bytes + bytes > maxPendingBytes)
+    if (this.#queue.bytes + bytes > PENDING_BYTES_MAX)
       return storageError(
         'STORAGE_OVERLOADED',
-        `${this.#queue.bytes} bytes wait for the disk; maxPendingBytes is ${maxPendingBytes}`,
+        `${this.#queue.bytes} bytes wait for the disk; the limit is ${PENDING_BYTES_MAX}`,
       )
     return addsRecords ? this.#segments.refusal(priority, this.#queue.bytes) : undefined
   }
@@ -332,7 +337,7 @@ export class GroupCommit {
 
   #scheduleMarker(): void {
     this.#markerTimer?.cancel()
-    this.#markerTimer = this.#timers.after(this.#options.markAfterMs, () => {
+    this.#markerTimer = this.#timers.after(MARK_AFTER_MS, () => {
       this.#markerDue = true
       this.#start()
     })

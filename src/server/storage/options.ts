@@ -13,8 +13,6 @@ export interface WriteAheadLogOptions {
    * ones delay the writes that arrive during an fsync.
    */
   readonly maxBatchBytes?: number
-  /** Bytes that may wait for the disk before writes are refused. Default 64 MiB. */
-  readonly maxPendingBytes?: number
   /**
    * Limit of all segments together, in bytes. Default 1 GiB. Bulk streams get `STORAGE_LOG_FULL` once a quarter of it
    * is live, consensus streams when the last segments fill up.
@@ -25,11 +23,6 @@ export interface WriteAheadLogOptions {
    * but two segments of it, and at least half. Default 128 MiB. If it is too small, other programs run out of space first.
    */
   readonly minFreeBytes?: number
-  /**
-   * Idle time after which the log writes a sync marker, which records that the last batch is durable, in ms. Default
-   * 20. Until then, recovery takes damage to that batch for a torn write, and truncates it instead of reporting it.
-   */
-  readonly markAfterMs?: number
 }
 
 export type ResolvedWriteAheadLogOptions = Required<WriteAheadLogOptions>
@@ -37,11 +30,12 @@ export type ResolvedWriteAheadLogOptions = Required<WriteAheadLogOptions>
 const WRITE_AHEAD_LOG_DEFAULTS: ResolvedWriteAheadLogOptions = {
   segmentBytes: 8 * 2 ** 20,
   maxBatchBytes: 2 * 2 ** 20,
-  maxPendingBytes: 64 * 2 ** 20,
   maxLogBytes: 2 ** 30,
   minFreeBytes: 128 * 2 ** 20,
-  markAfterMs: 20,
 }
+
+/** Bytes that may wait for the disk before writes are refused. */
+export const PENDING_BYTES_MAX: number = 64 * 2 ** 20
 
 const WHERE = 'WriteAheadLog.open'
 /** A log needs segments to compact, to write to and in reserve. */
@@ -55,11 +49,9 @@ export function resolveWriteAheadLogOptions(
     wholeNumberOption(WHERE, name, options[name], WRITE_AHEAD_LOG_DEFAULTS[name], min, max)
   const resolved = {
     segmentBytes: whole('segmentBytes', 16 * 1024, 2 ** 30),
-    maxBatchBytes: whole('maxBatchBytes', 1024, 2 ** 28),
-    maxPendingBytes: whole('maxPendingBytes', 1024),
+    maxBatchBytes: whole('maxBatchBytes', 1024, PENDING_BYTES_MAX),
     maxLogBytes: whole('maxLogBytes', 1024),
     minFreeBytes: whole('minFreeBytes', 0),
-    markAfterMs: whole('markAfterMs', 1, 60_000),
   }
   if (resolved.segmentBytes % 4096 !== 0)
     throw invalidOption(WHERE, 'segmentBytes', resolved.segmentBytes, 'a multiple of 4096')

@@ -27,7 +27,6 @@ export const reasons = {
     'coordination CoordinationClientOptions.sessionTimeoutMs',
     'governance BreakerOptions.probeTimeoutMs',
     'platform ConnectionOptions.*',
-    'registry RegistryOptions.cacheTimeoutMs',
     'registry RegistryOptions.sessionTimeoutMs',
     'rpc ConnectionLimits.*',
     'rpc KeepaliveOptions.keepaliveTimeoutMs',

@@ -22,10 +22,6 @@ export const reasons = {
       'server CoordinationServerOptions.maxWatchBytes',
       'server ServerOptions.maxConnections*',
     ],
-  'it delays requests, and refuses none': [
-    'server CoordinationServerOptions.maxConnectionOutstanding*',
-    'server CoordinationServerOptions.maxOutstanding*',
-  ],
   'it limits files, or buffers outside the heap': [
     'server ConnectionLimits.maxUnsentBytes',
     'server LogStream.read(maxBytes)',

@@ -182,7 +182,7 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
       const [theirs, ours] = [fresh(), fresh()]
       const declareTheirs = () => peer.channel.assertExchange(theirs, 'headers', { durable: false })
       await declareTheirs()
-      const client = await startCrashableClient(scene.broker.port, { reconnectDelayMsMax: 20 })
+      const client = await startCrashableClient(scene.broker.port)
       onTestFinished(() => client.close())
       const bindings = [
         { exchange: theirs, arguments: { 'x-match': 'any', a: 1, b: 1 } },

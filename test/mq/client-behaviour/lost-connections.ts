@@ -12,7 +12,7 @@ export function describeLostConnections(name: string, scene: ClientScene): void 
 
   /** A process whose handlers run until their signal aborts, or until `seen.isUp`. */
   async function startWorker(queue, args, kind, seen) {
-    const client = await startCrashableClient(scene.broker.port, { reconnectDelayMsMax: 20 })
+    const client = await startCrashableClient(scene.broker.port)
     onTestFinished(() => client.close())
     const worker = { ...client, running: 0 }
     const handle = async (bodies, contexts) => {

@@ -14,7 +14,6 @@ const LOG_OPTIONS: WriteAheadLogOptions = {
   maxBatchBytes: 4096,
   maxLogBytes: 24 * 16 * 1024,
   minFreeBytes: 64 * 1024,
-  markAfterMs: 5,
 }
 
 export interface OpenReplica {

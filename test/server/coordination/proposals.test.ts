@@ -337,25 +337,34 @@ describe('the proposals of a coordination server', () => {
 })
 
 describe('a coordination server', () => {
-  it.each([{ maxOutstanding: 40 }, { maxOutstandingBytes: 6_000 }])(
-    'gives a client its share of %j while others hold all of it and read nothing',
-    async (bound) => {
-      const { server, peers } = await start(4, bound)
-      const [honest, ...deaf] = peers as [Peer, ...Peer[]]
-      const flood = async (peer: Peer): Promise<number> => {
-        for (let xid = 1; xid <= 100; xid++) peer.set(8, xid)
-        await turn()
-        return peer.answers().length
-      }
-      for (const peer of deaf) {
-        peer.choked = true
-        await flood(peer)
-      }
-      expect([await flood(honest), await flood(honest), await flood(honest)]).toEqual([1, 10, 10])
-      for (const peer of deaf) await flood(peer)
-      expect(server.outstanding.count).toBe(42)
-    },
-  )
+  it('gives a client its share of 10,000 pending requests while others hold all of them and read nothing', async () => {
+    const { server, peers } = await start(20)
+    const [honest, ...deaf] = peers as [Peer, ...Peer[]]
+    const flood = async (peer: Peer): Promise<number> => {
+      for (let xid = 1; xid <= 1_000; xid++) peer.set(8, xid)
+      await turn()
+      return peer.answers().length
+    }
+    for (const peer of deaf) {
+      peer.choked = true
+      await flood(peer)
+    }
+    // The last ten of the others are stalled, so the share is an eleventh.
+    expect([await flood(honest), await flood(honest), await flood(honest)]).toEqual([1, 910, 910])
+    for (const peer of deaf) await flood(peer)
+    expect(server.outstanding.count).toBe(10_009)
+  })
+
+  it('pauses a client at 4 MiB of pending requests, and all clients at 16 MiB', async () => {
+    const { log, peers } = await start(6)
+    log.answers = Array(1_000).fill('later')
+    const accepted = peers.map((peer) => {
+      let requests = 0
+      for (; !peer.isPaused; requests++) peer.set(2 ** 19)
+      return requests
+    })
+    expect(accepted).toEqual([8, 8, 8, 8, 1, 1])
+  })
 
   it('reports entries that it could not apply to monitors', async () => {
     const { log, server } = await start(1)

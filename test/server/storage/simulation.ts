@@ -22,7 +22,6 @@ export const SMALL_LOG: WriteAheadLogOptions = {
   maxBatchBytes: 4096,
   maxLogBytes: 24 * 16 * 1024,
   minFreeBytes: 64 * 1024,
-  markAfterMs: 5,
 }
 
 const FOLDER = 'log'

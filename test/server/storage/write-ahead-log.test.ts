@@ -198,17 +198,23 @@ describe('a batch', () => {
 })
 
 describe('a write is refused at once', () => {
-  const refusals: readonly [string, WriteAheadLogOptions, number, string][] = [
-    ['that is larger than a batch', SMALL_LOG, 5000, 'STORAGE_TOO_LARGE'],
-    ['when too much waits', { ...SMALL_LOG, maxPendingBytes: 2048 }, 3000, 'STORAGE_OVERLOADED'],
-  ]
-  test.each(refusals)('%s', async (_title, options, size, code) => {
-    const log = await new Bench().open(options)
+  function expectRefusal(log, size, code) {
     const before = log.stream('s').lastIndex
     expect(() => log.stream('s').write({ records: [new Uint8Array(size)] }, () => undefined)).toThrowError(
       expect.objectContaining({ code, outcome: 'not-executed' }),
     )
     expect(log.stream('s').lastIndex).toBe(before)
+  }
+
+  test('that is larger than a batch', async () => {
+    expectRefusal(await new Bench().open(), 5000, 'STORAGE_TOO_LARGE')
+  })
+
+  test('when 64 MiB wait', async () => {
+    const log = await new Bench().open({ minFreeBytes: 0 })
+    const record = new Uint8Array(2 ** 20)
+    for (let i = 0; i < 63; i++) log.stream('s').write({ records: [record] }, () => undefined)
+    expectRefusal(log, record.length, 'STORAGE_OVERLOADED')
   })
 
   test('after close', async () => {
@@ -353,7 +359,7 @@ describe('open refuses', () => {
     { segmentBytes: 16385 },
     { maxBatchBytes: 10_000, segmentBytes: 16_384 },
     { maxLogBytes: 16_384, segmentBytes: 16_384, maxBatchBytes: 1024 },
-    { markAfterMs: 0 },
+    { maxBatchBytes: 2 ** 27, segmentBytes: 2 ** 29, maxLogBytes: 2 ** 32 },
     { segmentbytes: 16_384 },
   ])('the options %o', async (options) => {
     expect((await refusal(new Bench(), options as WriteAheadLogOptions)).code).toMatch(/^OPTION_/)
@@ -448,7 +454,7 @@ test('an append that follows the previous one by a few microtasks does not wait 
       await stream.append([bytes('c')])
     })
     await bench.until(both)
-    expect(bench.time.nowMs - before, `${turns} turns`).toBeLessThan(SMALL_LOG.markAfterMs!)
+    expect(bench.time.nowMs - before, `${turns} turns`).toBeLessThan(5)
   }
 })
 
@@ -515,16 +521,17 @@ test('damage to the last batch is refused when only the next segment records tha
   const bench = new Bench()
   bench.disk.fault = (operation, path) =>
     operation === 'open' && path.includes('000000000002') ? 'full' : 'none'
-  const log = await bench.open({ ...SMALL_LOG, markAfterMs: 60_000 })
+  const log = await bench.open()
   await bench.until(log.stream('s').append([bytes('first')]))
   await bench.until(log.stream('s').append([bytes('acknowledged')]))
   bench.disk.fault = () => 'none'
-  // The log checks for free space once a second, long before it would write a sync marker.
+  // The log checks for free space once a second.
   await bench.time.run(settle, 1000, () => bench.time.nowMs > 3000)
   expect(bench.disk.list('log')).toEqual(['000000000001.wal', '000000000002.wal'])
   bench.disk.powerCut()
   bench.restart()
-  bench.disk.flipBit(FIRST, 1024 + 70, 0)
+  // The batch, and the sync marker behind it.
+  for (const offset of [1024 + 70, 1536 + 20]) bench.disk.flipBit(FIRST, offset, 0)
   await expect(bench.open()).rejects.toMatchObject({
     code: 'STORAGE_CORRUPT',
     message: expect.stringContaining(FIRST),

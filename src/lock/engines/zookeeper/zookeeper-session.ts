@@ -1,4 +1,4 @@
-import type { CoordinationClient, ZooKeeperEngine } from '../../../coordination/shared.ts'
+import type { CoordinationClient, OwnCallOptions, ZooKeeperEngine } from '../../../coordination/shared.ts'
 import { abortable, BackgroundTask, isFenbuError, unlessCode } from '../../../platform/base/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
 import {
@@ -142,7 +142,8 @@ export class ZooKeeperLockSession implements NotifyingSession {
 
   async renew(): Promise<void> {
     // Replies arrive in order, so a second attempt could not overtake this one. The client replaces a silent connection.
-    await this.#client().exists(this.#root, { timeoutMs: this.ttlMs, isRenewal: true })
+    const options: OwnCallOptions = { timeoutMs: this.ttlMs, isRenewal: true }
+    await this.#client().exists(this.#root, options)
     // Throws if the reply belongs to a later session.
     this.#client()
   }

@@ -98,8 +98,6 @@ export interface CallOptions {
   readonly signal?: AbortSignal
   /** Timeout of this call, in ms. Default: the client's `callTimeoutMs`. */
   readonly timeoutMs?: number
-  /** Marks the periodic call that confirms the session for a lease. `maxCalls` and `maxCallBytes` do not refuse it. */
-  readonly isRenewal?: boolean
 }
 
 export interface WatchEvent {

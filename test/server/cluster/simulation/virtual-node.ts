@@ -27,7 +27,6 @@ const LOG_OPTIONS: WriteAheadLogOptions = {
   maxBatchBytes: 16 * 1024,
   maxLogBytes: 24 * 64 * 1024,
   minFreeBytes: 64 * 1024,
-  markAfterMs: 5,
 }
 
 /** What comes in one message must fit into one batch of the log. */

@@ -15,6 +15,7 @@ import type { ClientLink } from './client-link.ts'
 import { ConnectionWatches } from './connection-watches.ts'
 import type { Coordinator } from './coordinator.ts'
 import { Handshake } from './handshake.ts'
+import { CONNECTION_MAX } from './outstanding.ts'
 import { type PendingReply, type PendingRequest, PendingRequests } from './pending-requests.ts'
 import type { Proposing } from './proposer.ts'
 import { setsQuota } from './quota-requests.ts'
@@ -421,7 +422,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     request: Uint8Array,
     length: number = request.length,
   ): PendingRequest {
-    const { outstanding, options } = this.#coordinator
+    const { outstanding } = this.#coordinator
     const receivedMs = this.#connection.statistics.lastReceivedMs
     const bytes = length + PENDING_OVERHEAD_BYTES
     const waiting: PendingRequest = { xid, code, kind, number, request, receivedMs, bytes, reply: undefined }
@@ -429,9 +430,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     if (!isAwaited(kind)) this.#reads++
     outstanding.add(bytes)
 
-    const full =
-      this.#pending.count >= options.maxConnectionOutstanding ||
-      this.#pending.bytes >= options.maxConnectionOutstandingBytes
+    const full = this.#pending.count >= CONNECTION_MAX.count || this.#pending.bytes >= CONNECTION_MAX.bytes
     if (outstanding.stalls(this, this.#pending) || full) this.#pause()
     return waiting
   }
@@ -512,9 +511,8 @@ export class ClientConnection implements Proposing, SessionOwner {
     }
     if (!this.#paused || this.#state !== 'open') return
 
-    const { options, outstanding } = this.#coordinator
-    const hasRoom =
-      count * 2 <= options.maxConnectionOutstanding && bytes * 2 <= options.maxConnectionOutstandingBytes
+    const { outstanding } = this.#coordinator
+    const hasRoom = count * 2 <= CONNECTION_MAX.count && bytes * 2 <= CONNECTION_MAX.bytes
     if (hasRoom && !outstanding.stalls(this, this.#pending)) this.resumeReading()
   }
 

@@ -45,7 +45,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   readonly statistics: ServerStatistics = new ServerStatistics()
   /** Replaced when the users change. */
   options: ResolvedServerOptions
-  readonly outstanding: Outstanding
+  readonly outstanding: Outstanding = new Outstanding()
   readonly logins: Logins
   readonly unproved: UnprovedSessions
   readonly proposer: Proposer
@@ -86,7 +86,6 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   constructor(world: CoordinatorWorld, log: LogAccess, options: ResolvedServerOptions, version: string) {
     this.options = options
     this.machine = new CoordinationMachine(world.random.split('paths').uint32())
-    this.outstanding = new Outstanding(options)
     this.logins = new Logins(world.clock, options)
     this.unproved = new UnprovedSessions(world.clock)
     this.proposer = new Proposer(log, world)
@@ -112,12 +111,16 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   start(isAlone: boolean): void {
     if (isAlone) {
       this.leadershipChanged(this.#log.leaderEpoch)
-      const stored = this.options.endSessionsAtStart ? [...this.machine.sessions()] : []
-      if (stored.length > 0) this.#expire(stored)
     } else {
       this.#servingLease = new ServingLease(this.#world, this.#log, this.#joining.server, this)
       this.#servingLease.start()
     }
+  }
+
+  /** Ends all sessions, which releases their locks and ephemeral nodes. Safe only if their clients have ended. */
+  endSessions(): void {
+    const stored = [...this.machine.sessions()]
+    if (stored.length > 0) this.#expire(stored)
   }
 
   stop(): void {

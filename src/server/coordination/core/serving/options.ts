@@ -1,5 +1,4 @@
 import {
-  booleanOption,
   checkKnownOptions,
   invalidOption,
   optionError,
@@ -14,20 +13,6 @@ export interface CoordinationServerOptions {
    * expires up to one tick late. A smaller value detects crashed clients sooner, but loses sessions in shorter stalls.
    */
   readonly tickMs?: number
-  /**
-   * Limit on the pending requests of all connections. Above it, the server reads only from connections that consume
-   * their replies, each up to an equal share. Default 10,000.
-   */
-  readonly maxOutstanding?: number
-  /**
-   * Limit on the bytes of those requests. Default 16 MiB. A value above the replica's `maxUnwrittenBytes` only moves
-   * the queue.
-   */
-  readonly maxOutstandingBytes?: number
-  /** Limit on the pending requests of one connection, above which the server stops reading from it. Default 1,000. */
-  readonly maxConnectionOutstanding?: number
-  /** Limit on the bytes of those requests. Default 4 MiB. */
-  readonly maxConnectionOutstandingBytes?: number
   /** Limit on the memory of one connection's watches, in bytes, above which it is closed. Default 16 MiB. */
   readonly maxWatchBytes?: number
   /**
@@ -69,21 +54,12 @@ export interface CoordinationServerOptions {
    * millisecond at a time.
    */
   readonly reapIntervalMs?: number
-  /**
-   * Makes a standalone server end all stored sessions when it starts, which releases their locks and ephemeral nodes at
-   * once. Safe only if every client ended with the server's process, as with `embedded:`. Default false.
-   */
-  readonly endSessionsAtStart?: boolean
 }
 
 export type ResolvedServerOptions = Required<CoordinationServerOptions>
 
 export const COORDINATION_SERVER_DEFAULTS: ResolvedServerOptions = {
   tickMs: 2_000,
-  maxOutstanding: 10_000,
-  maxOutstandingBytes: 16 * 1024 * 1024,
-  maxConnectionOutstanding: 1_000,
-  maxConnectionOutstandingBytes: 4 * 1024 * 1024,
   maxWatchBytes: 16 * 1024 * 1024,
   maxAllWatchBytes: 256 * 1024 * 1024,
   maxSessions: 100_000,
@@ -93,7 +69,6 @@ export const COORDINATION_SERVER_DEFAULTS: ResolvedServerOptions = {
   superUsers: [],
   fourLetterWords: ['ruok', 'isro', 'srvr', 'stat', 'mntr', 'envi', 'conf', 'wchs'],
   reapIntervalMs: 60_000,
-  endSessionsAtStart: false,
 }
 
 /** Bounds of the session timeout, in ticks. */
@@ -108,7 +83,7 @@ export function resolveServerOptions(
   const number = (
     name: Exclude<
       keyof CoordinationServerOptions,
-      'superDigest' | 'requireAuth' | 'superUsers' | 'fourLetterWords' | 'endSessionsAtStart'
+      'superDigest' | 'requireAuth' | 'superUsers' | 'fourLetterWords'
     >,
     min: number,
     max = 2 ** 31 - 1,
@@ -116,16 +91,11 @@ export function resolveServerOptions(
   const requireAuth = options.requireAuth === undefined ? d.requireAuth : users(options.requireAuth)
   return {
     tickMs: wholeNumberOption(where, 'tickMs', options.tickMs, d.tickMs, 10, 60_000),
-    maxOutstanding: number('maxOutstanding', 1),
-    maxOutstandingBytes: number('maxOutstandingBytes', 1),
-    maxConnectionOutstanding: number('maxConnectionOutstanding', 1),
-    maxConnectionOutstandingBytes: number('maxConnectionOutstandingBytes', 1),
     maxWatchBytes: number('maxWatchBytes', 1),
     maxAllWatchBytes: number('maxAllWatchBytes', 1, Number.MAX_SAFE_INTEGER),
     maxSessions: number('maxSessions', 1),
     maxTreeBytes: number('maxTreeBytes', 1, Number.MAX_SAFE_INTEGER),
     reapIntervalMs: number('reapIntervalMs', 10),
-    endSessionsAtStart: booleanOption(where, 'endSessionsAtStart', options.endSessionsAtStart, false),
     superDigest: options.superDigest === undefined ? d.superDigest : superUser(options.superDigest),
     requireAuth,
     superUsers: superUsers(options.superUsers ?? d.superUsers, requireAuth),

@@ -1,5 +1,3 @@
-import type { ResolvedServerOptions } from './options.ts'
-
 /** A connection whose reading can be paused. */
 export interface Stallable {
   resumeReading(): void
@@ -11,22 +9,22 @@ interface Load {
   readonly bytes: number
 }
 
+/** Limit on the pending requests of all connections. More bytes would only wait in the replica's queue instead. */
+const TOTAL_MAX: Load = { count: 10_000, bytes: 16 * 1024 * 1024 }
+/** Limit on the pending requests of one connection, above which the server stops reading from it. */
+export const CONNECTION_MAX: Load = { count: 1_000, bytes: 4 * 1024 * 1024 }
+
 /**
  * Backpressure over the pending requests of all connections. Above the limit, a connection that sends another request
  * is paused until the total falls to half. That may never happen if some clients do not read their replies, so a
  * connection with no pending requests of its own continues with an equal share of the limit.
  */
 export class Outstanding {
-  readonly #options: ResolvedServerOptions
   readonly #stalled = new Set<Stallable>()
   /** The stalled connections that continue with their share. */
   readonly #sharing = new Set<Stallable>()
   #count = 0
   #bytes = 0
-
-  constructor(options: ResolvedServerOptions) {
-    this.#options = options
-  }
 
   get count(): number {
     return this.#count
@@ -61,8 +59,7 @@ export class Outstanding {
   }
 
   #below({ count, bytes }: Load, share: number): boolean {
-    const { maxOutstanding, maxOutstandingBytes } = this.#options
-    return count < maxOutstanding * share && bytes < maxOutstandingBytes * share
+    return count < TOTAL_MAX.count * share && bytes < TOTAL_MAX.bytes * share
   }
 
   #release(): void {
