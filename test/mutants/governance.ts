@@ -177,8 +177,9 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
   {
     id: 'refusal taken for a fast answer',
     file: 'src/governance/core/load.ts',
-    find: "outcome === 'ok' || outcome === 'late'",
-    replace: "outcome === 'ok' || outcome === 'late' || outcome === 'refused'",
+    find: "    if (outcome === 'refused' || outcome === 'degraded')",
+    replace:
+      "    if (outcome === 'refused') this.#observe(nowMs, durationMs ?? 0)\n    else if (outcome === 'degraded')",
     why: 'The instance that refuses everything would look like the fastest, and get every call.',
     tests: ['test/governance/balancers.test.ts'],
     title: 'does not take a fast refusal, or a',
