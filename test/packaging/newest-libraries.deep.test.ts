@@ -32,6 +32,7 @@ const SUITES = [
     'on (postgres|mysql) .*(commits in both|nested trans|commits nothing|that go on after)',
   ],
   ['platform/orm/shards.interop', 'models name another schema'],
+  ['platform/sql/mysql-proxies.interop', 'has overtaken'],
   ['platform/engines/sentinel.interop', '.'],
   ['platform/async-context/user-code.long', '.'],
   ['nestjs/conventions.long', '.'],

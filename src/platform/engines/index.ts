@@ -39,7 +39,12 @@ export { openMssql } from './mssql.ts'
 export type { MysqlEngine } from './mysql/engine.ts'
 export { mysqlDiskFindings, mysqlFindings, mysqlReplicationFindings } from './mysql/findings.ts'
 export { ignoresReadOnly, mysqlGrants, mysqlPrivilegesIn } from './mysql/grants.ts'
-export { MYSQL_FAILS_IF_READ_ONLY, MYSQL_IS_READ_ONLY } from './mysql/read-only.ts'
+export {
+  MYSQL_FAILS_IF_READ_ONLY,
+  MYSQL_IS_READ_ONLY,
+  MYSQL_MAY_WRITE,
+  MYSQL_OR_IS_REPLAYED,
+} from './mysql/read-only.ts'
 export { mysqlRows, mysqlStatement, mysqlTableOf } from './mysql/statements.ts'
 export { OwnedSockets } from './owned-sockets.ts'
 export { postgresFindings } from './postgres/findings.ts'

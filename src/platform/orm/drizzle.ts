@@ -4,7 +4,7 @@ import { poolObserver } from './bypass/driver-pool.ts'
 import { libsqlObserver, postgresJsObserver } from './bypass/drizzle.ts'
 import { releasing } from './failed-transaction.ts'
 import { corePoolOf, isMysqlPool } from './mysql2.ts'
-import { TransactionEnded } from './open-check.ts'
+import { behindSavepoint, TransactionEnded } from './open-check.ts'
 import type {
   BorrowedConnection,
   Interceptor,
@@ -16,6 +16,7 @@ import type {
 } from './orm.ts'
 import { isPgPool, type PgPool, whileOpen } from './pg.ts'
 import { checkPrivateMembers, replaceMethod } from './private-members.ts'
+import { overriding } from './proxy/callbacks.ts'
 import { driverProxy } from './proxy/driver-proxy.ts'
 import { hasMethods, unsupported } from './shape.ts'
 import { SQLITE_WRITE } from './sqlite.ts'
@@ -106,7 +107,7 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
       kindOf(transaction) !== undefined && hasMethods(transaction, 'rollback')
         ? queryOf(transaction as Drizzle, dialect)
         : undefined,
-    insertIn: async (transaction) => insertOf(transaction as Drizzle),
+    insertIn: async (transaction) => (dialect === 'mysql' ? mysqlInsertOf : insertOf)(transaction as Drizzle),
     // The client of libsql closes a transaction that has ended, also if SQLite has rolled it back.
     noticesRollback: dialect === 'sqlite',
     refusesAfterEnd: dialect === 'sqlite',
@@ -163,6 +164,12 @@ function insertOf(transaction: Drizzle): Query {
     const last = ((await transaction.execute(whileOpen(text, values))) as object[]).at(-1)
     return ((last as { rows?: unknown } | undefined)?.rows ?? last ?? []) as object[]
   }
+}
+
+function mysqlInsertOf(transaction: Drizzle): Query | undefined {
+  const { session } = transaction
+  const client = behindSavepoint(session.client)
+  return client && queryOf(overriding(transaction, { session: overriding(session, { client }) }), 'mysql')
 }
 
 /**

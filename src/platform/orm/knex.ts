@@ -2,7 +2,7 @@ import { quoting } from '../base/index.ts'
 import type { SqlDialect } from '../engines/index.ts'
 import { knexObserver } from './bypass/knex.ts'
 import { releasing } from './failed-transaction.ts'
-import { mysqlQuery } from './mysql2.ts'
+import { mysqlInsert, mysqlQuery } from './mysql2.ts'
 import type { BorrowedConnection, Orm, Query, Send } from './orm.ts'
 import { pgQuery } from './pg.ts'
 import { checkPrivateMembers } from './private-members.ts'
@@ -80,6 +80,7 @@ export function knexOrm(where: string, knex: Knex): Orm {
         return guard ? guard.send(text, () => query(text, values)) : query(text, values)
       }
     },
+    insertIn: dialect === 'mysql' ? (transaction) => mysqlInsertOf(transaction as Knex) : undefined,
     async transaction(work, options = {}) {
       const { isolation, guard } = options
       const begun = async (transaction: Knex): ReturnType<typeof work> => {
@@ -120,6 +121,11 @@ function interceptClient(client: Client, own: object, guard: Guard): void {
       },
       ...rest,
     )
+}
+
+async function mysqlInsertOf(transaction: Knex): Promise<Query | undefined> {
+  if (guards.has(transaction.client) || transaction.isCompleted()) return undefined
+  return mysqlInsert(await transaction.client.acquireConnection())
 }
 
 function rawQuery(transaction: Knex): Query {

@@ -2,6 +2,7 @@ import { abortable } from '../base/index.ts'
 import { MYSQL_RESTORE_IDLE_LIMIT, mysqlIdleLimit } from '../engines/index.ts'
 import { poolObserver } from './bypass/driver-pool.ts'
 import { isReadOnlyError } from './driver-error.ts'
+import { behindSavepoint } from './open-check.ts'
 import type { Orm, Query, Send, TransactionOptions } from './orm.ts'
 import { mysqlConnectionProxy } from './proxy/mysql-connection.ts'
 import { hasMethods } from './shape.ts'
@@ -44,6 +45,7 @@ export function mysqlOrm(client: object): Orm {
     observer: poolObserver(checkout),
     queryIn: async (connection) =>
       hasMethods(connection, 'query', 'beginTransaction') ? mysqlQuery(connection) : undefined,
+    insertIn: async (connection) => mysqlInsert(connection),
 
     transaction: (work, options = {}) =>
       lend(pool, options, async (connection, send) => {
@@ -107,6 +109,12 @@ export function mysqlQuery(connection: object): Query {
     const [result] = await withPromises<Connection>(connection).query({ sql, ...PLAIN_ROWS }, [])
     return mysqlRowsOf(result)
   }
+}
+
+/** See `Orm.insertIn`. */
+export function mysqlInsert(connection: object): Query | undefined {
+  const checked = behindSavepoint(connection)
+  return checked && mysqlQuery(checked)
 }
 
 /** The callback pool beneath a pool of `mysql2`. Every checkout goes through its `getConnection`. */

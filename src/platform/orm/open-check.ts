@@ -1,8 +1,14 @@
 // An ORM does not notice that the server has rolled its transaction back, and some send a statement even after their own
 // ROLLBACK. Such a statement commits by itself. This file keeps fenbu's inserts from doing so.
-import { classifySqlError, type SqlDialect, type SqlErrorKind } from '../engines/index.ts'
+import {
+  classifySqlError,
+  MYSQL_OR_IS_REPLAYED,
+  type SqlDialect,
+  type SqlErrorKind,
+} from '../engines/index.ts'
 import { driverErrorOf } from './driver-error.ts'
 import type { Orm, Query, Send } from './orm.ts'
+import { type Callback, ignoreRelease, overriding } from './proxy/callbacks.ts'
 import { writeResultOf } from './write-result.ts'
 
 /** The transaction had ended, and the statement had no effect. */
@@ -13,17 +19,14 @@ export class TransactionEnded extends Error {
 /** MySQL: a statement that fails inside a transaction, and only there. The guard of an XA branch recognises it, and sends it unchanged. */
 export const MYSQL_OPEN_CHECK = '/* fenbu */ set transaction read write'
 
+const SAVEPOINT = 'savepoint fenbu_open'
+const RELEASE = 'release savepoint fenbu_open'
+
 /** The first value of an insert, as `mysqlStatement` writes it. It is part of the primary key in each of fenbu's tables. */
 const FIRST_VALUE = /_utf8mb4 x'\w*'/
 const FROM_QUERY = /\) select /
 /** A second row, or a query in place of the rows. */
 const SEVERAL_ROWS = /\),\(|\) select /
-/**
- * True where a statement of the binary log is run again, on a replica or from `mysqlbinlog`: `row_count()` has another value
- * there. MariaDB runs only the first comment, MySQL only the second; 999999 is MySQL's value in a client's session.
- */
-const OR_IS_REPLAYED =
-  '/*M! or @@pseudo_slave_mode or @@session.server_id <> @@global.server_id */ /*!80014 or @@immediate_server_version <> 999999 */'
 /** The values that make an insert fail. Without a strict `sql_mode`, one of several rows would store a null as an empty text. */
 const REFUSED_VALUES = {
   oneRow: { value: 'null', error: 'null-value' },
@@ -51,12 +54,48 @@ export function isOpen(dialect: SqlDialect, send: Send): Promise<boolean> {
  * are queued together, because the release would also remove a savepoint that the application sets between them.
  */
 export async function hasOpenSavepoint(send: Send): Promise<boolean> {
-  const isMissing = (): Promise<boolean> =>
-    failsWith('mysql', 'no-transaction', send('release savepoint fenbu_open'))
-  const [, wasMissing] = await Promise.all([send('savepoint fenbu_open'), isMissing()])
+  const isMissing = (): Promise<boolean> => failsWith('mysql', 'no-transaction', send(RELEASE))
+  const [, wasMissing] = await Promise.all([send(SAVEPOINT), isMissing()])
 
   // The hooks of an ORM can reorder two statements.
   return !wasMissing || !(await isMissing())
+}
+
+/** A connection of `mysql2`. One with promises has the one with callbacks as its `connection`. */
+interface MysqlConnection {
+  readonly connection?: MysqlConnection
+  readonly release?: unknown
+  query(...values: unknown[]): { sql: string }
+}
+
+/**
+ * The same connection of `mysql2`, whose `query` fails with a missing savepoint outside of a transaction. Undefined for the
+ * connection of a transaction that fenbu has begun, whose guard refuses statements after its end.
+ *
+ * Each statement is queued directly behind the savepoint and its release, so no ROLLBACK can come between them. The driver reports
+ * an error before it sends its next command, which is then replaced. A condition in the statement itself would prove nothing,
+ * because outside of a transaction a proxy may send each statement to another session.
+ */
+export function behindSavepoint(given: object): object | undefined {
+  const connection = given as MysqlConnection
+  if (connection.release === ignoreRelease) return undefined
+  if (connection.connection) {
+    const beneath = behindSavepoint(connection.connection)
+    return beneath && overriding(connection, { connection: beneath })
+  }
+
+  const query: MysqlConnection['query'] = (...values) => {
+    let command: { sql: string } | undefined
+    const cancelOnError: Callback = (error) => {
+      if (error && command) command.sql = RELEASE
+    }
+    // If the savepoint fails, so does its release.
+    connection.query(SAVEPOINT, () => {})
+    connection.query(RELEASE, cancelOnError)
+    command = connection.query(...values)
+    return command
+  }
+  return overriding(connection, { query })
 }
 
 /**
@@ -71,30 +110,28 @@ export function usesBinaryProtocol(send: Send): Promise<boolean> {
   )
 }
 
-interface InsertOptions {
-  /** MySQL: true to check with `hasOpenSavepoint`. A ROLLBACK can then come between the check and the insert. */
-  readonly usesSavepoint: boolean
-  /** Called if the server shows that an insert has committed by itself after such a check. */
-  onCommitted(): void
-}
-
-/** Runs one of fenbu's inserts in the transaction that `query` belongs to, or fails with `TransactionEnded`. */
+/**
+ * Runs one of fenbu's inserts in the transaction that `query` belongs to, or fails with `TransactionEnded`. With `usesSavepoint`,
+ * MySQL gets no SET TRANSACTION.
+ */
 export async function insertWhileOpen(
   orm: Orm,
   transaction: object,
   query: Query,
   [text, values]: Parameters<Query>,
-  options: InsertOptions,
+  usesSavepoint: boolean,
 ): ReturnType<Query> {
   if (orm.dialect === 'postgres')
     try {
-      return await (orm.insertIn ? await orm.insertIn(transaction) : query)(text, values)
+      return await ((orm.insertIn && (await orm.insertIn(transaction))) ?? query)(text, values)
     } catch (error) {
       throw kindOf('postgres', error) === 'no-transaction' ? new TransactionEnded() : error
     }
   if (orm.noticesRollback) return query(text, values)
-  const insert = (): ReturnType<Query> =>
-    orm.dialect === 'mysql' ? insertInMysql(query, text, options) : insertInSqlite(transaction, query, text)
+  const insert = (): ReturnType<Query> => {
+    if (orm.dialect === 'sqlite') return insertInSqlite(transaction, query, text)
+    return usesSavepoint ? insertBehindProxy(orm, transaction, query, text) : insertInMysql(query, text)
+  }
   // After the end of the transaction, the connection may soon be in another one.
   const unlessEnded = (error: unknown): ReturnType<Query> =>
     error instanceof TransactionEnded ? Promise.reject(error) : insert()
@@ -112,24 +149,12 @@ export async function insertWhileOpen(
  * key is null unless the statement before it has failed, as the check does in a transaction: `row_count()` is -1 then, and 0
  * after a check that succeeds or a ROLLBACK. Without `autocommit`, the insert may itself begin the transaction.
  */
-async function insertInMysql(
-  query: Query,
-  text: string,
-  { usesSavepoint, onCommitted }: InsertOptions,
-): ReturnType<Query> {
+async function insertInMysql(query: Query, text: string): ReturnType<Query> {
   const send: Send = (statement) => query(statement, [])
-  // Outside of a transaction a proxy may send each statement to another session, so `row_count()` proves nothing.
-  if (usesSavepoint) {
-    if (!(await hasOpenSavepoint(send))) throw new TransactionEnded()
-    const rows = await query(text, [])
-    if (writeResultOf(rows)?.isCommitted) onCommitted()
-    return rows
-  }
-
   const refused = SEVERAL_ROWS.test(text) ? REFUSED_VALUES.severalRows : REFUSED_VALUES.oneRow
   const guarded = text.replace(
     FIRST_VALUE,
-    `if(row_count() < 0 or not @@autocommit ${OR_IS_REPLAYED}, $&, ${refused.value})`,
+    `if(row_count() < 0 or not @@autocommit ${MYSQL_OR_IS_REPLAYED}, $&, ${refused.value})`,
   )
   for (let attempt = 1; ; attempt++) {
     const [wasOpen, inserted] = await Promise.allSettled([isOpen('mysql', send), query(guarded, [])])
@@ -144,6 +169,23 @@ async function insertInMysql(
     if (!wasOpen.value) throw new TransactionEnded()
     if (attempt === ATTEMPTS_MAX) throw inserted.reason
   }
+}
+
+async function insertBehindProxy(
+  orm: Orm,
+  transaction: object,
+  query: Query,
+  text: string,
+): ReturnType<Query> {
+  const checked = await orm.insertIn?.(transaction)
+  if (checked)
+    return checked(text, []).catch((error) => {
+      throw kindOf('mysql', error) === 'no-transaction' ? new TransactionEnded() : error
+    })
+
+  // The client, or the guard, refuses the insert if the application ends the transaction after this check.
+  if (!(await hasOpenSavepoint((statement) => query(statement, [])))) throw new TransactionEnded()
+  return query(text, [])
 }
 
 async function insertInSqlite(transaction: object, query: Query, text: string): ReturnType<Query> {

@@ -18,10 +18,11 @@ export interface Orm {
    */
   queryIn(transaction: object): Promise<Query | undefined> | Query | undefined
   /**
-   * PostgreSQL: like `queryIn`, for an insert that fails with SQLSTATE 25P01 if it arrives after the end of the transaction.
-   * Absent if the ORM itself refuses every statement once it has sent COMMIT or ROLLBACK.
+   * Like `queryIn`, for an insert that fails with an error of the kind `no-transaction` if it arrives after the end of the
+   * transaction. On MySQL it uses `behindSavepoint`. Without a result, the ORM or a guard refuses every statement once it has
+   * sent COMMIT or ROLLBACK.
    */
-  readonly insertIn?: ((transaction: object) => Promise<Query>) | undefined
+  readonly insertIn?: ((transaction: object) => Promise<Query | undefined>) | undefined
   /** True if a transaction object refuses every statement once the application has ended it. */
   readonly refusesAfterEnd?: boolean
   /** SQLite: true if the result of `queryIn` refuses statements after SQLite has rolled the transaction back. */

@@ -1,7 +1,9 @@
 import { MYSQL_RESTORE_IDLE_LIMIT, mysqlIdleLimit, type SqlDialect } from '../engines/index.ts'
 import { sequelizeObserver } from './bypass/sequelize.ts'
+import { behindSavepoint } from './open-check.ts'
 import type { Orm, PooledConnection, Query } from './orm.ts'
 import { checkPrivateMembers } from './private-members.ts'
+import { overriding } from './proxy/callbacks.ts'
 import type { Guard } from './proxy/guard.ts'
 import { hasMethods, unsupported } from './shape.ts'
 import { mysqlRowsOf } from './write-result.ts'
@@ -24,6 +26,9 @@ export interface Sequelize {
 interface Transaction {
   /** Set in a nested transaction. */
   readonly parent?: Transaction
+  /** The driver's connection. */
+  readonly connection: object
+  rollback(): Promise<void>
 }
 
 /** Sequelize creates one for each attempt of a query. */
@@ -40,7 +45,7 @@ interface Interception {
 }
 
 /** By instance that has the hook. */
-const interceptions = new WeakMap<Sequelize, WeakMap<Transaction, Interception>>()
+const interceptions = new WeakMap<Sequelize, WeakMap<object, Interception>>()
 
 /** After these statements Sequelize releases the connection, or destroys it if they fail. */
 const ENDING = /^(?:COMMIT|ROLLBACK);$/
@@ -88,6 +93,10 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
     observer: sequelizeObserver(sequelize),
     queryIn: async (transaction) =>
       hasMethods(transaction, 'afterCommit', 'rollback') ? queryOf(sequelize, transaction) : undefined,
+    insertIn:
+      sequelize.getDialect() === 'mysql'
+        ? async (transaction) => mysqlInsertOf(sequelize, transaction as Transaction)
+        : undefined,
     // On SQLite, each transaction would open a connection of its own.
     queryAlone,
     // With `prependSearchPath`, only the statements of Sequelize find fenbu's tables.
@@ -113,18 +122,29 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
 }
 
 /** Adds the hook that passes the statements of a transaction, and of those nested in it, to its guard. */
-function interceptionsOf(sequelize: Sequelize): WeakMap<Transaction, Interception> {
+function interceptionsOf(sequelize: Sequelize): WeakMap<object, Interception> {
   const known = interceptions.get(sequelize)
   if (known) return known
-  const byTransaction = new WeakMap<Transaction, Interception>()
+  const byTransaction = new WeakMap<object, Interception>()
   interceptions.set(sequelize, byTransaction)
   sequelize.addHook('beforeQuery', (_, statement) => {
-    let outermost = statement.options.transaction
-    while (outermost?.parent) outermost = outermost.parent
-    const interception = outermost && byTransaction.get(outermost)
+    const { transaction } = statement.options
+    const interception = transaction && byTransaction.get(outermostOf(transaction))
     if (interception) interceptStatement(statement, interception)
   })
   return byTransaction
+}
+
+function outermostOf(transaction: Transaction): Transaction {
+  return transaction.parent ? outermostOf(transaction.parent) : transaction
+}
+
+function mysqlInsertOf(sequelize: Sequelize, transaction: Transaction): Query | undefined {
+  if (interceptions.get(sequelize)?.has(outermostOf(transaction))) return undefined
+  const connection = behindSavepoint(transaction.connection)
+  // After a deadlock Sequelize rolls back, and must then release the connection that it has taken.
+  const rollback = (): Promise<void> => transaction.rollback()
+  return connection && queryOf(sequelize, overriding(transaction, { connection, rollback }))
 }
 
 function interceptStatement(statement: Statement, { guard, setsLimit }: Interception): void {

@@ -1,8 +1,8 @@
 import type { SqlDialect } from '../engines/index.ts'
 import { typeOrmObserver } from './bypass/typeorm.ts'
 import { releasing } from './failed-transaction.ts'
-import { TransactionEnded } from './open-check.ts'
-import type { BorrowedConnection, Orm, PooledConnection, TransactionOptions } from './orm.ts'
+import { behindSavepoint, TransactionEnded } from './open-check.ts'
+import type { BorrowedConnection, Orm, PooledConnection, Query, TransactionOptions } from './orm.ts'
 import { CHECKED_COMMIT, pgInsert } from './pg.ts'
 import { checkPrivateMembers } from './private-members.ts'
 import { overriding } from './proxy/callbacks.ts'
@@ -63,19 +63,10 @@ export async function typeOrm(where: string, source: DataSource): Promise<Orm> {
     dialect,
     async queryIn(transaction) {
       const runner = runnerOf(transaction)
-      if (runner.isTransactionActive !== true) return undefined
-      return async (text, values) => {
-        const { records = [], raw } = await runner.query(text, [...values], true)
-        return dialect === 'mysql' && records.length === 0 ? mysqlRowsOf(raw) : records
-      }
+      return runner.isTransactionActive === true ? queryOf(runner, dialect) : undefined
     },
-    // `query` drops the rows of a message with several statements.
-    insertIn: async (transaction) => async (text, values) => {
-      const runner = runnerOf(transaction)
-      const insert = pgInsert(await runner.connect())
-      if (runner.isTransactionActive && !runner.isReleased) return insert(text, values)
-      throw new TransactionEnded()
-    },
+    insertIn: async (transaction) =>
+      (dialect === 'mysql' ? mysqlInsertOf : pgInsertOf)(runnerOf(transaction)),
     async transaction(work, options = {}) {
       const runner = source.createQueryRunner()
       const begun = (manager: object): ReturnType<typeof work> =>
@@ -91,6 +82,27 @@ export async function typeOrm(where: string, source: DataSource): Promise<Orm> {
     checkout: [source, 'createQueryRunner'],
     observer: typeOrmObserver(source),
   }
+}
+
+function queryOf(runner: QueryRunner, dialect: SqlDialect): Query {
+  return async (text, values) => {
+    const { records = [], raw } = await runner.query(text, [...values], true)
+    return dialect === 'mysql' && records.length === 0 ? mysqlRowsOf(raw) : records
+  }
+}
+
+/** `query` drops the rows of a message with several statements. */
+function pgInsertOf(runner: QueryRunner): Query {
+  return async (text, values) => {
+    const insert = pgInsert(await runner.connect())
+    if (runner.isTransactionActive && !runner.isReleased) return insert(text, values)
+    throw new TransactionEnded()
+  }
+}
+
+async function mysqlInsertOf(runner: QueryRunner): Promise<Query | undefined> {
+  const checked = behindSavepoint(await runner.connect())
+  return checked && queryOf(overriding(runner, { connect: async () => checked }), 'mysql')
 }
 
 /** Whether the statements of a query runner follow a replaced `connect`. If they do, this one is never sent. */

@@ -149,8 +149,8 @@ export const WARNING_TYPES = {
     remedy: 'Create each proxy once, or use `invoke` for names that change.',
   },
   FenbuProxy: {
-    meaning: 'A proxy in front of MySQL changes the effect of a statement of fenbu.',
-    remedy: 'Set `sessionSettings`, and await each call before its transaction ends.',
+    meaning: 'The session settings of fenbu bind connections to one host group of ProxySQL.',
+    remedy: 'Set `sessionSettings`.',
   },
   FenbuRegistry: {
     meaning: 'The registry refuses a listing or a change, or has a record that cannot be used.',

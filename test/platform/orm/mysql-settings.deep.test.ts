@@ -5,7 +5,8 @@ import mysql from 'mysql2/promise'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { rebalance } from '../../../src/dal/internal.ts'
 import { connect as connectIds } from '../../../src/id/index.ts'
-import { SqlFence } from '../../../src/lock/index.ts'
+import { connect as connectLocks, SqlFence } from '../../../src/lock/index.ts'
+import { openMysqlRows } from '../../../src/registry/leased/mysql/mysql-rows.ts'
 import { openMysqlBackend } from '../../../src/session/backends/mysql.ts'
 import { connect, openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { runStep } from '../../../src/transaction/saga/running-step.ts'
@@ -126,6 +127,26 @@ describe.each(['debian', 'conda'])('settings of the server: %s', (build) => {
       [1, 2, 3],
     ])
     await Promise.all([outbox.close(), inbox.close()])
+    await expectReplicated()
+  })
+
+  it('the writes of locks, counters and the registry reach a read-only replica', async () => {
+    await replica.query('set global read_only = 1')
+    onTestFinished(() => replica.query('set global read_only = 0'))
+    const url = await newDatabase()
+    const locks = connectLocks(url)
+    onTestFinished(() => locks.close())
+    await (await locks.lock('sku')).close()
+    for (const sum of [1, 2]) expect(await locks.counter('invoice').add(1)).toBe(sum)
+    await locks.close()
+
+    const registry = await closing(
+      openMysqlRows(url, { root: 'shop', sessionTimeoutMs: 60_000, createTables: true }),
+    )
+    const call = { signal: new AbortController().signal }
+    for (const id of ['a', 'b']) await registry.put(['stock', id], { digest: '1', record: 'e30=' }, call)
+    expect(await registry.renew(['stock', 'a'], '1', call)).toBe(true)
+    await registry.remove(['stock', 'b'], call)
     await expectReplicated()
   })
 

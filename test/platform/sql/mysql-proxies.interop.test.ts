@@ -128,28 +128,44 @@ describe.each(CLIENTS)('%s behind ProxySQL', (name) => {
 })
 
 describe('sessionSettings: false', () => {
-  it.each(['driver', ...repeatsInDeepRun('drizzle', 'typeorm')])(
-    'warns of an insert that a rollback of %s has overtaken',
+  it.each(['driver', 'drizzle', 'typeorm', 'knex', 'sequelize'])(
+    'commits no insert of %s that a rollback has overtaken',
     async (name) => {
-      const { client, transaction, query } = await openShop(name, 'mysql')
-      const topic = plainTopic()
-      const outbox = await closing(
-        openOutbox(client, { service: 'shop', topics: [topic], relay: false, sessionSettings: false }),
-      )
-      const warnings = emittedWarnings()
+      const { client, transaction, raw, query } = await openShop(name, 'mysql')
+      const topics = [plainTopic(), recordingTopic(true)]
+      const options = { sessionSettings: false }
+      const outbox = await closing(openOutbox(client, { service: 'shop', topics, relay: false, ...options }))
+      const inbox = await closing(openInbox(client, options))
+      const job = (await closing(openWorkflows(client, { concurrency: 0, ...options }))).handle('job')
+      const calls = [
+        (tx) => outbox.publish(tx, topics[0], 'late'),
+        (tx) => outbox.publish(tx, topics[1], 'late', { key: 'k' }),
+        (tx) => inbox.once(tx, { consumer: 'once', messageId: 'm' }, () => {}),
+        (tx) => job.start('a', null, { tx }),
+      ]
+      // The second stands for a concurrent statement that makes the server roll back, as the victim of a deadlock does.
+      const rollbacks = [() => {}, (tx) => raw(tx, 'rollback')]
 
-      let publishing: Promise<void>
-      const declined = transaction(async (tx) => {
-        publishing = outbox.publish(tx, topic, 'late')
-        await new Promise((resolve) => process.nextTick(resolve))
-        throw new Error('declined')
-      })
-      await expect(declined).rejects.toThrow('declined')
-      await publishing
-      expect(await query('select * from fenbu_event')).toHaveLength(1)
-      expect(warnings).toEqual([
-        { type: 'FenbuProxy', problem: expect.stringContaining('has committed by itself') },
-      ])
+      for (const call of calls)
+        for (const rollBack of rollbacks) {
+          let calling: Promise<unknown>
+          const declined = transaction(async (tx) => {
+            calling = call(tx).catch(() => {})
+            await new Promise((resolve) => process.nextTick(resolve))
+            await rollBack(tx)
+            throw new Error('declined')
+          })
+          await expect(declined).rejects.toThrow('declined')
+          await calling
+        }
+
+      for (const table of ['fenbu_event', 'fenbu_event_key', 'fenbu_barrier', 'fenbu_workflow'])
+        expect(await query(`select * from ${table}`), table).toEqual([])
+
+      // The calls still work in an open transaction, also in that of a handler. The second `once` finds a duplicate.
+      for (const call of [...calls, calls[2]]) await transaction(call)
+      await inbox.idempotent('billing', (_, tx) => calls[0](tx))({}, { messageId: 'm' })
+      expect(await query('select * from fenbu_event')).toHaveLength(3)
     },
   )
 

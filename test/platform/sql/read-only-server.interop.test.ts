@@ -3,8 +3,12 @@
 import mysql from 'mysql2/promise'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { openRecordTable } from '../../../src/lock/engines/mysql/index.ts'
+import { MysqlRows } from '../../../src/lock/engines/mysql/mysql-rows.ts'
+import { connect } from '../../../src/lock/index.ts'
 import { nodeClock } from '../../../src/platform/engines/index.ts'
+import { openMysql } from '../../../src/platform/engines/mysql/index.ts'
 import { IN_PROBLEM_LIST, LocalDatabase, WritableCheck } from '../../../src/platform/sql/internal.ts'
+import { openMysqlRows } from '../../../src/registry/leased/mysql/mysql-rows.ts'
 import { openOutbox } from '../../../src/transaction/index.ts'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../../effort.ts'
@@ -123,6 +127,69 @@ describe('on a read-only server', () => {
     await expect(table.add('counter', 1)).rejects.toThrow('read-only')
     await expect(table.swap('counter', '1', '2')).rejects.toThrow('read-only')
     expect(await table.read('counter')).toBe('1')
+  })
+
+  it('a privileged account changes no counter on a server that is demoted after its check', async () => {
+    const table = await openRecordTable(await openDatabase(), true, (why) => new Error(why))
+    onTestFinished(() => table.close())
+    await table.read('counter')
+    await table.swap('counter', undefined, '1')
+    const send = mysql.PromisePoolConnection.prototype.query
+    const spy = vi.spyOn(mysql.PromisePoolConnection.prototype, 'query')
+    onTestFinished(() => spy.mockRestore())
+    spy.mockImplementation(async function (statement) {
+      if (/^(?:update|insert into) fenbu_id/.test(statement.sql)) await query('set global read_only = 1')
+      return send.call(this, statement)
+    })
+
+    for (const write of [
+      () => table.add('counter', 1),
+      () => table.swap('counter', '1', '2'),
+      () => table.swap('other', undefined, '1'),
+    ]) {
+      await query('set global read_only = 0')
+      await expect(write()).rejects.toThrow('read-only')
+    }
+    expect(await query('select cast(text as char) as text from fenbu_id')).toEqual([{ text: '1' }])
+  })
+
+  it('a privileged account changes no lock', async () => {
+    const url = await openDatabase()
+    await using locks = connect(url)
+    await locks.ready()
+    const engine = await openMysql(url, 1)
+    onTestFinished(() => engine.close())
+    const rows = new MysqlRows(engine, engine)
+    const entry = { id: 'a', mode: 'exclusive' }
+    const change = (parts) =>
+      rows.change(new Map([['sku', { remove: [], grant: [], renew: {}, add: [], ...parts }]]), () => {})
+    await change({ add: [{ entry, ttlMs: 60_000 }] })
+    await query('delete from fenbu_lock_domain')
+    const stored = () => query('select * from fenbu_lock; select * from fenbu_lock_domain')
+    const before = await stored()
+
+    await query('set global read_only = 1')
+    await expect(change({ remove: ['a'] })).rejects.toThrow('read-only')
+    await expect(change({ add: [{ entry: { ...entry, id: 'b' }, ttlMs: 1 }] })).rejects.toThrow('read-only')
+    await expect(rows.renew([{ queue: 'sku', entry }], 60_000, {})).rejects.toThrow('read-only')
+    await expect(rows.createDomain('other')).rejects.toThrow('read-only')
+    expect(await stored()).toEqual(before)
+  })
+
+  it('a privileged account changes no registration', async () => {
+    const options = { root: 'shop', sessionTimeoutMs: 60_000, createTables: true }
+    const rows = await openMysqlRows(await openDatabase(), options)
+    onTestFinished(() => rows.close())
+    const call = { signal: new AbortController().signal }
+    const record = { digest: '1', record: 'e30=' }
+    await rows.put(['stock', 'a'], record, call)
+    const before = await query('select * from fenbu_registry')
+
+    await query('set global read_only = 1')
+    await expect(rows.put(['stock', 'b'], record, call)).rejects.toThrow('read-only')
+    await expect(rows.renew(['stock', 'a'], '1', call)).rejects.toThrow('read-only')
+    await expect(rows.remove(['stock', 'a'], call)).rejects.toThrow('read-only')
+    expect(await query('select * from fenbu_registry')).toEqual(before)
   })
 
   it.each(['driver', ...repeatsInDeepRun('drizzle', 'typeorm', 'knex', 'sequelize')])(

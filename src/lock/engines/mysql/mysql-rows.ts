@@ -4,6 +4,7 @@ import {
   type EngineCallOptions,
   engineError,
   isDeniedObject,
+  MYSQL_MAY_WRITE,
   type MysqlEngine,
   mysqlTableOf,
 } from '../../../platform/engines/index.ts'
@@ -47,11 +48,13 @@ function appendSql(rows: string): string {
     'given.bytes > 0 and sha2(left(journal, given.bytes), 256) = cast(given.digest as binary)'
   const compacted = 'concat(given.state, substring(journal, given.bytes + 1))'
   return `insert into fenbu_lock (queue, journal, delete_ms) select given.name, ${CHANGE_LINE}, ${DELETE_MS} from ${rows} as given
-on duplicate key update journal = concat(if(${isUnchanged}, ${compacted}, journal), ${CHANGE_LINE}),
+where ${MYSQL_MAY_WRITE} on duplicate key update journal = concat(if(${isUnchanged}, ${compacted}, journal), ${CHANGE_LINE}),
   delete_ms = greatest(delete_ms, ${DELETE_MS})`
 }
 
 const DOMAIN = 'select domain from fenbu_lock_domain where slot = 1'
+/** `insert ignore` would also ignore the failure of its condition. */
+const CREATE_DOMAIN = `insert into fenbu_lock_domain (slot, domain) select 1, $1 from dual where ${MYSQL_MAY_WRITE}`
 const IS_UNUSED = `delete_ms < ${NOW_MS.mysql}`
 const HAS_TABLES = 'select 1 as one from fenbu_lock, fenbu_lock_domain limit 0'
 
@@ -180,7 +183,7 @@ export class MysqlRows implements LockRows {
   /** A deletion by the index would lock its gaps, in which other statements insert. So the rows are found first. */
   async sweep(_isFirst: boolean, signal: AbortSignal): Promise<void> {
     const find = `select queue from fenbu_lock where ${IS_UNUSED} order by delete_ms limit ${ROWS_PER_STATEMENT}`
-    const remove = `delete fenbu_lock from fenbu_lock force index (primary) where queue in $1 and ${IS_UNUSED}`
+    const remove = `delete fenbu_lock from fenbu_lock force index (primary) where queue in $1 and ${IS_UNUSED} and ${MYSQL_MAY_WRITE}`
     for (let count = 0; count < STATEMENTS_PER_SWEEP; count++) {
       const rows = await this.#commands.read<Pick<Row, 'queue'>>(find, [], { signal })
       if (rows.length > 0) await this.#commands.write(remove, [rows.map(({ queue }) => queue)], { signal })
@@ -194,7 +197,9 @@ export class MysqlRows implements LockRows {
   }
 
   async createDomain(id: string): Promise<void> {
-    await this.#commands.write('insert ignore into fenbu_lock_domain (slot, domain) values (1, $1)', [id])
+    await this.#commands.write(CREATE_DOMAIN, [id]).catch((error: unknown) => {
+      if (classifySqlError('mysql', Object(error).cause) !== 'duplicate-key') throw error
+    })
   }
 
   /**

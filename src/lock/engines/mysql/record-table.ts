@@ -2,6 +2,7 @@
 import {
   classifySqlError,
   MYSQL_FAILS_IF_READ_ONLY,
+  MYSQL_MAY_WRITE,
   mysqlDiskFindings,
   mysqlReadOnlyError,
   mysqlRows,
@@ -27,7 +28,9 @@ const READ = 'select text from (select text from fenbu_id where name = $1 limit 
  */
 const ADD = `update fenbu_id set text = last_insert_id(cast(text as unsigned) + $2)
 where name = $1 and text = cast(cast(text as unsigned) as binary)
-and cast(text as unsigned) + $2 <= ${Number.MAX_SAFE_INTEGER}`
+and cast(text as unsigned) + $2 <= ${Number.MAX_SAFE_INTEGER} and ${MYSQL_MAY_WRITE}`
+const INSERT = `insert into fenbu_id select $1, $2 from dual where ${MYSQL_MAY_WRITE}`
+const REPLACE = `update fenbu_id set text = $2 where name = $1 and text = $3 and ${MYSQL_MAY_WRITE}`
 
 /** Texts by key. A call rejects with the driver's error, and may have written even then. */
 export interface RecordTable {
@@ -50,18 +53,16 @@ export async function openRecordTable(
 ): Promise<RecordTable> {
   const pool = await openTimedMysqlPool(url, CALL_MS, 'statement')
   const run = (text: string, ...values: unknown[]): Promise<unknown> =>
-    pool.query(text, values, { waitsAtLimit: true })
+    pool.query(text, values, { waitsAtLimit: true }).catch((error) => {
+      if (classifySqlError('mysql', error) !== 'subquery-rows') throw error
+      throw mysqlReadOnlyError('the server is read-only, and not the primary')
+    })
   // A proxy that splits reads sends a query to the primary if it has one line, and ends in `for update`.
   const ask = async <Row>(text: string, ...values: string[]) =>
     mysqlRows<Row>(await run(`${text.replace(/\n */g, ' ')} for update`, ...values))
-  // A privileged account could go on counting on a demoted primary. The failure makes the pool replace its connections.
+  // On a demoted primary, the failure makes the pool replace its connections.
   const askPrimary = <Row>(text: string): Promise<readonly Row[]> =>
-    ask<Row>(`select ${MYSQL_FAILS_IF_READ_ONLY} as is_writable, state.* from (${text}) as state`).catch(
-      (error) => {
-        if (classifySqlError('mysql', error) !== 'subquery-rows') throw error
-        throw mysqlReadOnlyError('the server is read-only, and not the primary')
-      },
-    )
+    ask<Row>(`select ${MYSQL_FAILS_IF_READ_ONLY} as is_writable, state.* from (${text}) as state`)
   /** If the address still leads to a read-only server, a read continues there, and a write fails. */
   const check = async (access: 'read' | 'write'): Promise<void> => {
     const [found] = await mysqlDiskFindings(askPrimary).catch((error) => {
@@ -86,9 +87,7 @@ export async function openRecordTable(
     async swap(key, before, text) {
       await check('write')
       try {
-        const result = await (before === undefined
-          ? run('insert into fenbu_id values ($1, $2)', key, text)
-          : run('update fenbu_id set text = $2 where name = $1 and text = $3', key, text, before))
+        const result = await (before === undefined ? run(INSERT, key, text) : run(REPLACE, key, text, before))
         return (result as { readonly affectedRows: number }).affectedRows === 1
       } catch (error) {
         if (classifySqlError('mysql', error) !== 'duplicate-key') throw error

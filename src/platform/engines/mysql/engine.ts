@@ -177,7 +177,7 @@ function onWritablePrimary(text: string): string {
 
 function refusalOf(url: string, error: unknown): Error {
   const kind = classifySqlError('mysql', error)
-  // Only the check of a read has such a subquery. The server's message about its rows would not name the cause.
+  // Only the check of `read_only` has such a subquery. The server's message about its rows would not name the cause.
   const cause =
     kind === 'subquery-rows' ? mysqlReadOnlyError('the server is read-only, and not the primary') : error
 

@@ -39,7 +39,6 @@ import {
   checkUsesTextProtocol,
   checkWorksWithoutSettings,
   defersSetTransaction,
-  warnOfLateInsert,
   warnOfProxy,
 } from './mysql-proxy.ts'
 import { reaching } from './reaching.ts'
@@ -240,10 +239,6 @@ export class LocalDatabase implements TableDatabase {
     waiter: string,
   ): LocalSession {
     const { orm } = this
-    const options = {
-      usesSavepoint: this.#usesSavepoint,
-      onCommitted: () => warnOfLateInsert(waiter),
-    }
     const refusal = (): Error => {
       const text = `${where}: the argument tx is not an open transaction of ${orm.name}, so its statement would commit by itself: pass a transaction of that library, not the client, and let it fail after an error that makes the server roll back, such as a deadlock`
       return txError('TX_NOT_IN_TRANSACTION', text)
@@ -252,7 +247,7 @@ export class LocalDatabase implements TableDatabase {
     const checked: Query = (text, values) =>
       (isOwn || !INSERT.test(text)
         ? query(text, values)
-        : insertWhileOpen(orm, transaction as object, query, [text, values], options)
+        : insertWhileOpen(orm, transaction as object, query, [text, values], this.#usesSavepoint)
       ).then(
         (rows) => this.#noteCount(orm, rows),
         (error) => Promise.reject(error instanceof TransactionEnded ? refusal() : withRoleAdvice(error)),

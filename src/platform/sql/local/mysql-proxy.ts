@@ -27,13 +27,6 @@ export function warnOfProxy(where: string): void {
   )
 }
 
-export function warnOfLateInsert(what: string): void {
-  warn(
-    `${what} was in flight when its transaction ended, so its row has committed by itself, also if that transaction has rolled back: behind a proxy, await the call before the transaction ends, and do not pass it to Promise.all`,
-    { type: 'FenbuProxy' },
-  )
-}
-
 /** Fails with `OPTION_INVALID` if an insert in flight could commit after its transaction has rolled back. */
 export async function checkUsesTextProtocol(where: string, orm: Orm): Promise<void> {
   // fenbu itself chooses the protocol on a connection of `mysql2`, also beneath an ORM.

@@ -1,5 +1,10 @@
 import { createHash } from 'node:crypto'
-import { type EngineCallOptions, isDeniedObject, type MysqlEngine } from '../../../platform/engines/index.ts'
+import {
+  type EngineCallOptions,
+  isDeniedObject,
+  MYSQL_MAY_WRITE,
+  type MysqlEngine,
+} from '../../../platform/engines/index.ts'
 import { openMysql } from '../../../platform/engines/mysql/index.ts'
 import { ensureMysqlTables, NOW_MS } from '../../../platform/sql/index.ts'
 import type { ResolvedRegistryOptions } from '../../options.ts'
@@ -15,11 +20,12 @@ const DIGEST = 'cast($3 as signed)'
 const LEASE_END = `${NOW_MS.mysql} + $4`
 
 const PUT = `insert into fenbu_registry (service_key, id_key, digest, expires_ms, record, root, service, id)
-values ($1, $2, ${DIGEST}, ${LEASE_END}, from_base64($5), $6, $7, $8)
+select $1, $2, ${DIGEST}, ${LEASE_END}, from_base64($5), $6, $7, $8 from dual where ${MYSQL_MAY_WRITE}
 on duplicate key update digest = ${DIGEST}, expires_ms = ${LEASE_END}, record = from_base64($5)`
-const RENEW = `update fenbu_registry set expires_ms = ${LEASE_END} where ${IS_INSTANCE} and digest = ${DIGEST}`
+const RENEW = `update fenbu_registry set expires_ms = ${LEASE_END} where ${IS_INSTANCE} and digest = ${DIGEST}
+and ${MYSQL_MAY_WRITE}`
 const IS_STORED = `select 1 as one from fenbu_registry where ${IS_INSTANCE} and digest = ${DIGEST} and record = from_base64($4)`
-const REMOVE = `delete from fenbu_registry where ${IS_INSTANCE}`
+const REMOVE = `delete from fenbu_registry where ${IS_INSTANCE} and ${MYSQL_MAY_WRITE}`
 const SERVICES = `select service from fenbu_registry where root = $1 and ${IS_LIVE}`
 
 /** Parameter: keys of services. */
@@ -30,8 +36,8 @@ where service_key = $1`
 const LIVE_RECORDS = `${RECORDS} and ${IS_LIVE}`
 
 const EXPIRED = `select distinct service_key from fenbu_registry where ${IS_EXPIRED} limit ${SWEEP_ROWS}`
-/** Parameter: keys of services. The order makes the limit safe for `binlog_format = STATEMENT`. */
-const DELETE_EXPIRED = `delete from fenbu_registry where service_key in $1 and ${IS_EXPIRED}
+/** Parameter: keys of services. With the order, a replica with `binlog_format = STATEMENT` deletes the same rows. */
+const DELETE_EXPIRED = `delete from fenbu_registry where service_key in $1 and ${IS_EXPIRED} and ${MYSQL_MAY_WRITE}
 order by service_key, id_key limit ${SWEEP_ROWS}`
 
 /** Connections for reads: the probe, which decides the state of the connection, does not wait behind a large list. */
