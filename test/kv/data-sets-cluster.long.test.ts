@@ -1,10 +1,11 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { connectDataSets, type DataSets } from '../../src/kv/index.ts'
 import { askServer } from '../../src/server/cluster/peers/index.ts'
+import { CpReplica } from '../../src/server/data-sets/cp-replica.ts'
 import { type FenbuServer, startServer } from '../../src/server/index.ts'
 import { restoreData } from '../../src/server/restoration.ts'
 import { loopbackHosts } from '../server/cluster/processes/hosts.ts'
@@ -53,6 +54,26 @@ describe('on a cluster that requires passwords', () => {
     for (const client of clients) await client.close()
     await Promise.all(servers.map((server) => server.close()))
     await rm(folder, { recursive: true })
+  })
+
+  it('refuses the first write while a member is unknown, because versions would count from 1', async () => {
+    await Promise.all(servers.map((server) => server.close()))
+    await Promise.all([start(0), start(1)])
+    onTestFinished(() => start(2))
+    const set = clientOf(0).open('first')
+    await set.get('key')
+
+    // The client repeats a refused write until its time limit, so the test watches the server's answers.
+    const write = vi.spyOn(CpReplica.prototype, 'write')
+    onTestFinished(() => write.mockRestore())
+    const stop = new AbortController()
+    const putting = set.put('key', 1, { signal: stop.signal }).catch(() => {})
+    await expect
+      .poll(() => write.mock.settledResults.map(({ value }) => value?.message))
+      .toContainEqual(expect.stringContaining('needs every member'))
+    stop.abort()
+    await putting
+    expect(await set.get('key')).toBeUndefined()
   })
 
   it('takes its first version from the clock, whichever member gets the first write', async () => {

@@ -4,7 +4,6 @@ import {
   errorMessage,
   type FenbuError,
   shown,
-  sleep,
   type World,
 } from '../../platform/base/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
@@ -48,9 +47,6 @@ const EXPIRY_TIMEOUT_MS = 30_000
 const CLOCK_ENTRY_MS = 5_000
 /** Time for which a request for changes waits for one, in ms. */
 const CHANGES_WAIT_MS = 2_000
-/** Time for which the first write waits for the feature levels of all members, in ms. They open a new group one after the other. */
-const LEVEL_WAIT_MS = 2_000
-const LEVEL_POLL_MS = 20
 
 /** Opens the storage and state machine of the CP data sets for offline tools. */
 export async function openDataGroup(world: Pick<World, 'files' | 'clock'>): Promise<StoredGroup<CpOutput>> {
@@ -188,23 +184,28 @@ export class CpReplica {
   }
 
   /**
-   * Proposes the first version, ahead of the waiting writes and in the same entry. If a member may be unable to read that
-   * command, versions count from 1.
+   * Stores the first version. Beside a member that cannot read that command, versions count from 1. While the level of a member
+   * is unknown, the write is refused instead, because a watch could then resume at a position of lost data. The client repeats it.
    */
   async #begin(): Promise<void> {
-    const { clock, timers } = this.#world
-    const untilMs = clock.monotonicMs() + LEVEL_WAIT_MS
     const isUndecided = (): boolean => this.#replica.commonLevel === undefined && this.machine.version === 0
-    while (isUndecided() && clock.monotonicMs() < untilMs) await sleep(timers, LEVEL_POLL_MS)
-    if ((this.#replica.commonLevel ?? 0) < BEGIN_LEVEL) return
 
-    const version = firstVersionAt(clock.wallMs())
-    this.#proposer
+    // This server may only be lagging.
+    if (isUndecided()) await this.#barrier()
+    if (isUndecided())
+      throw kvError(
+        'KV_UNAVAILABLE',
+        "the cluster's first write to a CP data set needs every member, and one has not answered: start it, or remove it with fenbu cluster remove",
+      )
+    if (this.machine.version > 0 || (this.#replica.commonLevel ?? 0) < BEGIN_LEVEL) return
+
+    const version = firstVersionAt(this.#world.clock.wallMs())
+    await this.#proposer
       .execute(COMMAND_BYTES, (entry, ticket) =>
         cpCommandCodec.write(entry, { type: 'begin', ticket, version }),
       )
-      // The writes report the failure of their entry.
-      .catch(() => undefined)
+      // Whatever became of this command, the writes were not proposed.
+      .catch((cause) => Promise.reject(kvError('KV_UNAVAILABLE', errorMessage(cause), { cause })))
   }
 
   #changesNow(set: string, prefix: string, afterVersion: number): Page {
