@@ -79,6 +79,15 @@ it('a stored failure keeps all its causes for the operator, and the first for th
   })
 })
 
+it('a stored failure keeps the httpStatus of its declared error', async () => {
+  const db = memoryDatabase()
+  const workflows = await open(db)
+  db.exec(readFileSync(new URL('fixtures/failures-4.sql', import.meta.url), 'utf8'))
+
+  const failed = workflows.handle('order').result(1)
+  await expect(failed).rejects.toMatchObject({ code: 'SHOP_NO_ORDER', httpStatus: 404 })
+})
+
 it('runs of format 2 continue with their children, their first input and their signal keys', async () => {
   const db = memoryDatabase()
   const workflows = await open(db)

@@ -42,6 +42,41 @@ it.each(BOTH_WAYS)(
   },
 )
 
+it('a released process reads the error of a run with its httpStatus, and keeps that status', async () => {
+  const pool = new pg.Pool({ connectionString: (await sharedPostgres()).url })
+  onTestFinished(() => pool.end())
+  const NoOrder = (await load('current', 'fenbu/rpc')).defineError('SHOP_NO_ORDER', { httpStatus: 404 })
+  async function worker({ openWorkflows }) {
+    const workflows = await closing(openWorkflows(pool, { pollMs: 20 }))
+    const order = workflows.define('order', async (flow) => {
+      const error = await flow
+        .step('find', () => Promise.reject(NoOrder('no such order')))
+        .catch((each) => each)
+      await flow.waitFor('seen')
+      await flow.waitFor('end')
+      throw error
+    })
+    return { workflows, order }
+  }
+
+  const before = await worker(current)
+  await before.order.start(1)
+  await expect.poll(() => before.order.status(1)).toMatchObject({ state: 'waiting' })
+  await before.workflows.close()
+
+  // The released worker replays the failed step, and writes the record again.
+  const earlier = await worker(released)
+  await earlier.order.signal(1, 'seen', true)
+  await expect.poll(async () => (await earlier.order.status(1)).operations).toHaveLength(3)
+  await earlier.workflows.close()
+
+  const { order } = await worker(current)
+  await order.signal(1, 'end', true)
+  await expect(order.result(1)).rejects.toMatchObject({ code: 'SHOP_NO_ORDER', httpStatus: 404 })
+  const reader = (await closing(released.openWorkflows(pool, { concurrency: 0 }))).define('order', () => {})
+  await expect(reader.result(1)).rejects.toMatchObject({ code: 'SHOP_NO_ORDER', message: 'no such order' })
+})
+
 it('workers of both versions share a backlog, and the released one continues restarted, stuck and triggered runs', async () => {
   const pool = new pg.Pool({ connectionString: (await sharedPostgres()).url })
   onTestFinished(() => pool.end())
