@@ -256,7 +256,9 @@ function definitionsOption(
 ): object | undefined {
   if (definitions === undefined) return undefined
   const invalid = (expected: string): Error =>
-    invalidOption('startServer', 'definitions', '(not shown)', expected)
+    Object.assign(invalidOption('startServer', 'definitions', '(not shown)', expected), {
+      option: 'definitions',
+    })
   if (typeof definitions !== 'object' || definitions === null || Array.isArray(definitions))
     throw invalid('an object with lists such as "queues"')
   checkOptionGroup('startServer', 'definitions', definitions)

@@ -54,5 +54,6 @@ function logWarnings(warnings: readonly string[]): void {
 }
 
 function invalid(reason: string): Error {
-  return optionError('OPTION_INVALID', `startServer: definitions: ${reason}`)
+  const error = optionError('OPTION_INVALID', `startServer: definitions: ${reason}`)
+  return Object.assign(error, { option: 'definitions' })
 }

@@ -152,3 +152,15 @@ export const hostError: (
   message: string,
   details?: { cause?: unknown },
 ) => FenbuError<HostErrorCode> = errorFactory(HOST_ERRORS)
+
+/** The options of a connection whose excess closes it. */
+export type ConnectionLimit =
+  | 'handshakeTimeoutMs'
+  | 'partialFrameTimeoutMs'
+  | 'unsentTimeoutMs'
+  | 'maxUnsentBytes'
+  | 'sendBudget'
+  | 'receiveBudget'
+
+/** The reason for which a connection was closed. `limit` is the option that its peer has exceeded, if any. */
+export type CloseReason = FenbuError & { readonly limit?: ConnectionLimit | undefined }

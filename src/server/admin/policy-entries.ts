@@ -1,6 +1,7 @@
 // Policies in the JSON of RabbitMQ's definitions and management API.
 import {
   DURATION_MS_MAX,
+  InvalidArgument,
   POLICY_TARGETS,
   type Policy,
   type PolicyDefinition,
@@ -140,7 +141,8 @@ function readQueueValue(key: string, given: unknown): string | number {
     const { consumerTimeoutMs } = readQueueSettings({ name: '', ...flags, args })
     if (key !== 'consumer-timeout' || consumerTimeoutMs !== undefined) return value
   } catch (error) {
-    throw invalid((error as Error).message.replace("arg 'x-", "value of '"))
+    const isOfValue = error instanceof InvalidArgument
+    throw invalid(isOfValue ? `invalid value of '${key}': ${error.problem}` : (error as Error).message)
   }
   throw invalid(`'${key}' must be an integer of at least 0`)
 }

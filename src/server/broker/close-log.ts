@@ -1,9 +1,10 @@
 import type { FenbuError } from '../../platform/base/index.ts'
+import type { CloseReason, ConnectionLimit } from '../../platform/host/internal.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import type { AmqpConnection, Peer } from './core/index.ts'
 
 /** The flag of `fenbu server` for each option that the host names when it closes a connection at a limit. */
-export const CONNECTION_FLAGS: Readonly<Record<string, string>> = {
+export const CONNECTION_FLAGS: Readonly<Record<ConnectionLimit, string>> = {
   handshakeTimeoutMs: '--handshake-timeout',
   partialFrameTimeoutMs: '--partial-frame-timeout',
   unsentTimeoutMs: '--unsent-timeout',
@@ -11,7 +12,6 @@ export const CONNECTION_FLAGS: Readonly<Record<string, string>> = {
   sendBudget: '--send-budget',
   receiveBudget: '--receive-budget',
 }
-const CONNECTION_OPTION = new RegExp(Object.keys(CONNECTION_FLAGS).join('|'))
 
 /** Logs why the broker has closed a channel. Clients check for queues routinely, so that has an event and a rate limit of its own. */
 export function logChannelClosed(
@@ -40,11 +40,10 @@ export function isClosedByHost({ code }: FenbuError): boolean {
 }
 
 /** The host knows neither AMQP's heartbeats nor the flags of the server. */
-function reasonOf({ code, message }: FenbuError, client: AmqpConnection | undefined): string {
+function reasonOf({ code, message, limit }: CloseReason, client: AmqpConnection | undefined): string {
   if (code === 'HOST_IDLE' && client?.isOpen)
     return `the client missed two heartbeats of ${client.heartbeatSeconds} s (its own setting, or --amqp-heartbeat-seconds); its event loop is blocked, or the network is down`
-  if (!code.startsWith('HOST_')) return message
-  return message.replace(CONNECTION_OPTION, (option) => `${option} or ${CONNECTION_FLAGS[option]}`)
+  return limit ? `${message}; the flag of that limit is ${CONNECTION_FLAGS[limit]}` : message
 }
 
 function identityOf(peer: Peer, client: AmqpConnection | undefined): Record<string, unknown> {

@@ -52,7 +52,11 @@ it('fenbu server logs why it closed a channel or a connection, one line each and
   expect(records('amqp.connection.closed')).toMatchObject([
     { code: 'MQ_NOT_ALLOWED', reason: expect.stringContaining('channel_max = 101') },
     { code: 'HOST_IDLE', user: 'guest', reason: expect.stringContaining('missed two heartbeats of 1 s') },
-    { reason: expect.stringContaining('200 ms (partialFrameTimeoutMs or --partial-frame-timeout)') },
+    {
+      reason: expect.stringContaining(
+        '200 ms (partialFrameTimeoutMs); the flag of that limit is --partial-frame-timeout',
+      ),
+    },
   ])
   expect(records('amqp.channel.closed')).toHaveLength(10)
   expect(records('amqp.channel.closed')[0]).toMatchObject({

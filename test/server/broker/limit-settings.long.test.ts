@@ -150,7 +150,7 @@ describe('the limits of a connection', () => {
       await exceed(await start(flag, low))
       await expect
         .poll(() => records)
-        .toMatchObject([{ reason: expect.stringContaining(`${option} or ${flag}`) }])
+        .toMatchObject([{ reason: expect.stringMatching(`${option}.* ${flag}$`) }])
     },
   )
 

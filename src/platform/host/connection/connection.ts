@@ -9,7 +9,7 @@ import {
 import type { ByteWriter } from '../../bytes/index.ts'
 import { formatAddress } from '../address.ts'
 import { peerCertificate } from '../certificate-reader.ts'
-import { type HostErrorCode, hostError } from '../errors.ts'
+import { type CloseReason, type ConnectionLimit, type HostErrorCode, hostError } from '../errors.ts'
 import type { PeerCertificate } from '../peer-certificate.ts'
 import type { ConnectionHandler, Protocol } from '../protocol.ts'
 import { type ConnectionWorld, nodeDialWorld } from '../world.ts'
@@ -23,7 +23,7 @@ import {
 import { Receiver } from './receiver.ts'
 import { Sender } from './sender.ts'
 import type { ConnectionStatistics } from './statistics.ts'
-import { describeExpiry, type Vitals, Watchdog } from './watchdog.ts'
+import { describeExpiry, TIMEOUT_OPTIONS, type Vitals, Watchdog } from './watchdog.ts'
 
 /**
  * The framed connection on which every protocol of fenbu runs, as server and as client, over TCP, TLS or in process. It
@@ -102,7 +102,7 @@ export class Connection {
       world,
       this.#options,
       () => this.#vitals(),
-      (code, limitMs) => this.#destroyAs(code, describeExpiry(code, limitMs)),
+      (code, limitMs) => this.#destroyAs(code, describeExpiry(code, limitMs), TIMEOUT_OPTIONS[code]),
       () => this.#sender.shrink(),
     )
     this.#attach(socket)
@@ -349,16 +349,17 @@ export class Connection {
 
   #overflowed(unsentBytes: number): void {
     const what = `left ${unsentBytes} bytes unread; maxUnsentBytes is ${this.#options.maxUnsentBytes}`
-    this.#destroyAs('HOST_SLOW_READER', what)
+    this.#destroyAs('HOST_SLOW_READER', what, 'maxUnsentBytes')
   }
 
-  #overBudget(name: string, maxBytes: number): void {
+  #overBudget(name: ConnectionLimit | 'unauthenticated peers', maxBytes: number): void {
     const what = `all peers together hold more than the ${maxBytes} bytes of ${name}, and this one the longest`
-    this.#destroyAs('HOST_OVER_BUDGET', what)
+    this.#destroyAs('HOST_OVER_BUDGET', what, name === 'unauthenticated peers' ? undefined : name)
   }
 
-  #destroyAs(code: HostErrorCode, what: string): void {
-    this.destroy(hostError(code, `${this.#name()}: ${what}`))
+  #destroyAs(code: HostErrorCode, what: string, limit?: ConnectionLimit): void {
+    const reason: CloseReason = Object.assign(hostError(code, `${this.#name()}: ${what}`), limit && { limit })
+    this.destroy(reason)
   }
 
   #close(reason: FenbuError): void {

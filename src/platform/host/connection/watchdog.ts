@@ -1,5 +1,5 @@
 import type { Timer } from '../../base/index.ts'
-import type { HostErrorCode } from '../errors.ts'
+import type { ConnectionLimit, HostErrorCode } from '../errors.ts'
 import type { ConnectionWorld } from '../world.ts'
 
 /**
@@ -176,6 +176,13 @@ export class Watchdog {
   #overdue(): Limit | undefined {
     return this.#limits.find((limit) => limit.limitMs > 0 && limit.elapsedMs >= limit.limitMs)
   }
+}
+
+/** The option behind each timeout. The idle timeout has none, because a protocol may have negotiated it. */
+export const TIMEOUT_OPTIONS: Readonly<Partial<Record<HostErrorCode, ConnectionLimit>>> = {
+  HOST_HANDSHAKE_TIMEOUT: 'handshakeTimeoutMs',
+  HOST_FRAME_STALLED: 'partialFrameTimeoutMs',
+  HOST_SLOW_READER: 'unsentTimeoutMs',
 }
 
 /** Describes an expired timeout, for the error message. */

@@ -34,7 +34,7 @@ export {
 } from './options.ts'
 export { withDefaultQueueType } from './queue/default-queue-type.ts'
 export { Queue } from './queue/queue.ts'
-export { DURATION_MS_MAX, readQueueSettings } from './queue/queue-arguments.ts'
+export { DURATION_MS_MAX, InvalidArgument, readQueueSettings } from './queue/queue-arguments.ts'
 export type { QueueDeclaration } from './queue/queue-declaration.ts'
 export type { Exchange, ExchangeDeclaration } from './topology/exchange.ts'
 export {

@@ -104,10 +104,15 @@ function virtualHostsOption(names: readonly string[] | false | undefined): reado
 }
 
 function usersOption(users: unknown): readonly UserDefinition[] {
-  if (!Array.isArray(users) || users.length === 0)
-    throw invalidOption(WHERE, 'users', users, 'a list of users')
-  for (const user of users) checkUser(user)
-  return users
+  try {
+    if (!Array.isArray(users) || users.length === 0)
+      throw invalidOption(WHERE, 'users', users, 'a list of users')
+    for (const user of users) checkUser(user)
+    return users
+  } catch (error) {
+    // The command line names the file that the option came from.
+    throw Object.assign(error as Error, { option: 'users' })
+  }
 }
 
 const USER_KEYS: readonly (keyof UserDefinition)[] = [

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../../../platform/base/index.ts'
+import { FenbuError } from '../../../../platform/base/index.ts'
 import type { FieldValue } from '../../../../protocols/amqp/index.ts'
 import { mqError } from '../../../../protocols/amqp/index.ts'
 import type { Backlog } from '../backlog/backlog.ts'
@@ -75,7 +75,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     read(value, settings, { args }) {
       settings.deadLetterRoutingKey = shortText(this.name, value)
       if (!args.has('x-dead-letter-exchange'))
-        throw mqError('MQ_PRECONDITION_FAILED', `invalid arg '${this.name}': it needs x-dead-letter-exchange`)
+        throw new InvalidArgument(this.name, 'it needs x-dead-letter-exchange')
     },
   },
   // With `at-least-once`, a dead letter enters its target queue even if that is full and rejects publishes.
@@ -137,6 +137,16 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   },
 ]
 
+/** The refusal of a queue argument. A policy reports the same `problem` under its own key. */
+export class InvalidArgument extends FenbuError<'MQ_PRECONDITION_FAILED'> {
+  readonly problem: string
+
+  constructor(name: string, problem: string) {
+    super('MQ_PRECONDITION_FAILED', 'not-executed', `invalid arg '${name}': ${problem}`)
+    this.problem = problem
+  }
+}
+
 /** Converts a declaration's arguments to settings. Throws `MQ_PRECONDITION_FAILED` for invalid ones. */
 export function readQueueSettings(queue: QueueDeclaration): Readonly<QueueSettings> {
   const settings = { ...QUEUE_SETTINGS_DEFAULTS }
@@ -172,7 +182,7 @@ function addDeliveryCountOrZero(backlog: Backlog): void {
 
 function invalidArgument(name: string, value: FieldValue, allowed: string): FenbuError {
   const shown = typeof value === 'object' ? 'a value of another type' : `'${String(value)}'`
-  return mqError('MQ_PRECONDITION_FAILED', `invalid arg '${name}': ${shown}; allowed: ${allowed}`)
+  return new InvalidArgument(name, `${shown}; allowed: ${allowed}`)
 }
 
 function wholeNumber(name: string, value: FieldValue, min: number, max: number): number {
