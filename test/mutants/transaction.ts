@@ -65,8 +65,9 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'if (this.#pending > 0) await this.settled',
     replace: '',
     why: 'Only some of the accepted statements would commit.',
-    ...GUARD,
     file: 'src/platform/sql/guards/statement-guard.ts',
+    // SQLite has answered them before the commit begins.
+    tests: ['test/transaction/proxy.interop.test.ts'],
     title: 'did not await',
   },
   {
