@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { globSync } from './scripts/glob.js'
 import { bundledTests } from './test/bundle.ts'
+import { compiledSource, POSTGRES_JS } from './test/compiled-source.js'
 import { LongestFirst } from './test/longest-first.ts'
 import { mutantOf, mutantPlugin } from './test/mutants/plugin.ts'
 
@@ -53,9 +54,6 @@ const TIMEOUT_MS = 240_000
 /** Simulations are CPU-bound, and run faster as one bundle. */
 const BUNDLED = /\.sim(\.long|\.deep)?\.test\.ts$/
 
-/** fenbu imports this optional peer, which is installed with the ORMs. */
-const POSTGRES_JS = `${import.meta.dirname}/test/interop/node_modules/postgres/src/index.js`
-
 /** Id of a mutant to apply to the source. */
 const MUTANT = process.env['FENBU_MUTANT']
 
@@ -66,6 +64,7 @@ export default defineConfig({
       sourcemap: true,
       plugins: MUTANT ? [mutantPlugin(mutantOf(MUTANT))] : [],
     }),
+    process.env['FENBU_COMPILED'] && compiledSource(),
   ],
   resolve: { conditions, alias: [{ find: /^postgres$/, replacement: POSTGRES_JS }] },
   ssr: { resolve: { conditions } },

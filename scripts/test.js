@@ -1,5 +1,6 @@
 // `npm test` and `npm run test:integration`: runs the test files of one level.
 import { availableParallelism } from 'node:os'
+import { compileSource } from '../test/compiled-source.js'
 import { runTests, selectFiles, testFiles } from './test-levels.js'
 
 const [level, ...args] = process.argv.slice(2)
@@ -17,6 +18,8 @@ const files = selectOrExit()
 
 // Integration tests spend much of their time waiting for leases, elections and engines, so two more files than cores run at once.
 if (level === 'integration') process.env.VITEST_MAX_WORKERS ??= String(availableParallelism() + 2)
+await compileSource()
+process.env.FENBU_COMPILED = '1'
 const passed = runTests(level, files, { options, isBrief: level === 'unit' })
 if (level === 'unit')
   console.log('Tests that need an engine or take long: npm run test:integration, npm run test:deep')

@@ -1,9 +1,9 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { type Plugin as BundlePlugin, rolldown } from 'rolldown'
+import { join } from 'node:path'
+import type { Plugin as BundlePlugin } from 'rolldown'
 import type { Plugin } from 'vitest/config'
 import { ROOT } from './mutants/root.ts'
+import { buildOf } from './source-build.js'
 
 /** Below `node_modules`, so that Node resolves our packages from there and Vitest does not transform the bundles. */
 const FOLDER = join(ROOT, 'node_modules/.cache/bundled-tests')
@@ -47,17 +47,7 @@ export async function bundleInto(
   test: string,
   { plugins, sourcemap }: Omit<BundleOptions, 'files'>,
 ): Promise<string> {
-  const bundle = await rolldown({
-    input: { test },
-    platform: 'node',
-    // All packages except Rolldown's own helpers for `using`.
-    external: /^(?!@oxc-project\/runtime)[^./#\0]/,
-    resolve: { conditionNames: ['fenbu-src', 'node', 'import', 'default'] },
-    tsconfig: false,
-    transform: { target: 'node20' },
-    checks: { ineffectiveDynamicImport: false, pluginTimings: false },
-    plugins: [...plugins, SOURCE_LOCATIONS],
-  })
+  const bundle = await buildOf({ input: { test } }, plugins)
   const names = { entryFileNames: '[name].mjs', chunkFileNames: '[name].mjs' }
   await bundle
     .write({ dir, sourcemap, keepNames: true, comments: false, ...names })
@@ -70,19 +60,4 @@ export async function bundledProgram(path: string): Promise<string> {
   const programs = programsOf(process.ppid)
   mkdirSync(programs, { recursive: true })
   return await bundleInto(mkdtempSync(`${programs}/`), join(ROOT, path), { plugins: [], sourcemap: false })
-}
-
-/** Keeps `import.meta` pointing at each module's source file. */
-const SOURCE_LOCATIONS: BundlePlugin = {
-  name: 'source locations',
-  transform: {
-    filter: { code: 'import.meta' },
-    handler(source, filename) {
-      const meta = { url: pathToFileURL(filename).href, dirname: dirname(filename), filename }
-      const code = source.replaceAll(/import\.meta\.(url|dirname|filename)/g, (_, name: keyof typeof meta) =>
-        JSON.stringify(meta[name]),
-      )
-      return { code, map: null }
-    },
-  },
 }

@@ -1,55 +1,65 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { describeError } from '../../../src/platform/base/index.ts'
 import { loginRefusalOf, withAccessReason } from '../../../src/platform/engines/index.ts'
 import { ConnectionLog } from '../../../src/platform/engines/shared.ts'
-import * as telemetry from '../../../src/platform/telemetry/log.ts'
 
 const failure = (code, message = '', more = {}) => Object.assign(new Error(message), { code }, more)
 const UNREACHABLE = failure('ECONNREFUSED')
 const WRONG_PASSWORD = failure('28P01')
 const NO_DATABASE = failure('3D000')
 
-/** Takes the records in front of the log, where `log` and `logOrWarn` can be told apart. */
-function recordedLog() {
+/** Runs the steps without a logger and with one. Returns the process warnings of the first run and the records of the second. */
+function reportsOf(steps) {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => emitWarning.mockRestore())
+  steps(new ConnectionLog('postgres', 'url'))
+  const warnings = emitWarning.mock.calls.map(([text]) => text)
+
   const records = []
-  for (const name of ['log', 'logOrWarn']) {
-    const spy = vi.spyOn(telemetry, name)
-    spy.mockImplementation(
-      (event, { url, error }) => url === 'url' && records.push([name, event, error?.code]),
-    )
-    onTestFinished(() => spy.mockRestore())
-  }
-  return { log: new ConnectionLog('postgres', 'url'), records }
+  const record = ({ fields }) => records.push([fields.event, fields.error?.code])
+  subscribe('fenbu:log', record)
+  onTestFinished(() => void unsubscribe('fenbu:log', record))
+  steps(new ConnectionLog('postgres', 'url'))
+  return { warnings, records }
 }
 
-it('logs the first failure and each kind of refusal once, while a database is being created', () => {
-  const { log, records } = recordedLog()
-  for (const error of [UNREACHABLE, WRONG_PASSWORD, NO_DATABASE]) {
-    for (let attempt = 0; attempt < 3; attempt++) log.failed(error)
-    expect(log.problem).toBe(error)
-  }
-  log.connected()
+const warningOf = (error) => `cannot connect to url: ${describeError(error)}`
 
-  expect(log.problem).toBeUndefined()
+it('logs the first failure and each kind of refusal once, while a database is being created', () => {
+  const { warnings, records } = reportsOf((log) => {
+    for (const error of [UNREACHABLE, WRONG_PASSWORD, NO_DATABASE]) {
+      for (let attempt = 0; attempt < 3; attempt++) log.failed(error)
+      expect(log.problem).toBe(error)
+    }
+    log.connected()
+    expect(log.problem).toBeUndefined()
+  })
+
   expect(records).toEqual([
-    ['log', 'connection.failed', 'ECONNREFUSED'],
-    ['logOrWarn', 'connection.failed', '28P01'],
-    ['logOrWarn', 'connection.failed', '3D000'],
-    ['log', 'connection.restored', undefined],
+    ['connection.failed', 'ECONNREFUSED'],
+    ['connection.failed', '28P01'],
+    ['connection.failed', '3D000'],
+    ['connection.restored', undefined],
   ])
+  expect(warnings).toEqual([WRONG_PASSWORD, NO_DATABASE].map(warningOf))
 })
 
 it('logs a refusal during each outage, and warns of it only once', () => {
-  const { log, records } = recordedLog()
-  for (let outage = 0; outage < 2; outage++) {
-    log.connected()
-    log.lost()
-    log.failed(UNREACHABLE)
-    log.failed(WRONG_PASSWORD)
-  }
-  expect(records.filter(([, event]) => event === 'connection.failed')).toEqual([
-    ['logOrWarn', 'connection.failed', '28P01'],
-    ['log', 'connection.failed', '28P01'],
+  const { warnings, records } = reportsOf((log) => {
+    for (let outage = 0; outage < 2; outage++) {
+      log.connected()
+      log.lost()
+      log.failed(UNREACHABLE)
+      log.failed(WRONG_PASSWORD)
+    }
+  })
+
+  expect(records.filter(([event]) => event === 'connection.failed')).toEqual([
+    ['connection.failed', '28P01'],
+    ['connection.failed', '28P01'],
   ])
+  expect(warnings).toEqual([warningOf(WRONG_PASSWORD)])
 })
 
 it.each([
