@@ -6,6 +6,7 @@ import { writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it } from 'vitest'
+import { CLI } from '../built-package.ts'
 import { databases, failure } from './databases.ts'
 import { contentsOf, twoFullSources } from './rebalance.ts'
 import { interrupt } from './rebalance-safety.ts'
@@ -30,10 +31,10 @@ export async function node(args, killAt?) {
   return { ...output, code, signal }
 }
 
-const fenbu = (args, killAt?) => node(['dist/cli/main.js', 'dal', ...args], killAt)
+const fenbu = (args, killAt?) => node([CLI, 'dal', ...args], killAt)
 
 /** Writes a configuration, and returns a function that runs `fenbu dal` with it. */
-export function commandWith(made, options, command = 'dist/cli/main.js') {
+export function commandWith(made, options, command = CLI) {
   const file = join(made.directory, `${randomUUID()}.json`)
   writeFileSync(file, JSON.stringify(options))
   return (args, killAt?) => node([command, 'dal', ...args, '--config', file], killAt)

@@ -6,6 +6,7 @@ import { acl, connect } from '../../src/coordination/internal.ts'
 import { objectNode } from '../../src/dubbo/hessian/value.ts'
 import { createDubboClient, createDubboServer, openDubboRegistry } from '../../src/dubbo/index.ts'
 import { currentCall } from '../../src/rpc/index.ts'
+import { CLI } from '../built-package.ts'
 import { byApplicationOnly, exchange, readZnodes, writeZnodes } from './recording.ts'
 import { announce, bodyOf, classicProvider, consumerOf, kept, result } from './stand-ins.ts'
 
@@ -51,16 +52,7 @@ describe('a token', () => {
       expect(shown).toContain('incorrect token is (hidden)')
       expect(shown).not.toContain('s3cret')
     }
-    const args = [
-      'dist/cli/main.js',
-      'services',
-      '--dubbo',
-      '--json',
-      '--registry',
-      url,
-      '--timeout-ms',
-      '60000',
-    ]
+    const args = [CLI, 'services', '--dubbo', '--json', '--registry', url, '--timeout-ms', '60000']
     const { stdout } = await promisify(execFile)(process.execPath, args)
     expect(stdout).toContain(STOCK)
     expect(stdout).not.toContain('s3cret')

@@ -4,16 +4,16 @@ import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { promisify } from 'node:util'
 import { expect, onTestFinished } from 'vitest'
+import { CLI } from '../built-package.ts'
 import { freePort } from '../free-port.ts'
 import { createAuthority, issueCertificate } from '../platform/host/issue-certificate.ts'
 import { expectHigher, openClients, range } from './backup-workload.ts'
 
-const CLI = resolve('dist/cli/main.js')
 const TLS_FLAGS = ['--tls-ca', 'ca.crt', '--tls-cert', 'server.crt', '--tls-key', 'server.key']
 const exec = promisify(execFile)
 /** The ports of the documented servers, and their data directories. */

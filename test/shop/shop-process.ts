@@ -1,9 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
+import { BUILT_PACKAGE } from '../built-package.ts'
 
-const DIST = resolve('examples/shop/dist')
+const DIST = join(BUILT_PACKAGE, 'examples/shop/dist')
 
 /** A folder that a shop runs in: its data and lists are in `.fenbu/shop` below. */
 export async function shopFolder(): Promise<{ readonly path: string; remove(): Promise<void> }> {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { sql } from 'kysely'
 import { onTestFinished } from 'vitest'
 import { shards } from '../../../src/dal/shards/index.ts'
+import { CLI } from '../../built-package.ts'
 import { node } from '../../dal/commands.ts'
 import { thirdPartyPackage } from '../../interop/third-party.ts'
 import { openClient } from './clients.mjs'
@@ -41,7 +42,7 @@ export async function threeSources(made, orm: string, statements = [ITEM], table
   const command = (args: string[], { killAt, ...options } = {}) => {
     const file = join(made.directory, `${randomUUID()}.json`)
     writeFileSync(file, JSON.stringify({ sources: three, tables, ...options }))
-    return node(['dist/cli/main.js', 'dal', ...args, '--config', file], killAt)
+    return node([CLI, 'dal', ...args, '--config', file], killAt)
   }
   const column = async (source, text) =>
     (await queries[source](text)).map((row) => Number(Object.values(row)[0]))

@@ -10,6 +10,7 @@ import { type App, connect } from '../../../src/index.ts'
 import { createRpcServer, currentCall } from '../../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../../src/testing/index.ts'
 import { formatTable } from '../../../src/tools/cli/output/table.ts'
+import { CLI } from '../../built-package.ts'
 import { refusedAddress } from '../../free-port.ts'
 import { gate } from '../../rpc/fixture.ts'
 import { Client } from '../../server/broker/client.ts'
@@ -445,7 +446,7 @@ async function startedServer(...args: string[]) {
 }
 
 function start(args: readonly string[]): ChildProcess {
-  const child = spawn(process.execPath, ['dist/cli/main.js', ...args], {
+  const child = spawn(process.execPath, [CLI, ...args], {
     env: { ...process.env, NO_COLOR: '1' },
   })
   child.stdout.setEncoding('utf8')

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/coordination/index.ts'
+import { CLI } from '../../built-package.ts'
 import { freePort } from '../../free-port.ts'
 
 const pem = (name) => resolve('test/platform/host/certificates', name)
@@ -18,7 +19,7 @@ const hasIpv6 = Object.values(networkInterfaces())
 function fenbu(args, nodeFlags = [], variables = {}) {
   const cwd = mkdtempSync(join(tmpdir(), 'fenbu-start-'))
   writeFileSync(join(cwd, 'secret'), 'known to the members alone')
-  const child = spawn(process.execPath, [...nodeFlags, resolve('dist/cli/main.js'), ...args], {
+  const child = spawn(process.execPath, [...nodeFlags, CLI, ...args], {
     cwd,
     env: { ...process.env, ...variables },
   })

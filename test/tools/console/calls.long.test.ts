@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { bearerTokens, sharedSecrets } from '../../../src/rpc/index.ts'
+import { CLI } from '../../built-package.ts'
 import { callFrom, MemoryRegistry, serve } from '../../rpc/fixture.ts'
 import { dataWhere, startConsole } from './client.ts'
 
@@ -129,5 +130,5 @@ async function credentialsFlag(credentials) {
 }
 
 function fenbu(...args) {
-  return promisify(execFile)(process.execPath, ['dist/cli/main.js', ...args])
+  return promisify(execFile)(process.execPath, [CLI, ...args])
 }

@@ -2,9 +2,10 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { expect, onTestFinished } from 'vitest'
+import { CLI } from '../../built-package.ts'
 
 /** Runs `fenbu console` as a process until the test ends. `stderr` grows with its log. */
-export async function startConsole(flags: readonly string[], env = {}, main = 'dist/cli/main.js') {
+export async function startConsole(flags: readonly string[], env = {}, main = CLI) {
   const args = [main, 'console', '--port', '0', '--poll-ms', '50', '--timeout-ms', '60000', ...flags]
   const child = spawn(process.execPath, args, {
     env: { ...process.env, ...env },

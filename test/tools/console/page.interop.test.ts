@@ -18,7 +18,7 @@ import { open, recordLog } from '../../workflow/setup.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
 import { openDriver, openFailures, openRuns } from '../workflow-runs.ts'
 import { startConsole } from './client.ts'
-import { button, followProblem, link, openPage, row, showValue, verdict, visit } from './page.ts'
+import { button, followProblem, link, openPage, PAGE_FLAGS, row, showValue, verdict, visit } from './page.ts'
 import { openWorld, provideService } from './situations.ts'
 
 const CERTIFICATES = resolve('test/platform/host/certificates')
@@ -31,7 +31,7 @@ beforeAll(async () => {
 afterAll(() => browser?.close())
 
 async function openConsole(flags, path = '/') {
-  const served = await startConsole(flags)
+  const served = await startConsole([...PAGE_FLAGS, ...flags])
   const page = await visit(browser, served.link.replace('/#', `${path}#`))
   return { served, page, dialog: page.getByRole('dialog') }
 }

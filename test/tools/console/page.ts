@@ -6,6 +6,9 @@ import { newPage } from '../../pages/chromium.ts'
 /** Would make an element and run a script if it were not shown as text. */
 export const MARKUP = '<img src=x onerror=alert(1)>'
 
+/** An open page makes the console poll all of its sources, and renders each reading. */
+export const PAGE_FLAGS = ['--poll-ms', '500']
+
 /**
  * Opens a link in a fresh browser context. The test fails on a script error, a violation of the content security policy, an
  * alert, or a request to another origin.

@@ -4,19 +4,23 @@ import { randomPlan, Simulation, shortfallsOf, Tally } from '../../../sim/simula
 import { effort, firstSeed } from '../../effort.ts'
 
 const SEEDS = Math.ceil(1_200 * effort)
-/** The deep run has four times the seeds of the gate, which take longer than the default limit. */
+/** After this many seeds, the gate stops as soon as its runs have covered every fault at every write. */
+const SEEDS_MIN = effort < 1 ? 100 : SEEDS
+/** The seeds of the deep run take longer than the default limit. */
 const TIMEOUT_MS = SEEDS * 3_000
 
 it('each effect remains once or is undone, with faults, signals and cancellations at every write', {
   timeout: TIMEOUT_MS,
 }, () => {
   const tally = new Tally(workflowModel)
+  const shortfalls = () => shortfallsOf(workflowModel, tally.summary())
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = new Simulation(workflowModel, randomPlan(workflowModel, 'swarm', seed)).run()
     expect(result.violation, `npm run sim -- --protocol workflow --seed ${seed} --shrink`).toBeUndefined()
     tally.add(seed, result)
+    if (seed - firstSeed + 1 >= SEEDS_MIN && shortfalls().length === 0) break
   }
-  expect(shortfallsOf(workflowModel, tally.summary())).toEqual([])
+  expect(shortfalls()).toEqual([])
 })
 
 it('a worker in which a result was lost retries the step after it has failed in another', () => {

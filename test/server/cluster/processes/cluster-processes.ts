@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { askServer, type GroupReport, type NodeReport } from '../../../../src/server/cluster/peers/index.ts'
+import { CLI } from '../../../built-package.ts'
 import type { Hosts } from './hosts.ts'
 
-const CLI = join(import.meta.dirname, '../../../../dist/cli/main.js')
 /** Long enough for a busy machine. */
 const READY_MS = 45_000
 const SECRET = 'the secret of servers under test'
