@@ -1,4 +1,4 @@
-// `npm test` and `npm run test:integration` compile `src` and `sim` once, module by module, and Node loads the result (ADR 0135).
+// `npm test` and `npm run test:integration` compile `src` and `sim` once, module by module, and Node loads the result.
 // Vitest would send each module from its main process to every test process, and read each imported name through a getter.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'

@@ -76,6 +76,7 @@ const TEST_TOOLS = [
   'test/interop/conda-packages.js',
   'test/interop/package-lock.json',
   'test/setup.ts',
+  'test/source-build.js',
   'tsconfig.base.json',
   'vitest.config.ts',
 ]

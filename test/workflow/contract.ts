@@ -2,6 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { openInbox } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
+import { repeatsInDeepRun } from '../effort.ts'
 import { closing, leaseOptions, openShop } from '../platform/orm/databases.ts'
 import { codeOf, DAY_MS, Declined, HOUR_MS, latch, MINUTE_MS, open, recordWarnings } from './setup.ts'
 
@@ -195,26 +196,28 @@ export function itRunsWorkflows(name: string, dialect: string): void {
     expect([begun.slice(4), await sync.status(7), workflows.problems]).toEqual([['5'], undefined, []])
   })
 
-  it('begins the runs of a key in the order of their starts, also those of startAll in a transaction', async () => {
-    const { workflows, transaction } = await openWithShop()
-    const begun = []
-    const sync = workflows.handle('sync')
-    const pairs = (from, count) =>
-      Array.from({ length: count }, (_, index) => [from - index, TEXTS[index % 2 ? 3 : 4]])
-    await sync.startAll(pairs(900, 10))
-    await transaction((tx) => sync.startAll(pairs(700, 130), { tx }))
-    await transaction(async (tx) => {
-      for (const [id, key] of pairs(500, 4)) await sync.start(id, key, { tx })
-    })
+  // The order depends on the engine. The test above has startAll and keys with each client.
+  for (const _ of name === 'driver' ? [name] : repeatsInDeepRun(name))
+    it('begins the runs of a key in the order of their starts, also those of startAll in a transaction', async () => {
+      const { workflows, transaction } = await openWithShop()
+      const begun = []
+      const sync = workflows.handle('sync')
+      const pairs = (from, count) =>
+        Array.from({ length: count }, (_, index) => [from - index, TEXTS[index % 2 ? 3 : 4]])
+      await sync.startAll(pairs(900, 10))
+      await transaction((tx) => sync.startAll(pairs(700, 130), { tx }))
+      await transaction(async (tx) => {
+        for (const [id, key] of pairs(500, 4)) await sync.start(id, key, { tx })
+      })
 
-    // One admission gives many places. Runs that are claimed together would begin in any order.
-    const perKey = { key: (text) => text, limit: 200 }
-    workflows.define('sync', ({ id }) => void begun.push(Number(id)), { perKey, concurrency: 1 })
-    await workflows.advance(0)
-    const ids = [...pairs(900, 10), ...pairs(700, 130), ...pairs(500, 4)].map(([id]) => id)
-    const byKey = (list) => list.toSorted((a, b) => (a % 2) - (b % 2))
-    expect(byKey(begun)).toEqual(byKey(ids))
-  })
+      // One admission gives many places. Runs that are claimed together would begin in any order.
+      const perKey = { key: (text) => text, limit: 200 }
+      workflows.define('sync', ({ id }) => void begun.push(Number(id)), { perKey, concurrency: 1 })
+      await workflows.advance(0)
+      const ids = [...pairs(900, 10), ...pairs(700, 130), ...pairs(500, 4)].map(([id]) => id)
+      const byKey = (list) => list.toSorted((a, b) => (a % 2) - (b % 2))
+      expect(byKey(begun)).toEqual(byKey(ids))
+    })
 
   it('undoes the starting transaction once at the deadline, unless the run has cleared it', async () => {
     const { workflows, transaction, insert, ids } = await openWithShop()
