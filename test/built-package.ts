@@ -8,3 +8,6 @@ export const BUILT_PACKAGE: string = resolve(process.env['FENBU_UNPACKED'] ?? '.
 
 /** The `fenbu` command. */
 export const CLI: string = join(BUILT_PACKAGE, 'dist/cli/main.js')
+
+/** A program below `test` that imports only Node, the drivers and fenbu's entry points. `.ci/run` copies it into that package. */
+export const programPath = (path: string): string => join(BUILT_PACKAGE, path)

@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { onTestFinished } from 'vitest'
+import { programPath } from '../built-package.ts'
 
 /** Another process of an application; ends with the test. */
 export class Peer {
@@ -13,7 +14,7 @@ export class Peer {
   /** Resolves once it is connected. */
   static async start(url: string, sessionTimeoutMs?: number): Promise<Peer> {
     const args = [url, ...(sessionTimeoutMs === undefined ? [] : [String(sessionTimeoutMs)])]
-    const child = fork('test/app/peer-process.mjs', args, { stdio: 'inherit' })
+    const child = fork(programPath('test/app/peer-process.mjs'), args, { stdio: 'inherit' })
     onTestFinished(() => void child.kill('SIGKILL'))
     const peer = new Peer(child)
     await peer.#answer()

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { startServer } from '../../src/testing/index.ts'
+import { programPath } from '../built-package.ts'
 import { effort } from '../effort.ts'
 
 interface Counter {
@@ -69,7 +70,7 @@ async function mesh() {
     }
     const file = join(folder, `${files.length}`)
     files.push(file)
-    const child = fork('test/app/rolling-process.mjs', [server.url, file], { stdio: 'inherit' })
+    const child = fork(programPath('test/app/rolling-process.mjs'), [server.url, file], { stdio: 'inherit' })
     onTestFinished(() => void child.kill('SIGKILL'))
     await once(child, 'message')
     slots.set(slot, child)

@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { callFence, fenceMetadata, MemoryFence } from '../../src/lock/index.ts'
 import { startServer } from '../../src/testing/index.ts'
+import { programPath } from '../built-package.ts'
 
 interface Ledger {
   write(line: string): Promise<void>
@@ -26,7 +27,7 @@ it('refuses the write of a holder that was frozen past its lease', async () => {
     },
   })
 
-  const holder = fork('test/lock/holder-process.mjs', [server.url, String(TTL_MS)])
+  const holder = fork(programPath('test/lock/holder-process.mjs'), [server.url, String(TTL_MS)])
   onTestFinished(() => void holder.kill('SIGKILL'))
   await once(holder, 'message')
   const write = async (): Promise<unknown> => {

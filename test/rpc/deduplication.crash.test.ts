@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { type DedupeStore, openDedupeLog, type RpcClient } from '../../src/rpc/index.ts'
+import { programPath } from '../built-package.ts'
 import { effort } from '../effort.ts'
 import { atEnd, callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
@@ -156,7 +157,7 @@ async function openBank() {
   const folder = await temporaryFolder()
   const file = join(folder, 'effects')
   const start = async (moment: Moment) => {
-    const child = fork(new URL('./keyed-process.mjs', import.meta.url), [join(folder, 'keys'), file, moment])
+    const child = fork(programPath('test/rpc/keyed-process.mjs'), [join(folder, 'keys'), file, moment])
     const gone = once(child, 'exit')
     const kill = async (): Promise<void> => {
       child.kill('SIGKILL')

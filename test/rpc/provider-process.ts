@@ -1,5 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
+import { programPath } from '../built-package.ts'
 import { atEnd } from './fixture.ts'
 
 /** What a provider in a process of its own offers as service `work`. */
@@ -19,7 +20,7 @@ export interface ProviderProcess {
 
 /** Starts a provider that the end of the test kills. */
 export async function startProvider(port = 0): Promise<ProviderProcess> {
-  const child = fork(new URL('./provider-process.mjs', import.meta.url), [String(port)])
+  const child = fork(programPath('test/rpc/provider-process.mjs'), [String(port)])
   const gone = once(child, 'exit')
   const kill = async (): Promise<void> => {
     child.kill('SIGKILL')

@@ -8,6 +8,7 @@ import {
   openSqlite,
   type Participant,
 } from '../../src/transaction/index.ts'
+import { programPath } from '../built-package.ts'
 import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
 import { openFileBank } from './file-bank.ts'
 import { execute, REGRET, read } from './services-contract.ts'
@@ -114,7 +115,9 @@ async function effectsIn(databases: readonly DatabaseHandle[]): Promise<readonly
 }
 
 function start(plan: object): ChildProcess {
-  const child = fork('test/transaction/dying-service.mjs', [JSON.stringify({ ...plan, points: POINTS })])
+  const child = fork(programPath('test/transaction/dying-service.mjs'), [
+    JSON.stringify({ ...plan, points: POINTS }),
+  ])
   onTestFinished(() => void child.kill('SIGKILL'))
   return child
 }

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { identitiesOf } from '../../src/transaction/coordinator/identities.ts'
 import { ZooKeeperDecisionLog } from '../../src/transaction/log/zookeeper/decision-log.ts'
+import { programPath } from '../built-package.ts'
 import { ClusterProcesses } from '../server/cluster/processes/cluster-processes.ts'
 import { loopbackHosts } from '../server/cluster/processes/hosts.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
@@ -77,7 +78,7 @@ function urlOf(path: string): string {
 async function crash(when: string): Promise<FileBank> {
   const bank = { ...(await openFileBank()), log: urlOf(when) }
   const leader = await cluster.leader('coordination')
-  const child = fork('test/transaction/dying-with-leader.mjs', [
+  const child = fork(programPath('test/transaction/dying-with-leader.mjs'), [
     bank.folder,
     bank.log,
     when,
