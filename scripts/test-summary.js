@@ -6,7 +6,7 @@ import { globSync } from './glob.js'
 const SLOWEST_FILES = 10
 const DURATIONS = '.fenbu/durations.json'
 
-const summaries = globSync('.fenbu/tests', (path) => path.endsWith('.json')).map((path) =>
+const summaries = globSync('.fenbu/tests', (path) => /^\.fenbu\/tests\/[^/]+\.json$/.test(path)).map((path) =>
   JSON.parse(readFileSync(path, 'utf8')),
 )
 const durations = summaries.flatMap(({ durationsMs }) => Object.entries(durationsMs))
