@@ -139,7 +139,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'server that drains cuts its connections',
     file: 'src/rpc/server/rpc-server.ts',
-    find: 'this.#listener.close({ drainTimeoutMs: leftMs })',
+    find: 'this.#listener.close(closing)',
     replace: 'this.#listener.close({ drainTimeoutMs: 0 })',
     why: 'Every restart of a provider would fail its calls in flight.',
     tests: ['test/rpc/drain.long.test.ts'],

@@ -19,7 +19,7 @@ async function open(methods: object) {
   )
   provider.provide('s', methods)
   const endpoint = await provider.openHttp({ port: 0 })
-  atEnd(() => endpoint.close(0))
+  atEnd(() => endpoint.close({ drainTimeoutMs: 0 }))
   const call = (method: string): Socket => {
     const socket = connect(endpoint.address.port, endpoint.address.host)
     atEnd(() => socket.destroy())

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import {
   type Call,
   type CallTrace,
@@ -357,13 +357,24 @@ describe('a server that drains', () => {
     expect(received).toEqual([1, 2])
   })
 
-  it('cuts those that last longer than it waits', async () => {
+  it('cuts those that last longer than it waits, also if its timers run out of order', async () => {
     const source = endless()
     const { server, client } = await providing({ count: () => source.count() })
     const call = client.invoke('s', 'count')
     const iterator = call[Symbol.asyncIterator]()
     await iterator.next()
+
+    // A timer that Node fires a little early is set again, and then follows a later one.
+    const { setTimeout } = globalThis
+    let isFirst = true
+    const spy = vi.spyOn(globalThis, 'setTimeout').mockImplementation((action, ms, ...rest) => {
+      if (ms !== 50 || !isFirst) return setTimeout(action, ms, ...rest)
+      isFirst = false
+      return setTimeout(action, 2 * ms, ...rest)
+    })
+    atEnd(() => spy.mockRestore())
     await server.drain({ timeoutMs: 50 })
+    expect(isFirst).toBe(false)
     await source.ended.opened
     await expect(collect({ [Symbol.asyncIterator]: () => iterator })).rejects.toMatchObject({
       code: 'RPC_DRAINING',

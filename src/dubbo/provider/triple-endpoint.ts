@@ -62,14 +62,15 @@ export async function openTripleEndpoint(
   return {
     address: { host, port: (server.address() as AddressInfo).port },
     awaitConsumers: (maxMs) => delay.wait(maxMs),
-    async close({ drainTimeoutMs = 10_000 } = {}) {
+    async close({ drainTimeoutMs = 10_000, lastAnswers } = {}) {
       delay.close()
       const closed = new Promise((resolve) => server.close(resolve))
       // Sends GOAWAY, and closes each session when its calls have finished.
       const drained = [...sessions].map(
         (session) => new Promise((resolve) => session.once('close', resolve).close()),
       )
-      await withTimeout(nodeTimers, drainTimeoutMs, Promise.all(drained), () => [])
+      const isDrained = Promise.all(drained).then(() => true)
+      if (!(await withTimeout(nodeTimers, drainTimeoutMs, isDrained, () => false))) await lastAnswers
       for (const session of sessions) session.destroy()
       for (const socket of admission.sockets) socket.destroy()
       await closed

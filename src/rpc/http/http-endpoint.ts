@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import {
   type Address,
   HttpListener,
+  type ListenerCloseOptions,
   type PeerCertificate,
   type TlsOptions,
 } from '../../platform/host/index.ts'
@@ -97,8 +98,8 @@ export class HttpEndpoint {
     void this.#listener!.stopAccepting(PROXY_QUIET_MS)
   }
 
-  close(drainTimeoutMs: number): Promise<void> {
-    return this.#listener!.close({ drainTimeoutMs })
+  close(options: ListenerCloseOptions): Promise<void> {
+    return this.#listener!.close(options)
   }
 
   #handle(

@@ -6,6 +6,7 @@ import {
   LinkedSignal,
   stringOption,
   TIMER_MS_MAX,
+  type Timer,
   wholeNumberOption,
   withTimeout,
 } from '../../platform/base/index.ts'
@@ -362,11 +363,18 @@ class ListeningServer implements RpcServer {
       this.#awaitsOwnWork = false
     }
 
-    // This timer precedes those of the listeners, so a stream's error is written before its connection is destroyed.
-    const overdue = nodeTimers.after(leftMs, () => this.#endOverdueStreams(leftMs))
+    // A stream's error must be written before its connection is destroyed, and timers of one delay may run in any order.
+    let overdue: Timer | undefined
+    const lastAnswers = new Promise<void>((resolve) => {
+      overdue = nodeTimers.after(leftMs, () => {
+        setImmediate(resolve)
+        this.#endOverdueStreams(leftMs)
+      })
+    })
     this.#provider.drain(leftMs)
-    await Promise.all([this.#listener.close({ drainTimeoutMs: leftMs }), this.#http?.close(leftMs)])
-    overdue.cancel()
+    const closing = { drainTimeoutMs: leftMs, lastAnswers }
+    await Promise.all([this.#listener.close(closing), this.#http?.close(closing)])
+    overdue?.cancel()
     await settledWithin(ANNOUNCE_MS_MAX, [
       ...services.map((handle) => handle.withdraw()),
       ...(this.#announcer?.announcing ?? []),

@@ -131,8 +131,8 @@ export class HttpListener {
   }
 
   /** Stops accepting, waits for the requests in flight, and aborts those that exceed the drain timeout. */
-  close({ drainTimeoutMs = 10_000 }: ListenerCloseOptions = {}): Promise<void> {
-    this.#closing ??= this.#close(drainTimeoutMs)
+  close({ drainTimeoutMs = 10_000, lastAnswers }: ListenerCloseOptions = {}): Promise<void> {
+    this.#closing ??= this.#close(drainTimeoutMs, lastAnswers)
     return this.#closing
   }
 
@@ -142,8 +142,9 @@ export class HttpListener {
     return this.#stopping
   }
 
-  async #close(drainTimeoutMs: number): Promise<void> {
-    const cut = nodeTimers.after(drainTimeoutMs, () => {
+  async #close(drainTimeoutMs: number, lastAnswers: Promise<void> | undefined): Promise<void> {
+    const cut = nodeTimers.after(drainTimeoutMs, async () => {
+      await lastAnswers
       void this.#closePort()
       for (const socket of this.#admission.sockets) socket.destroy()
     })

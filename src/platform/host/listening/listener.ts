@@ -14,6 +14,8 @@ import { type ListenerOptions, resolveListenerOptions } from './listener-options
 export interface ListenerCloseOptions {
   /** Time for the work in flight to finish, in ms. Then the remaining connections are aborted. Default 10,000. */
   readonly drainTimeoutMs?: number
+  /** The abort also waits for this, so that a protocol can first write its last answers. It must not reject. */
+  readonly lastAnswers?: Promise<void> | undefined
 }
 
 const DRAIN_TIMEOUT_MS_DEFAULT = 10_000
@@ -74,9 +76,9 @@ export class Listener {
    * whose work needs this listener's services with `drainsLast`.
    */
   close(options: ListenerCloseOptions = {}, dependents?: Promise<unknown>): Promise<void> {
-    const { drainTimeoutMs } = options
+    const { drainTimeoutMs, lastAnswers } = options
     const limitMs = wholeNumberOption('close', 'drainTimeoutMs', drainTimeoutMs, DRAIN_TIMEOUT_MS_DEFAULT, 0)
-    this.#closing ??= this.#drain(limitMs, dependents)
+    this.#closing ??= this.#drain(limitMs, lastAnswers, dependents)
     return this.#closing
   }
 
@@ -84,9 +86,16 @@ export class Listener {
     return this.close()
   }
 
-  async #drain(limitMs: number, dependents: Promise<unknown> | undefined): Promise<void> {
+  async #drain(
+    limitMs: number,
+    lastAnswers: Promise<void> | undefined,
+    dependents: Promise<unknown> | undefined,
+  ): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    const cut = nodeTimers.after(limitMs, () => this.#acceptor.abort())
+    const cut = nodeTimers.after(limitMs, async () => {
+      await lastAnswers
+      this.#acceptor.abort()
+    })
     try {
       await Promise.all([closed, this.#acceptor.drain(dependents)])
     } finally {
