@@ -79,6 +79,9 @@ export async function triggerTick(
     )
 
   for (let tickMs = at?.getTime() ?? nowMs; ; tickMs++) {
+    // An expression gives whole seconds. The scheduler would take such a run for its own last tick, and catch up no missed one.
+    if (at === undefined && tickMs % 1_000 === 0) continue
+
     const tick = newTick(settings, tickMs, nowMs)
     const run: Run = at === undefined ? tick : { ...tick, record: { ...tick.record, isOutOfOrder: true } }
     if (await insertTick(store, run, signal)) return run

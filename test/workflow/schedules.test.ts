@@ -1,7 +1,8 @@
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { latestTick } from '../../src/workflow/core/index.ts'
 import { parseCron } from '../../src/workflow/cron.ts'
+import { WorkflowDatabase } from '../../src/workflow/store/database.ts'
 import { firstSeed } from '../effort.ts'
 import { codeOf, DAY_MS, HOUR_MS, latch, MINUTE_MS, memoryDatabase, open, recordWarnings } from './setup.ts'
 
@@ -163,12 +164,16 @@ describe('a schedule', () => {
     },
   )
 
-  it('catches up after a triggered tick', async () => {
+  it('catches up after triggered ticks, also if one was triggered at a whole second', async () => {
     const db = await afterFirstTick('0,30 3 * * *')
     const operator = await openAt('03:10', db)
     const report = operator.define('report', () => {})
+    const time = vi.spyOn(WorkflowDatabase.prototype, 'readTime')
+    onTestFinished(() => time.mockRestore())
+    time.mockResolvedValue(Date.parse('2090-01-01T03:10:01Z'))
     for (const at of [undefined, new Date('2090-01-01T03:05Z')])
       await report.result(await triggered(operator, at))
+    time.mockRestore()
     await operator.close()
     expect(await caughtUp(db, '04:00', '0,30 3 * * *')).toEqual(['03:30'])
   })
