@@ -36,5 +36,7 @@ export async function unpack(release, name, onTestFinished) {
 export async function reservePorts([first], { expect, onTestFinished }) {
   const reservation = createSocket('udp4')
   onTestFinished(() => void reservation.close())
-  await expect.poll(() => once(reservation.bind(first, '127.0.0.1'), 'listening')).toEqual([])
+  // The clusters of all releases take turns, so the last one waits for longer than the default limit.
+  const reserve = () => once(reservation.bind(first, '127.0.0.1'), 'listening')
+  await expect.poll(reserve, { timeout: 200_000 }).toEqual([])
 }

@@ -150,7 +150,10 @@ describe("fenbu's own statements", () => {
     const flushed = outbox.flush()
 
     await stalled
-    expect(await query('select message_id from fenbu_event for update skip locked')).toHaveLength(1)
+    // The statement may still be running, and another connection may delete the event. The wait ends before an idle limit would.
+    const count = async (lock = '') => (await query(`select message_id from fenbu_event ${lock}`)).length
+    const lockedRows = async () => (await count()) - (await count('for update skip locked'))
+    await expect.poll(lockedRows, { timeout: 15_000 }).toBe(0)
     proxy.resume()
     await flushed
     expect(topic.events()).toEqual([1])
