@@ -54,6 +54,12 @@ const TIMEOUT_MS = 240_000
 /** Simulations are CPU-bound, and run faster as one bundle. */
 const BUNDLED = /\.sim(\.long|\.deep)?\.test\.ts$/
 
+/**
+ * Most code of a test runs too briefly to repay its optimisation, so V8 waits ten times as long before it optimises a function.
+ * The V8 of a later Node does not have this flag.
+ */
+const V8_FLAGS = process.versions.node.startsWith('20.') ? ['--interrupt-budget=700000'] : []
+
 /** Id of a mutant to apply to the source. */
 const MUTANT = process.env['FENBU_MUTANT']
 
@@ -113,11 +119,11 @@ export default defineConfig({
     // Not threads: the tests of hostile peers measure the memory of their process.
     pool: 'forks',
     // Many tests cause a process warning on purpose, and Node prints those whatever the reporter is.
-    execArgv: process.argv.includes('--reporter=minimal') ? ['--no-warnings'] : [],
+    execArgv: [...(process.argv.includes('--reporter=minimal') ? ['--no-warnings'] : []), ...V8_FLAGS],
     experimental: { fsModuleCache: true },
     maxWorkers: availableParallelism(),
     testTimeout: TIMEOUT_MS,
     hookTimeout: TIMEOUT_MS,
-    expect: { poll: { timeout: TIMEOUT_MS / 4, interval: 10 } },
+    expect: { poll: { timeout: TIMEOUT_MS / 4, interval: 20 } },
   },
 })

@@ -1,3 +1,4 @@
+import { mkdirSync, mkdtempSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 
 /**
@@ -11,3 +12,9 @@ export const CLI: string = join(BUILT_PACKAGE, 'dist/cli/main.js')
 
 /** A program below `test` that imports only Node, the drivers and fenbu's entry points. `.ci/run` copies it into that package. */
 export const programPath = (path: string): string => join(BUILT_PACKAGE, path)
+
+/** Creates a directory inside that package. Its programs import `fenbu` as users do, and find the packages of the repository. */
+export function programFolder(name: string): string {
+  mkdirSync(join(BUILT_PACKAGE, '.fenbu'), { recursive: true })
+  return mkdtempSync(join(BUILT_PACKAGE, '.fenbu', `${name}-`))
+}

@@ -1,4 +1,4 @@
-// `npm test` and `npm run test:integration` compile `src` and `sim` once, module by module, and Node loads the result.
+// The test scripts compile `src` and `sim` once, module by module, and Node loads the result.
 // Vitest would send each module from its main process to every test process, and read each imported name through a getter.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
@@ -13,8 +13,19 @@ const FOLDER = join(ROOT, 'node_modules/.cache/compiled-source')
 /** fenbu imports this optional peer, which is installed with the ORMs. */
 export const POSTGRES_JS = join(ROOT, 'test/interop/node_modules/postgres/src/index.js')
 
+/** In the gate, the threads load the packed bundles, which start twice as fast as the modules of `dist`. */
+const PACKED_THREADS = {
+  name: 'packed threads',
+  resolveId: {
+    order: 'pre',
+    handler: (id) => (id === '#thread-code' ? join(ROOT, 'test/packed-threads.js') : null),
+  },
+}
+
 export async function compileSource() {
-  const build = await buildOf({ input: sources(), treeshake: false, preserveEntrySignatures: 'strict' })
+  const build = await buildOf({ input: sources(), treeshake: false, preserveEntrySignatures: 'strict' }, [
+    PACKED_THREADS,
+  ])
   const { output } = await build
     .generate({
       dir: FOLDER,

@@ -73,6 +73,7 @@ const FURTHER_ROOTS = {
 const TEST_TOOLS = [
   'package-lock.json',
   'test/bundle.ts',
+  'test/compiled-source.js',
   'test/interop/conda-packages.js',
   'test/interop/package-lock.json',
   'test/setup.ts',

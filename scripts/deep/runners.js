@@ -4,13 +4,16 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { constants } from 'node:os'
 import { dirname } from 'node:path'
+import { compileSource } from '../../test/compiled-source.js'
 import { vitestArguments } from '../test-levels.js'
 
 const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP']
 const REPORT = `.fenbu/deep/report-${process.pid}.json`
 
 export async function runTestFiles(files, seed, env = {}) {
+  await compileSource()
   const succeeded = await execute(vitestArguments(files, REPORT), {
+    FENBU_COMPILED: '1',
     FENBU_SEEDS: process.env.FENBU_SEEDS ?? '1',
     FENBU_FIRST_SEED: String(seed),
     ...env,

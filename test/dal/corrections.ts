@@ -1,10 +1,12 @@
 // Corrections of a recorded placement by a rebalance, and changes of the type of an integer key.
+
 import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { sql } from 'kysely'
 import { describe, expect, it } from 'vitest'
 import { abortRebalance, rebalance, verify } from '../../src/dal/internal.ts'
+import { CLI } from '../built-package.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { ITEM, keysBySource, range, TABLES, threeSources } from '../platform/orm/shards.ts'
 import { node } from './commands.ts'
@@ -185,10 +187,7 @@ export function corrections(engine) {
       const config = join(made.directory, `${randomUUID()}.json`)
       writeFileSync(config, JSON.stringify(optionsOf(tables)))
       const killAt = async (pattern) => {
-        const killed = await node(
-          ['dist/cli/main.js', 'dal', 'rebalance', '--writers-stopped', '--config', config],
-          pattern,
-        )
+        const killed = await node([CLI, 'dal', 'rebalance', '--writers-stopped', '--config', config], pattern)
         expect(killed).toMatchObject({ signal: 'SIGKILL' })
         await expect(direct[0].deleteFrom('products').execute()).rejects.toThrow('is being rebalanced')
       }

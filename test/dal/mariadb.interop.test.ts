@@ -1,3 +1,4 @@
+import { effort } from '../effort.ts'
 import { differential } from './differential.ts'
 import { shardKeys } from './keys.ts'
 import { merges } from './merges.ts'
@@ -22,4 +23,4 @@ shardKeys('mariadb')
 transactionsAcrossShards('mariadb')
 transactionSettings('mariadb')
 rebalancing('mariadb')
-differential('mariadb', 500)
+differential('mariadb', 1_000 * effort)

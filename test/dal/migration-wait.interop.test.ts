@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Migrator, sql } from 'kysely'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { CLI } from '../built-package.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { latch, recordLog } from '../workflow/setup.ts'
 import { databases } from './databases.ts'
@@ -66,7 +67,7 @@ describe('sqlite', () => {
     writeFileSync(config, JSON.stringify(options))
     const end = await holdLock(made.sharded(options))
 
-    const command = execFile(process.execPath, ['dist/cli/main.js', 'dal', 'rebalance', '--config', config])
+    const command = execFile(process.execPath, [CLI, 'dal', 'rebalance', '--config', config])
     const exited = once(command, 'exit')
     let printed = ''
     command.stderr.on('data', (text) => {

@@ -1,3 +1,4 @@
+import { effort } from '../effort.ts'
 import { differential } from './differential.ts'
 import { shardKeys } from './keys.ts'
 import { merges } from './merges.ts'
@@ -22,4 +23,4 @@ shardKeys('postgres')
 transactionsAcrossShards('postgres')
 transactionSettings('postgres')
 rebalancing('postgres')
-differential('postgres', 500, { timeZone: 'Asia/Shanghai', locale: 'en-US' })
+differential('postgres', 1_000 * effort, { timeZone: 'Asia/Shanghai', locale: 'en-US' })

@@ -28,7 +28,7 @@ shardKeys('sqlite')
 transactionsAcrossShards('sqlite')
 transactionSettings('sqlite')
 rebalancing('sqlite')
-differential('sqlite', effort < 1 ? 500 : 1_000)
+differential('sqlite', 1_000 * effort)
 
 describe('a loop of queries on SQLite', () => {
   const made = databases('sqlite')

@@ -1,9 +1,11 @@
 // Follows docs/guide/adopting.md and the pages of its steps with their own files, on the built package, PostgreSQL and RabbitMQ.
+
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { programFolder } from '../built-package.ts'
 import { freePort } from '../free-port.ts'
 import { sharedPostgres, sharedRabbitMq } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
@@ -45,9 +47,7 @@ beforeAll(async () => {
     PAYMENT_PORT: String(await freePort()),
   }
 
-  // Inside the repository, so that `fenbu` resolves to the package as its users import it.
-  mkdirSync('.fenbu', { recursive: true })
-  folder = resolve(mkdtempSync('.fenbu/adopting-guide-'))
+  folder = programFolder('adopting-guide')
   symlinkSync(MODULES, `${folder}/node_modules`)
   for (const { language, code } of BLOCKS) {
     if (language !== 'typescript' && language !== 'protobuf') continue

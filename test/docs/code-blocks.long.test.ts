@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { programFolder } from '../built-package.ts'
 import { type CodeBlock, codeBlocks, outputOf, pages, withoutComments } from './markdown.ts'
 import { PROGRAMS_TIMEOUT_MS, runPrograms } from './run-programs.ts'
 
@@ -18,9 +19,7 @@ const isRepeated = (i: number): boolean =>
   programs.findIndex(({ code }) => withoutComments(code) === withoutComments(programs[i]!.code)) < i
 const name = ({ page, line }: CodeBlock): string => `${page}:${line}`
 
-// Inside the repository, so that `fenbu` resolves to the package as its users import it.
-mkdirSync('.fenbu', { recursive: true })
-const folder = mkdtempSync('.fenbu/code-blocks-')
+const folder = programFolder('code-blocks')
 afterAll(() => rmSync(folder, { recursive: true }))
 
 describe('every program in the documentation', () => {

@@ -1,14 +1,14 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/index.ts'
 import { startServer } from '../../src/testing/index.ts'
+import { programFolder } from '../built-package.ts'
 import { codeBlocks } from './markdown.ts'
 
 it('the election in the guide fails for a waiting candidate whose node is deleted', async () => {
   const { code } = codeBlocks('docs/guide/coordination.md').find((block) => block.code.includes(' lead('))!
-  mkdirSync('.fenbu', { recursive: true })
-  const folder = mkdtempSync('.fenbu/election-')
+  const folder = programFolder('election')
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const file = resolve(folder, 'lead.ts')
   writeFileSync(file, `export ${/^async function lead.*?^}/ms.exec(code)![0]}`)

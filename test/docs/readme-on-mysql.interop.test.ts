@@ -1,7 +1,9 @@
 // test/packaging runs the same program on `embedded:`, against the installed package.
+
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
+import { programFolder } from '../built-package.ts'
 import { sharedMariaDb } from '../interop/shared-engines.ts'
 import { codeBlocks } from './markdown.ts'
 import { runPrograms } from './run-programs.ts'
@@ -12,9 +14,7 @@ it("the README's program of RPC runs with only its URL changed to MySQL", async 
   const changed = code.replace("'embedded:'", `'${url.replace(/^mariadb:/, 'mysql:')}?ssl-mode=PREFERRED'`)
   expect(changed).toContain("connect('mysql://")
 
-  // Inside the repository, so that `fenbu` resolves to the package as its users import it.
-  mkdirSync('.fenbu', { recursive: true })
-  const folder = mkdtempSync('.fenbu/readme-on-mysql-')
+  const folder = programFolder('readme-on-mysql')
   onTestFinished(() => rmSync(folder, { recursive: true }))
   writeFileSync(`${folder}/example.mts`, changed)
   const flags = ['--ignoreConfig', '--module', 'nodenext', '--types', 'node', '--skipLibCheck']

@@ -1,7 +1,9 @@
 // Runs the README's program of the outbox on the built package, with each database and broker that the README names.
+
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { programFolder } from '../built-package.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { sharedMariaDb, sharedPostgres, sharedRabbitMq } from '../interop/shared-engines.ts'
 import { codeBlocks } from './markdown.ts'
@@ -12,9 +14,7 @@ const SUCCESS = { status: 0, stdout: '{ orderId: 1 }\n', stderr: '' }
 let folder: string
 
 beforeAll(() => {
-  // Inside the repository, so that `fenbu` resolves to the package as its users import it.
-  mkdirSync('.fenbu', { recursive: true })
-  folder = mkdtempSync('.fenbu/readme-outbox-')
+  folder = programFolder('readme-outbox')
   writeFileSync(`${folder}/embedded.mts`, code)
   writeFileSync(
     `${folder}/rabbitmq.mts`,

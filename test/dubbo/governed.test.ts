@@ -1,4 +1,5 @@
 // fenbu on both sides of Triple: discovery, governance and limits.
+
 import { execFile } from 'node:child_process'
 import { createServer } from 'node:http2'
 import { Readable } from 'node:stream'
@@ -14,6 +15,7 @@ import {
 import { encodeTriple } from '../../src/dubbo/wire/triple.ts'
 import { type CurrentCall, currentCall } from '../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
+import { CLI } from '../built-package.ts'
 import { exchange, listening, readZnodes, writeZnodes } from './recording.ts'
 
 let zookeeper: TestServer
@@ -211,7 +213,7 @@ it('takes field types from fenbu call --classes', async () => {
   const { provide } = await setUp()
   await provide('demo.Users', { save: (user) => `${javaClassOf(user)} ${typeof user.id}` })
   const { stdout } = await promisify(execFile)(process.execPath, [
-    ...['dist/cli/main.js', 'call', 'demo.Users', 'save', '{"id":"1"}', '--dubbo'],
+    ...[CLI, 'call', 'demo.Users', 'save', '{"id":"1"}', '--dubbo'],
     ...['--signature', 'String save(demo.User)', '--classes', '{"demo.User":{"id":"long"}}'],
     ...['--registry', zookeeper.url, '--timeout-ms', '60000'],
   ])

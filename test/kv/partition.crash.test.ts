@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectDataSets } from '../../src/kv/index.ts'
+import { CLI } from '../built-package.ts'
 import { freePort } from '../free-port.ts'
 import type { Loose } from './ap-contract.ts'
 
@@ -64,14 +65,7 @@ async function startCluster() {
       '--address',
       addresses[member]!,
     ]
-    const child = spawn(process.execPath, [
-      'dist/cli/main.js',
-      'server',
-      ...flags,
-      ...more,
-      '--cluster',
-      addresses.join(),
-    ])
+    const child = spawn(process.execPath, [CLI, 'server', ...flags, ...more, '--cluster', addresses.join()])
     const closed = once(child, 'close')
     const server = {
       ready: Promise.race([once(child.stdout, 'data'), closed]),

@@ -12,6 +12,7 @@ import { SessionPool } from '../../src/lock/session/session-pool.ts'
 import { NODE_WORLD } from '../../src/lock/world.ts'
 import type { FenbuError } from '../../src/platform/base/index.ts'
 import { examine } from '../../src/tools/cli/diagnosis/diagnosis.ts'
+import { programPath } from '../built-package.ts'
 import { startRelay } from '../platform/engines/relay.ts'
 import { redisClientOf } from './redis-client.mjs'
 
@@ -367,7 +368,7 @@ export function describeLocks(
 
     it('passes a lock to the next waiter after the TTL of its dead holder', async () => {
       const sku = name()
-      const holder = fork('test/lock/dying-process.mjs', [
+      const holder = fork(programPath('test/lock/dying-process.mjs'), [
         JSON.stringify(server.client ?? server.url),
         sku,
         '1000',
@@ -476,7 +477,7 @@ export function describeLocks(
     it('lets a process exit by itself once it has closed its locks, whatever was in flight', async () => {
       const sku = name()
       await open().lock(sku)
-      const standby = fork('test/lock/closing-process.mjs', [
+      const standby = fork(programPath('test/lock/closing-process.mjs'), [
         JSON.stringify(server.client ?? server.url),
         sku,
       ])

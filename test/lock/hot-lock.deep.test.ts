@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/lock/index.ts'
+import { programPath } from '../built-package.ts'
 import { startEmbedded } from '../coordination/embedded-engine.ts'
 import {
   sharedEtcd,
@@ -36,7 +37,7 @@ describe.each([
       })
       // Forty starts at once would starve the renewals of the first processes.
       while (children.length < processes) {
-        children.push(fork('test/lock/waiters-process.mjs', [url, name, String(waiters)]))
+        children.push(fork(programPath('test/lock/waiters-process.mjs'), [url, name, String(waiters)]))
         await once(children.at(-1), 'message')
       }
 

@@ -1,14 +1,13 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
+import { programFolder } from '../built-package.ts'
 import { expectDocumentedOutput, guideSamples } from './guide-samples.ts'
 
 /** The root package does not depend on these packages. `example.deep.test.ts` installs them and runs their programs. */
 const DEEP_RUN_PACKAGES = ['class-validator', '@nestjs/testing']
 
 it('the NestJS programs of the guides compile and print the documented output', () => {
-  // Inside the repository, so that `fenbu` resolves to the package as its users import it.
-  mkdirSync('.fenbu', { recursive: true })
-  const folder = mkdtempSync('.fenbu/nestjs-guides-')
+  const folder = programFolder('nestjs-guides')
   onTestFinished(() => rmSync(folder, { recursive: true }))
 
   const { programs } = guideSamples()

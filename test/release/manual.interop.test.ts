@@ -1,8 +1,10 @@
 // The first rule of compatibility: the programs in the manual of the last release work on this version, after the steps of the changelog.
+
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { programFolder } from '../built-package.ts'
 import { codeBlocks, outputOf, pages } from '../docs/markdown.ts'
 import { PROGRAMS_TIMEOUT_MS, runPrograms } from '../docs/run-programs.ts'
 import { sharedPostgres, sharedRabbitMq } from '../interop/shared-engines.ts'
@@ -94,9 +96,7 @@ let errors: string[]
 
 beforeAll(async () => {
   await thirdPartyPackage('typeorm')
-  // Inside the repository, so that `fenbu` resolves to the package as its users import it.
-  mkdirSync('.fenbu', { recursive: true })
-  folder = resolve(mkdtempSync('.fenbu/released-manual-'))
+  folder = programFolder('released-manual')
   for (const { file, code } of programs) {
     mkdirSync(dirname(join(folder, file)), { recursive: true })
     writeFileSync(join(folder, file), code)

@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline'
 import { connect as connectTls } from 'node:tls'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectDataSets } from '../../src/kv/index.ts'
+import { CLI } from '../built-package.ts'
 import { freePort } from '../free-port.ts'
 import { createAuthority, issueCertificate } from '../platform/host/issue-certificate.ts'
 
@@ -51,7 +52,7 @@ it('members follow a mounted secret with a new authority and new users, and igno
       'log-format': 'json',
     }
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value])
-    const child = spawn(process.execPath, ['dist/cli/main.js', 'server', ...args, ...more])
+    const child = spawn(process.execPath, [CLI, 'server', ...args, ...more])
     const closed = once(child, 'close')
     const records = []
     const lines = createInterface(child.stderr).on('line', (line) => records.push(JSON.parse(line)))

@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
 import { connectDataSets } from '../../src/kv/index.ts'
 import { startServer } from '../../src/server/index.ts'
+import { CLI } from '../built-package.ts'
 import { channelAt } from './admin/api.ts'
 
 const HEAP_MIB = 128
@@ -20,7 +21,7 @@ async function newFolder() {
 
 /** Starts `fenbu server` with default limits and a small heap. */
 async function startSmall(data, ...flags) {
-  const command = ['dist/cli/main.js', 'server', '--port', '0', '--data', data, ...flags]
+  const command = [CLI, 'server', '--port', '0', '--data', data, ...flags]
   const child = spawn(process.execPath, [`--max-old-space-size=${HEAP_MIB}`, ...command], {
     stdio: ['ignore', 'pipe', 'ignore'],
   })

@@ -5,6 +5,7 @@ import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, openOutbox } from '../../src/transaction/index.ts'
+import { CLI } from '../built-package.ts'
 import { startRelay } from '../platform/engines/relay.ts'
 import { openClient } from '../platform/orm/clients.mjs'
 import { closing, openDatabase, restrictedUrl } from '../platform/orm/databases.ts'
@@ -225,7 +226,7 @@ it.each([
   await fenbu('schema', 'migrate', url, '--for', 'outbox')
   await query(insertEvents('old', `select 'a/1', hex(zeroblob(200000))`))
   await query('pragma wal_checkpoint(truncate)')
-  const command = [process.execPath, 'dist/cli/main.js', 'outbox', 'drop', '--url', url, 'a/1', '--yes']
+  const command = [process.execPath, CLI, 'outbox', 'drop', '--url', url, 'a/1', '--yes']
   const child = spawn('sh', ['-c', script, `${url.slice('sqlite:'.length)}.jsonl`, ...command])
   child.stdout.destroy()
   const [stderr, [exitCode]] = await Promise.all([text(child.stderr), once(child, 'exit')])

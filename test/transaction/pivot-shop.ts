@@ -7,7 +7,7 @@ import { withSession } from '../../src/platform/sql/table-database.ts'
 import * as current from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { PivotAgent } from '../../src/transaction/saga/pivot.ts'
-import { CURRENT } from '../release/released-build.js'
+import { BUILT_PACKAGE } from '../built-package.ts'
 import type { TestLog } from './test-log.ts'
 
 export type OpenDatabase = () => Promise<readonly [url: string, database: current.DatabaseHandle]>
@@ -96,7 +96,7 @@ export async function openPivotShop(open: OpenDatabase = openFile, openLog: Open
       await expect.poll(shop.sagas).toEqual([])
     },
     /** A purchase in a process of this build that is killed just before or just after its commit. */
-    async crash(when: 'before' | 'after', build = CURRENT) {
+    async crash(when: 'before' | 'after', build = BUILT_PACKAGE) {
       const buyer = fork('test/transaction/dying-buyer.mjs', [build, log, url, when])
       expect(await once(buyer, 'close')).toEqual([null, 'SIGKILL'])
       done.push('reserve', 'charge')

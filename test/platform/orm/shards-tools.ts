@@ -1,9 +1,11 @@
 // A project that has fenbu and the ORMs installed, and runs their own command lines.
+
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { onTestFinished } from 'vitest'
+import { BUILT_PACKAGE, CLI } from '../../built-package.ts'
 import { thirdPartyPackage } from '../../interop/third-party.ts'
 
 const INTEROP = resolve('test/interop/node_modules')
@@ -19,7 +21,7 @@ export async function toolProject(files: Record<string, string>) {
   for (const name of ['prisma', '@prisma', 'drizzle-kit', 'drizzle-orm', 'typeorm', 'pg', 'mysql2'])
     link(join(INTEROP, name), name)
   for (const name of ['prisma', 'drizzle-kit']) link(join(INTEROP, '.bin', name), `.bin/${name}`)
-  link(resolve('.'), 'fenbu')
+  link(BUILT_PACKAGE, 'fenbu')
   link(resolve('node_modules/@types'), '@types')
   const write = (entries: Record<string, string>, mode = 0o644) => {
     for (const [name, text] of Object.entries(entries)) {
@@ -28,7 +30,7 @@ export async function toolProject(files: Record<string, string>) {
     }
   }
   write({ 'package.json': '{ "type": "module" }', ...files })
-  write({ 'node_modules/.bin/fenbu': `#!/bin/sh\nexec node '${resolve('dist/cli/main.js')}' "$@"\n` }, 0o755)
+  write({ 'node_modules/.bin/fenbu': `#!/bin/sh\nexec node '${CLI}' "$@"\n` }, 0o755)
   /** Runs shell commands until one fails, without a terminal. */
   const sh = (script: string, variables = {}) =>
     new Promise<{ code: number; output: string }>((done) => {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
+import { CLI } from '../../built-package.ts'
 import { Client, socketTo, table } from './client.ts'
 
 // In a process of its own, because the rate limit of the log counts the records of all brokers in a process.
@@ -12,7 +13,7 @@ it('fenbu server logs why it closed a channel or a connection, one line each and
   const data = await mkdtemp(join(tmpdir(), 'fenbu-close-log-'))
   const flags = ['--port', '0', '--data', data, '--log-format', 'json', '--amqp-max-channels', '100']
   const limit = ['--partial-frame-timeout', '200ms']
-  const server = spawn(process.execPath, ['dist/cli/main.js', 'server', ...flags, ...limit])
+  const server = spawn(process.execPath, [CLI, 'server', ...flags, ...limit])
   const ended = once(server, 'close')
   onTestFinished(async () => {
     server.kill('SIGKILL')

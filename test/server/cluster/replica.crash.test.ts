@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { below, seededRandom } from '../../../sim/simulator/index.ts'
+import { bundledProgram } from '../../bundle.ts'
 import { effort, firstSeed } from '../../effort.ts'
 
 /** At least so many, and with all tests more as long as there is time. */
@@ -16,7 +17,7 @@ const CHAINS = 2
 /** A process is killed after a random number of acknowledgements, and then at a random moment. */
 const ACKS_MAX = 200
 const DELAY_MS_MAX = 8
-const PROGRAM = 'test/server/cluster/fixtures/proposing.mjs'
+const PROGRAM = await bundledProgram('test/server/cluster/fixtures/proposing.mjs')
 
 const children = new Set<ChildProcess>()
 const folders: string[] = []

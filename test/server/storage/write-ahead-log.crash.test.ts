@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { below, seededRandom } from '../../../sim/simulator/index.ts'
+import { bundledProgram } from '../../bundle.ts'
 import { effort, firstSeed } from '../../effort.ts'
 
 /** At least so many, and with all tests more as long as there is time. */
@@ -17,7 +18,7 @@ const ACKS_MAX = 60
 const DELAY_MS_MAX = 10
 /** Some are killed while they open the log. */
 const OPENING_MS_MAX = 120
-const PROGRAM = 'test/server/storage/fixtures/appending.mjs'
+const PROGRAM = await bundledProgram('test/server/storage/fixtures/appending.mjs')
 
 const children = new Set<ChildProcess>()
 const folders: string[] = []

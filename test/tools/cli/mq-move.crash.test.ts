@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/mq/index.ts'
+import { CLI } from '../../built-package.ts'
 import { startEmbeddedBroker } from '../../server/broker/embedded-broker.ts'
 import { fenbu } from './command-line.ts'
 
@@ -27,7 +28,7 @@ it.each([
     },
     { prefetch: 500 },
   )
-  const child = spawn(process.execPath, ['dist/cli/main.js', ...args, '--rate', '500'], { stdio: 'ignore' })
+  const child = spawn(process.execPath, [CLI, ...args, '--rate', '500'], { stdio: 'ignore' })
   kill = () => void child.kill('SIGKILL')
   expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
   expect(seen.size).toBeLessThan(MESSAGES)

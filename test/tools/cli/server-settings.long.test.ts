@@ -4,13 +4,14 @@ import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { connect as connectTls } from 'node:tls'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/coordination/index.ts'
 import { connect as connectMq } from '../../../src/mq/index.ts'
 import { operations } from '../../../src/protocols/zookeeper/index.ts'
+import { CLI } from '../../built-package.ts'
 import { Client } from '../../server/broker/client.ts'
 import { RawClient } from '../../server/coordination/raw-client.ts'
 import { EXIT, fenbu } from './command-line.ts'
@@ -33,7 +34,7 @@ describe('a server takes its options', () => {
       'max-sessions': 1,
       'max-watch-bytes': '1KiB',
     })
-    const server = spawn(process.execPath, ['dist/cli/main.js', 'server', '--port', '0'], {
+    const server = spawn(process.execPath, [CLI, 'server', '--port', '0'], {
       env: {
         ...process.env,
         FENBU_SERVER_CONFIG: file,
@@ -74,7 +75,7 @@ describe('a server takes its options', () => {
       'super-digest': `root:${createHash('sha1').update('root:secret').digest('base64')}`,
     })
     const args = ['server', '--port', '0', '--data', `${folder}/data`, '--config', file]
-    const server = spawn(process.execPath, ['dist/cli/main.js', ...args], {
+    const server = spawn(process.execPath, [CLI, ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     onTestFinished(() => void server.kill('SIGKILL'))
@@ -116,7 +117,7 @@ describe('a server takes its options', () => {
         "port": 0, "data": "~/data", "amqp": null, "tick-ms": "1s", "max-tree-bytes": "1 GiB",
         "tls-cert": "~/tls.crt", "tls-key": "~/tls.key", "log-format": "json", }`,
     )
-    const server = spawn(process.execPath, ['dist/cli/main.js', 'server', '--config', file], {
+    const server = spawn(process.execPath, [CLI, 'server', '--config', file], {
       env: {
         ...process.env,
         HOME: folder,
@@ -194,7 +195,7 @@ describe('a server takes its options', () => {
   it('and refuses a path with ~ that also exists as written, instead of starting empty in the home directory', async () => {
     const { folder } = await settingsFile({})
     await mkdir(`${folder}/~/data`, { recursive: true })
-    const args = [resolve('dist/cli/main.js'), 'server', '--port', '0', '--data', '~/data']
+    const args = [CLI, 'server', '--port', '0', '--data', '~/data']
     const server = spawn(process.execPath, args, { cwd: folder, env: { ...process.env, HOME: folder } })
     onTestFinished(() => void server.kill('SIGKILL'))
     const [stderr, [exitCode]] = await Promise.all([server.stderr.toArray(), once(server, 'exit')])

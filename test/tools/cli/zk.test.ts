@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/coordination/index.ts'
+import { CLI } from '../../built-package.ts'
 import { startEmbedded } from '../../coordination/embedded-engine.ts'
 import { EXIT } from './command-line.ts'
 import { describeZkVerbs } from './zk-verbs.ts'
@@ -12,7 +13,7 @@ describeZkVerbs('fenbu', () => startEmbedded())
 it('fenbu zk watch exits quietly when its stdout is closed', async () => {
   const engine = await startEmbedded()
   const client = connect(engine.url)
-  const args = ['dist/cli/main.js', 'zk', 'watch', '/', '--recursive', '--url', engine.url]
+  const args = [CLI, 'zk', 'watch', '/', '--recursive', '--url', engine.url]
   const child = spawn(process.execPath, args)
   onTestFinished(async () => {
     child.kill('SIGKILL')

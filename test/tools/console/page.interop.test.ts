@@ -1,4 +1,5 @@
 // The claims of the page, in Chromium. The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
+
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
@@ -6,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { connect } from '../../../src/index.ts'
 import { openRegistry } from '../../../src/registry/index.ts'
 import { openOutbox } from '../../../src/transaction/index.ts'
+import { repeatsInDeepRun } from '../../effort.ts'
 import { refusedAddress } from '../../free-port.ts'
 import { startRealConsul } from '../../interop/real-consul.ts'
 import { startRealEtcd } from '../../interop/real-etcd.ts'
@@ -123,7 +125,7 @@ it('shows the values of a run only after a click, and no field whose name contai
   await page.getByText(input.mail).waitFor({ state: 'detached' })
 })
 
-it.each(['postgres', 'mysql', 'sqlite'])(
+it.each(['postgres', 'mysql', ...repeatsInDeepRun('sqlite')])(
   'on %s, counts, filters and cancels the runs that wait for a limit, and searches all runs',
   async (dialect) => {
     const { url, query } = await openLimitedRuns(dialect)
@@ -258,12 +260,15 @@ describe('on each kind of registry', () => {
 
   it.each([
     ['a fenbu server', async () => (await openWorld('fenbu')).server, { hasLocks: true }],
-    ['ZooKeeper', sharedZooKeeper, { hasLocks: true }],
     ['etcd with TLS', etcdWithTls, { hasLocks: true, ca: `${CERTIFICATES}/ca.crt` }],
     ['Consul', () => stopped(startRealConsul()), {}],
     ['Nacos', () => stopped(startNacosStandIn()), {}],
     ['PostgreSQL', sharedPostgres, { hasLocks: true, lacksRules: true }],
-    ['MariaDB', sharedMariaDb, { hasLocks: true, lacksRules: true }],
+    // `console.interop.test.ts` has the locks of these, and the services on ZooKeeper. MariaDB has the registry of PostgreSQL.
+    ...repeatsInDeepRun(
+      ['ZooKeeper', sharedZooKeeper, { hasLocks: true }],
+      ['MariaDB', sharedMariaDb, { hasLocks: true, lacksRules: true }],
+    ),
     ['Redis', sharedRedis, { hasLocks: true }],
   ])(
     'shows a provider on %s, and the process that holds a lock',
