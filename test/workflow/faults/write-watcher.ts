@@ -146,16 +146,13 @@ function writeRecognizer() {
   }
 
   function writeOf(record, text: string) {
-    // Only the owner's writes raise the revision.
+    // Only the owner's writes raise the revision. After a failed one, its next write has the same revision.
     const same = records.get(`${record.uid} ${record.revision}`)
-    if (
-      same &&
-      record.parent &&
-      (record.parent.isWaiting !== same.parent.isWaiting || (record.outcome && !same.outcome))
-    )
+    const cancels = same && record.outcome?.type === 'cancelled' && !same.outcome
+    if (same && record.parent && (record.parent.isWaiting !== same.parent.isWaiting || cancels))
       return { write: parentWriteOf(same, record), record }
     if (same && record.signals.length > same.signals.length) return { write: 'signal', record }
-    if (same && record.outcome && !same.outcome) return { write: 'cancel', record }
+    if (cancels) return { write: 'cancel', record }
 
     records.set(`${record.uid} ${record.revision}`, record)
     if (text.includes('insert into') && record.revision === 0) return { write: 'insert', record }
