@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { CLI, programPath } from '../built-package.ts'
+import { CLI } from '../built-package.ts'
 import { databases, failure } from './databases.ts'
 import { contentsOf, twoFullSources } from './rebalance.ts'
 import { interrupt } from './rebalance-safety.ts'
@@ -43,7 +43,7 @@ export function commandWith(made, options, command = CLI) {
 /** Runs code that has `db`, `Migrator` and `die`. */
 function withDb(options, code) {
   const program = `import { Kysely, Migrator } from 'kysely'
-    import { sharded } from '${pathToFileURL(programPath('dist/dal/index.js'))}'
+    import { sharded } from '${pathToFileURL(resolve('dist/dal/index.js'))}'
     const db = new Kysely({ dialect: sharded(${JSON.stringify(options)}) })
     const die = () => process.kill(process.pid, 'SIGKILL')
     ${code}

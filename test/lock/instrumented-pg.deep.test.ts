@@ -1,5 +1,6 @@
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import pg from 'pg'
+import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/lock/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
@@ -14,7 +15,9 @@ it("locks and counters work under OpenTelemetry's instrumentation of pg with SQL
   )
   onTestFinished(() => instrumentation.disable())
   const { Client } = await thirdPartyPackage('pg')
-  vi.doMock('pg', () => ({ default: { Client }, Client }))
+  const original = pg.Client
+  pg.Client = Client
+  onTestFinished(() => void (pg.Client = original))
   const locks = connect((await sharedPostgres()).url)
   onTestFinished(() => locks.close())
   const [first, second] = [await locks.lock('sku'), locks.lock('sku')]
