@@ -55,10 +55,12 @@ const TIMEOUT_MS = 240_000
 const BUNDLED = /\.sim(\.long|\.deep)?\.test\.ts$/
 
 /**
- * Most code of a test runs too briefly to repay its optimisation, so V8 waits ten times as long before it optimises a function.
- * The V8 of a later Node does not have this flag.
+ * Most code of an integration test runs too briefly to repay its optimisation, so V8 waits ten times as long before it optimises
+ * a function. That would slow the many simulations of `npm test`. The V8 of a later Node does not have this flag.
  */
 const V8_FLAGS = process.versions.node.startsWith('20.') ? ['--interrupt-budget=700000'] : []
+
+const IS_NPM_TEST = process.argv.includes('--reporter=minimal')
 
 /** Id of a mutant to apply to the source. */
 const MUTANT = process.env['FENBU_MUTANT']
@@ -119,7 +121,7 @@ export default defineConfig({
     // Not threads: the tests of hostile peers measure the memory of their process.
     pool: 'forks',
     // Many tests cause a process warning on purpose, and Node prints those whatever the reporter is.
-    execArgv: [...(process.argv.includes('--reporter=minimal') ? ['--no-warnings'] : []), ...V8_FLAGS],
+    execArgv: IS_NPM_TEST ? ['--no-warnings'] : V8_FLAGS,
     experimental: { fsModuleCache: true },
     maxWorkers: availableParallelism(),
     testTimeout: TIMEOUT_MS,
