@@ -17,7 +17,9 @@ it("locks and counters work under OpenTelemetry's instrumentation of pg with SQL
   const { Client } = await thirdPartyPackage('pg')
   const original = pg.Client
   pg.Client = Client
-  onTestFinished(() => void (pg.Client = original))
+  onTestFinished(() => {
+    pg.Client = original
+  })
   const locks = connect((await sharedPostgres()).url)
   onTestFinished(() => locks.close())
   const [first, second] = [await locks.lock('sku'), locks.lock('sku')]
