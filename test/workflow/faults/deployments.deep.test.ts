@@ -1,6 +1,6 @@
 // The faults of processes.crash.interop.test.ts in the deployments of deployments.interop.test.ts.
 import { describe, it } from 'vitest'
-import { pgBouncerUrl, postgresUrl, serializableUrl, synchronousPair } from './deployments.ts'
+import { pgBouncerUrl, postgresUrl, serializableUrl, slowFinishUrl, synchronousPair } from './deployments.ts'
 import { BATCH_SIZE, expectRecovery, FAULTS, tasksOf } from './process-faults.ts'
 
 describe.each(FAULTS)('each effect remains once or is undone when a worker is %s at any write', (fault) => {
@@ -17,6 +17,11 @@ describe.each(FAULTS)('each effect remains once or is undone when a worker is %s
 
   it('with the default isolation level serializable', async () => {
     await expectRecovery(await serializableUrl(), tasks)
+  })
+
+  it('with a finish that commits after the worker has given it up', async () => {
+    const finishes = tasks.filter(({ point }) => point.write.endsWith('finish') && point.phase === 'after')
+    await expectRecovery(await slowFinishUrl(), finishes)
   })
 
   // A pair fails over only once, so each batch has its own.

@@ -12,7 +12,7 @@ import { type Database, openDatabase } from './databases.ts'
 import type { Fault, Task } from './worker-main.ts'
 import { workerProcesses } from './worker-process.ts'
 import { childrenOf, LEASE_MS, openWorker, POLL_MS, placeOrder } from './workload.ts'
-import type { Hit } from './write-watcher.ts'
+import { containsWrite, type Hit } from './write-watcher.ts'
 
 export const FAULTS: readonly Fault[] = ['killed', 'frozen', 'disconnected']
 /** Number of worker processes that have their faults at the same time. */
@@ -152,14 +152,7 @@ async function hasStored(database: Database, { record }: Hit): Promise<boolean> 
   const [row] = await database.query(
     `select record from fenbu_workflow where record like '%"uid":"${record.uid}"%'`,
   )
-  if (row === undefined) return false
-  const { revision, signals, outcome, parent } = JSON.parse(row.record)
-  return (
-    revision >= record.revision &&
-    signals.length >= record.signals.length &&
-    (!record.parent?.isWaiting || parent.isWaiting) &&
-    (!record.outcome || outcome !== undefined)
-  )
+  return row !== undefined && containsWrite(JSON.parse(row.record), record)
 }
 
 async function untilTakenOver(database: Database, id: string, { owner }): Promise<void> {

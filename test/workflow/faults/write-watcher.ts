@@ -28,8 +28,10 @@ export function watchWrites(
   const writesOf = writeRecognizer()
   const lockingConnections = new Set()
   const guardedConnections = new Set()
+  /** A worker gives up a late statement, which may still commit. It is `after` such a write once it has read the record. */
+  const givenUp = new Set<Pick<Hit, 'write' | 'record'>>()
 
-  /** Returns a function to call before each statement of one connection. That returns one to call after its success. */
+  /** Returns a function to call before each statement of one connection. That returns the handlers of the statement's end. */
   function watchConnection(destroy: () => void) {
     let transaction: { writes: object[] } | undefined
     const reach = (phase, writes = []) => {
@@ -47,6 +49,17 @@ export function watchWrites(
       }
     }
 
+    const giveUp = (writes = []) => {
+      for (const write of writes) if (write.record) givenUp.add(write)
+    }
+    const noticeGivenUp = (rows) => {
+      for (const write of givenUp)
+        if (rows.some((row) => row?.record && containsWrite(JSON.parse(row.record), write.record))) {
+          givenUp.delete(write)
+          reach('after', [write])
+        }
+    }
+
     return (text: string, values = []) => {
       // On PostgreSQL, one message may carry a statement together with its BEGIN, its COMMIT or both.
       const begins = text.startsWith('begin')
@@ -58,7 +71,7 @@ export function watchWrites(
         transaction = undefined
         lockingConnections.delete(destroy)
         guardedConnections.delete(destroy)
-        return () => reach('after', writes)
+        return { answered: () => reach('after', writes), failed: () => giveUp(writes) }
       }
 
       // Only a claim is a write of its own after the first of a transaction.
@@ -68,11 +81,17 @@ export function watchWrites(
       if (writes[0]?.write.startsWith('guarded')) guardedConnections.add(destroy)
       if (transaction && text.includes('fenbu_workflow') && /\b(?:update|insert)\b/.test(text))
         lockingConnections.add(destroy)
-      return () => {
-        if (begins && !commits) transaction = { writes: [] }
-        if (transaction && dialect === 'sqlite') lockingConnections.add(destroy)
-        if (transaction) transaction.writes.push(...writes)
-        else reach('after', writes)
+      return {
+        answered(rows = []) {
+          if (begins && !commits) transaction = { writes: [] }
+          if (transaction && dialect === 'sqlite') lockingConnections.add(destroy)
+          if (transaction) transaction.writes.push(...writes)
+          else reach('after', writes)
+          noticeGivenUp(rows)
+        },
+        failed() {
+          if (commits || !(begins || transaction)) giveUp([...(transaction?.writes ?? []), ...writes])
+        },
       }
     }
   }
@@ -87,6 +106,17 @@ export function watchWrites(
       wrapPool(pool, dialect === 'postgres' ? 'connect' : 'getConnection', watchConnection)
 }
 
+/** True if a stored record is the written one, or a later one of the same run. */
+export function containsWrite(stored, written): boolean {
+  return (
+    stored.uid === written.uid &&
+    stored.revision >= written.revision &&
+    stored.signals.length >= written.signals.length &&
+    (!written.parent?.isWaiting || stored.parent.isWaiting) &&
+    (!written.outcome || stored.outcome !== undefined)
+  )
+}
+
 function wrapPool(pool, checkout: string, watchConnection): void {
   const connect = pool[checkout].bind(pool)
   pool[checkout] = async (callback) => {
@@ -99,9 +129,13 @@ function wrapPool(pool, checkout: string, watchConnection): void {
     )
 
     client.query = async (statement, ...rest) => {
-      const after = before(statement.text ?? statement.sql ?? statement, statement.values)
-      const result = await query.call(client, statement, ...rest)
-      after()
+      const { answered, failed } = before(statement.text ?? statement.sql ?? statement, statement.values)
+      const result = await query.call(client, statement, ...rest).catch((error) => {
+        failed()
+        throw error
+      })
+      // pg answers with one or several results, and mysql2 with the rows and the fields.
+      answered([result].flat().flatMap((each) => each?.rows ?? each))
       return result
     }
     return client
@@ -112,9 +146,9 @@ function wrapSqlite(database, before): void {
   const exec = database.exec.bind(database)
   const prepare = database.prepare.bind(database)
   const watched = (text: string, run) => {
-    const after = before(text)
+    const { answered } = before(text)
     const result = run()
-    after()
+    answered()
     return result
   }
 
