@@ -130,7 +130,7 @@ function wrapPool(pool, checkout: string, watchConnection): void {
 
     client.query = async (statement, ...rest) => {
       const { answered, failed } = before(statement.text ?? statement.sql ?? statement, statement.values)
-      const result = await query.call(client, statement, ...rest).catch((error) => {
+      const result = await Promise.resolve(query.call(client, statement, ...rest)).catch((error) => {
         failed()
         throw error
       })
