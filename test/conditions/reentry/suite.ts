@@ -2,12 +2,15 @@
 import { afterAll, describe, it } from 'vitest'
 import { startServer } from '../../../src/testing/index.ts'
 import { sharedConsul, sharedEtcd } from '../../interop/shared-engines.ts'
+import { startNacosStandIn } from '../../nacos/stand-in.ts'
 import { CellProcess, inNewProcess, listCells } from '../cells.ts'
 
 export async function reentryCells(filter, more = {}): Promise<void> {
   const cells = await inNewProcess((child) => listCells(child, filter, 'reentry'))
   const server = await startServer()
   afterAll(() => server.close())
+  const nacos = await startNacosStandIn({ hasLogin: false })
+  afterAll(nacos.stop)
   const resources = {
     ...more,
     sharedServer: () => ({ url: server.url, amqpUrl: server.amqpUrl }),
@@ -15,6 +18,7 @@ export async function reentryCells(filter, more = {}): Promise<void> {
     amqp: () => server.amqpUrl,
     etcd: async () => (await sharedEtcd()).url,
     consul: async () => (await sharedConsul()).url,
+    nacos: () => nacos.url,
   }
 
   describe.concurrent.each([...new Set(cells.map(([, cell]) => cell.module))])('%s', (module) => {

@@ -11,8 +11,10 @@ const PLACES = {
   transaction: (flow, callback) => flow.transaction('take', callback),
 }
 
+const IN_TRANSACTION = { refusal: /was called inside flow.transaction/ }
+
 export const rows = {
-  ...fromCallbacks(callbacks, { transaction: { refusal: /was called inside flow.transaction/ } }),
+  ...fromCallbacks(callbacks, { transaction: IN_TRANSACTION, onAbort: IN_TRANSACTION }),
   ...fromClosing(handles),
   ...forEach(Object.entries(PLACES), ([place, run]) => ({
     [`a ${place} that uses its worker`]: owned({
@@ -21,11 +23,19 @@ export const rows = {
       drains: ['workflows.close'],
       async open(callback, drainTimeoutMs) {
         const { workflows } = await openWorkflows('postgres')
-        const runs = workflows.define(uniqueName(), (flow) => run(flow, callback))
+        let hasReturned = false
+        const runs = workflows.define(uniqueName(), async (flow) => {
+          await run(flow, callback)
+          hasReturned = true
+        })
+        // A cancellation that the callback does not await races with the end of the run.
+        const unlessOvertaken = (error) => {
+          if (!hasReturned || error.code !== 'WORKFLOW_TOO_LATE') throw error
+        }
         return {
           workflows: { close: () => workflows.close({ drainTimeoutMs }) },
           startAnother: () => runs.start('two'),
-          cancel: () => runs.cancel('one'),
+          cancel: () => runs.cancel('one').catch(unlessOvertaken),
           trigger: () => runs.start('one'),
         }
       },
