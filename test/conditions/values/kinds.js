@@ -6,7 +6,7 @@ import { uniqueName } from '../cell.js'
 /** The expected result of a value that the sender refuses. */
 export const REFUSED = Symbol('refused')
 /** The last is PostgreSQL's own refusal of NUL. */
-const REFUSAL = /INVALID|UNENCODABLE|MQ_REQUEST_FAILED|22021/
+const REFUSAL = /INVALID|UNENCODABLE|MQ_REQUEST_FAILED|DAL_UNSUPPORTED|22021/
 
 const DATE = new Date('2024-02-29T20:30:40.123Z')
 const BYTES = Buffer.from([0, 255, 39])

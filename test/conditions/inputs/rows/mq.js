@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createRequire } from 'node:module'
-import { until } from '../../cell.js'
 import { listOf, MIB } from '../small-server.js'
 
 const load = createRequire(new URL('../../../interop/', import.meta.url))
@@ -73,16 +72,12 @@ export const rows = {
       listOf(count, () => channel.sendToQueue('a', Buffer.alloc(400), { persistent: true })),
   ),
 
-  // The default limit exceeds this heap, which is a known defect. The server names a limit that fits.
-  'queues by AMQP, with the default limit': overAmqp({ below: 1 }, (_channel, _size, server) =>
-    until('warning', () => server.log.includes('--amqp-max-objects to 131072')),
-  ),
-  'queues by AMQP, with the advised limit': overAmqp(
+  // The default limit follows the heap.
+  'queues by AMQP': overAmqp(
     {
       covers: ['server BrokerOptionsInput.maxObjects'],
-      flags: ['--amqp-max-objects', '131072'],
-      below: 131_065,
-      above: 131_066,
+      below: 65_529,
+      above: 65_530,
       refusal: /--amqp-max-objects/,
     },
     async (channel, count, server) => {

@@ -78,7 +78,7 @@ export const rows = {
         mq
           .queue(name)
           .request({ password, user: 'annabel' }, { headers: { password: new Map([['new', 'hunter2']]) } }),
-        /declined/,
+        { code: 'MQ_REQUEST_FAILED' },
       )
 
       const shown = await askConsole(['--mq', await brokerUrl()], 'actions/read-dead-letters', {

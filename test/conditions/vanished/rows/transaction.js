@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { closing } from '../../cell.js'
-import { firstStart, onEngines, PAYMENT } from '../scenario.js'
+import { eventually, firstStart, onEngines, PAYMENT } from '../scenario.js'
 import { compensates, openCoordinator, paysOnce, WITH_LOG } from '../transactions.js'
 
 const PREPARE = /prepare transaction|xa prepare/
@@ -85,7 +85,11 @@ const participant = (statement) => async (scenario) => {
 function paysTwoAccounts({ paymentsOf }, expected) {
   return {
     ...expected,
-    verify: async () => assert.deepEqual([await paymentsOf(1), await paymentsOf(3)], [1, 1]),
+    async verify() {
+      // The key is in the first database, so a repeated request can return before recovery has committed the second branch.
+      await eventually('commit of the second branch', async () => (await paymentsOf(3)) > 0, 40_000)
+      assert.deepEqual([await paymentsOf(1), await paymentsOf(3)], [1, 1])
+    },
   }
 }
 
