@@ -21,7 +21,7 @@ const record = (type, fields) =>
 const below = (limit, choice) =>
   createHash('sha256').update(`${seed} ${choice}`).digest().readUInt32BE() % limit
 
-const mq = connect(url, { sendTimeoutMs: 3_000, reconnectDelayMsMax: 300 })
+const mq = connect(url, { sendTimeoutMs: 3_000 })
 const ordered = { ordered: true, partitions: 2, replicated }
 /** Validations end in another order than they start. */
 const validate = (value) => delay(below(10, `schema ${value.id}`), { value })
