@@ -16,7 +16,6 @@ const KNOWN_DIFFERENCES = [
   expect.stringContaining('GET bindings/shop/e/amq.headers/q/quorum 0 properties_key: '),
   'POST queues/shop/orders/get 1 properties: array, not object',
   'GET exchanges/shop?columns=name,type,durable,internal: 10 entries, not 9',
-  'PUT policies/shop/ttl: 201, not 400',
 ]
 
 /** Fields whose values are names, versions or times of the particular server. */
