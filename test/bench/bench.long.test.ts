@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,12 +6,7 @@ import { compareRuns } from '../../bench/harness/against.js'
 // @ts-expect-error Benches are plain JavaScript.
 import { ratioCell, writeSection } from '../../bench/harness/page.js'
 import { compareRates } from '../../bench/harness/statistics.js'
-import { effort } from '../effort.ts'
-import { LATEST_RELEASE } from '../release/released-build.js'
-
-function bench(...args: string[]): { status: number | null; stdout: string; stderr: string } {
-  return spawnSync(process.execPath, ['bench/main.js', ...args], { encoding: 'utf8' })
-}
+import { bench } from './command.ts'
 
 it('names every bench in its help and on its page, and answers with the help when it is misused', () => {
   const { status, stdout } = bench('--help')
@@ -52,36 +46,6 @@ it('compares the figures of two versions round by round, and leaves out settings
 it('shows the ratio of the medians with the range of the ratios within a round', () => {
   expect(ratioCell(compareRates([100, 200, 600], [200, 50, 400]))).toBe('1 (0.5–4)')
 })
-
-it('runs a bench on a commit and on the working tree', () => {
-  const commit = LATEST_RELEASE
-  const { status, stdout, stderr } = bench('storage', '--quick', '--against', commit)
-  expect(status, stderr).toBe(0)
-  expect(stderr).toMatch(new RegExp(`1 of 1: ${commit}.*1 of 1: the working tree`, 's'))
-  expect(stdout).toMatch(/^\| ratios\.\S+ \| [\d.]+ \| [\d.]+ \| [\d.]+ \|/m)
-
-  expect(bench('storage', '--against', 'no-such-commit')).toMatchObject({
-    status: 1,
-    stderr: expect.stringContaining('is not a commit'),
-  })
-})
-
-// For seconds it takes all the processors there are.
-if (effort >= 1)
-  it('measures calls against raw frames of the same size, and prints nothing but the figures as JSON', () => {
-    const { status, stdout, stderr } = bench('rpc', '--quick', '--json', '--only', 'raw')
-    expect(stderr).toContain('round 1')
-    expect(status, stderr).toBe(0)
-    const figures = JSON.parse(stdout)
-    expect(figures).toMatchObject({
-      bench: 'rpc',
-      quick: true,
-      ratios: { raw: expect.any(Number), latency: expect.any(Number) },
-    })
-    const { raw, fenbu } = figures.cases.text64
-    expect(raw).toMatchObject({ requestBytes: fenbu.requestBytes, replyBytes: fenbu.replyBytes })
-    expect(fenbu.requestBytes).toBeGreaterThan(1024)
-  })
 
 it('replaces its own section of a page and leaves the others', () => {
   const path = join(mkdtempSync(join(tmpdir(), 'fenbu-bench-')), 'page.md')
