@@ -7,35 +7,19 @@ import { join } from 'node:path'
 import { vi } from 'vitest'
 import { NacosEngine, readConfig, replaceConfig } from '../../src/platform/engines/nacos/index.ts'
 import { freePort } from '../free-port.ts'
-import { behindProxy, freeNacosPort } from '../nacos/ports.ts'
+import { freeNacosPort } from '../nacos/ports.ts'
 import { engineFolder } from './engine-folder.ts'
 import { startEngine } from './engine-process.ts'
+import { givenNacos, isRnacos } from './given-nacos.ts'
 
 const RNACOS_VERSION = '0.8.8'
 
-/** `nacos://user:password@host:port` of a server that requires a login. The account must be an administrator. */
-const NACOS_URL = process.env['NACOS_URL']
-
-/** True for r-nacos, which has no compare-and-set, no limit on metadata, and another way to keep an operator's edits. */
-export const isRnacos = !NACOS_URL
+/** The first build takes longer than a test may, so it happens when this module is loaded. */
+const RNACOS = isRnacos && buildRnacos()
 
 /** Returns the server that `NACOS_URL` names, or else starts r-nacos, which implements Nacos's protocol. */
 export function startRealNacos() {
-  return NACOS_URL ? givenServer(NACOS_URL) : startRnacos()
-}
-
-/** Each test has a namespace of its own. Instances live as long as their connections, so cutting those stands for a restart. */
-async function givenServer(url: string) {
-  const { proxy, close, url: proxied } = await behindProxy(url)
-  return {
-    url: `${proxied.replace(/\/$/, '')}/test-${randomUUID()}`,
-    async kill() {
-      proxy.refuseConnections()
-      await proxy.dropConnections()
-    },
-    start: async () => proxy.acceptConnections(),
-    stop: close,
-  }
+  return isRnacos ? startRnacos() : givenNacos()
 }
 
 async function startRnacos() {
@@ -59,7 +43,7 @@ async function startRnacos() {
   const url = `nacos://admin:secret@127.0.0.1:${port}`
 
   const start = async () => {
-    const args = [...variables, 'RUST_LOG=info', rnacosProgram()]
+    const args = [...variables, 'RUST_LOG=info', RNACOS]
     const started = await startEngine('/usr/bin/env', args, (output) => output.includes('rnacos started'))
     await vi.waitFor(() => write(url), { timeout: 60_000, interval: 100 })
     return started
@@ -91,8 +75,8 @@ async function write(url: string) {
   }
 }
 
-/** Cargo builds it on first use, which takes several minutes. */
-function rnacosProgram(): string {
+/** Returns the path of the program, which Cargo builds once for a machine. */
+function buildRnacos(): string {
   const root = join(homedir(), '.cache', 'fenbu-engines', `rnacos-${RNACOS_VERSION}`)
   const program = join(root, 'bin/rnacos')
   if (!existsSync(program))

@@ -1,4 +1,5 @@
-import { isRnacos, startRealNacos } from '../interop/real-nacos.ts'
+import { isRnacos } from '../interop/given-nacos.ts'
+import { startRealNacos } from '../interop/real-nacos.ts'
 import { describeRegistry } from '../registry/contract.ts'
 import { describeNacos } from './cases.ts'
 import { forContract } from './contract-engine.ts'

@@ -2,7 +2,8 @@
 import { writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { startDubboPeer, startSpringPeer } from '../../examples/java-interop/peers.js'
-import { isRnacos, startRealNacos } from '../interop/real-nacos.ts'
+import { isRnacos } from '../interop/given-nacos.ts'
+import { startRealNacos } from '../interop/real-nacos.ts'
 import { listedAt } from './operator.ts'
 import { converse, readJavaInstances, recorder, recordingOf } from './recording.ts'
 

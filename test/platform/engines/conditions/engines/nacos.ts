@@ -2,14 +2,14 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
 import { createServer } from 'node:tls'
-import { isRnacos, startRealNacos } from '../../../../interop/real-nacos.ts'
+import { givenNacos, isRnacos } from '../../../../interop/given-nacos.ts'
 import { freeNacosPort, portOf, withPort } from '../../../../nacos/ports.ts'
 import { startNacosStandIn } from '../../../../nacos/stand-in.ts'
 import { CLIENT_TLS, pem } from '../../certificates.ts'
 import { commonConditions, type EngineTable } from '../suite.ts'
 
 /** The workload deregisters one of several addresses, which r-nacos ignores. */
-const start = async (own) => own(await (isRnacos ? startNacosStandIn() : startRealNacos()))
+const start = async (own) => own(await (isRnacos ? startNacosStandIn() : givenNacos()))
 const common = commonConditions(start)
 
 export const NACOS: EngineTable = {
