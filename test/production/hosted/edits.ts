@@ -15,7 +15,7 @@ const PRICES: readonly Edit[] = [
   ],
 ]
 
-/** A plain job that records its executions. At any time, one of them has 70 s left, and so outlasts an outage and its lease. */
+/** A plain job that records its executions. At any time, one of them has 70 s left, and so would outlast an outage and its lease. */
 const LONG_JOB: readonly Edit[] = [
   [
     'orders/reports.service',

@@ -86,17 +86,21 @@ const DATABASE_OUTAGE: DayEvent = {
     const runningSince = (sinceMs: number) =>
       executionsOf(day).filter(({ startMs, endMs }) => startMs > sinceMs && endMs > Date.now())
     await waitFor('a recent start of the long job', () => runningSince(Date.now() - 20_000).length > 0)
+    const { tick } = runningSince(0).at(-1)
     await rush(day, random)
 
-    const startMs = Date.now()
     engines.postgres.disconnect()
     await sleep(DATABASE_OUTAGE_MS)
     const reports = await deployment.problems()
+    expect.soft(runningSince(0), 'executions that have outlasted their lease').toEqual([])
+    const endMs = Date.now()
     engines.postgres.reconnect()
     expect.soft(silentReports('database', reports)).toEqual([])
 
-    // The check of overlaps proves nothing unless a job has outlasted its lease.
-    expect.soft(runningSince(0).filter((execution) => execution.startMs < startMs)).not.toEqual([])
+    // The check of overlaps proves nothing unless a tick starts again.
+    await waitFor('a new start of the aborted job', () =>
+      runningSince(endMs).some((each) => each.tick === tick),
+    )
   },
   afterRecovery: expectNoProblems,
 }
