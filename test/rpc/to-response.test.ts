@@ -6,7 +6,6 @@ import { declareOutcome, defineError, defineService, FenbuError, toResponse } fr
 import { openInbox } from '../../src/transaction/index.ts'
 import { defineWorkflow } from '../../src/workflow/index.ts'
 import { errorOf, storedErrorOf } from '../../src/workflow/values.ts'
-import { closing, openShop } from '../platform/orm/databases.ts'
 import { memoryDatabase, open } from '../workflow/setup.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
@@ -169,10 +168,13 @@ it("a workflow's refusals are the client's errors, and are not logged", async ()
 })
 
 it('a reused key of an inbox is 409', async () => {
-  const { client, transaction } = await openShop('driver', 'sqlite')
-  const inbox = await closing(openInbox(client))
-  const buy = (request) =>
-    transaction((tx) => inbox.keyed(tx, { scope: 'ada', key: 'k', request }, async () => 1))
+  const db = memoryDatabase()
+  await using inbox = await openInbox(db)
+  const buy = async (request) => {
+    db.exec('begin')
+    await inbox.keyed(db, { scope: 'ada', key: 'k', request }, async () => 1)
+    db.exec('commit')
+  }
   await buy('seat 1')
 
   expect(parsed(await caught(buy('seat 2')))).toMatchObject({
