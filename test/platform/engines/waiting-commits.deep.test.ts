@@ -10,7 +10,8 @@ import {
 
 describe('PostgreSQL without its synchronous standby, behind PgBouncer', () => {
   waitingCommits(startPostgres, async (url) => {
-    const pooler = await startRealPgBouncer(url)
+    // The four waiting commits of the session store must leave the pooler a server connection for its reads.
+    const pooler = await startRealPgBouncer(url, ['default_pool_size = 10'])
     onTestFinished(() => pooler.stop())
     return pooler.url
   })
