@@ -19,6 +19,7 @@ const OTHERS = [
   ...['@prisma/client', '@prisma/adapter-pg', '@prisma/adapter-mariadb', 'mariadb'],
   ...['drizzle-orm', 'postgres', 'typeorm', 'knex', 'sequelize', 'libsql', 'pg-query-stream'],
   ...['express', 'express-session', 'passport', 'fastify', '@fastify/cookie', '@fastify/session'],
+  ...['@prisma/adapter-libsql', '@libsql/client', 'postgres-4@npm:postgres'],
   'fastify-session-11.2@npm:@fastify/session',
 ]
 
