@@ -46,7 +46,7 @@ const FAULTS: Record<string, (workload: Workload, leader: Pod, followers: Pod[])
   async 'the links are slow'(workload) {
     const app = await connectTo('fenbu', 'shop', { mq: { sendTimeoutMs: TIMEOUT_MS } })
     for (const pod of pods) network.limit(pod.name, SLOW_MEGABITS)
-    await app.queue('large').send(randomBytes(LARGE_MESSAGE_BYTES))
+    await app.queue('large').send(randomBytes(LARGE_MESSAGE_BYTES / 2).toString('hex'))
     await workload.progress()
     await app.close()
     network.heal()
