@@ -24,7 +24,7 @@ const DIALECTS = {
   },
   mysql: {
     start: sharedMariaDb,
-    poolOf: (url) => mysql.createPool(url),
+    poolOf: (uri) => mysql.createPool({ uri, allowPublicKeyRetrieval: true }),
     connectionOf: (pool) => pool.getConnection(),
     rowsOf: ([rows]) => rows,
     tables: 'select table_name as name from information_schema.tables where table_schema = database()',
