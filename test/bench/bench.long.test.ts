@@ -67,3 +67,18 @@ it('replaces its own section of a page and leaves the others', () => {
   writeSection(path, 'a', 'First', run('2026-01-04'), 'five')
   expect(readFileSync(path, 'utf8')).toContain('`npm run bench -- a`: 2026-01-04, load average 0.5.')
 })
+
+it('measures calls against raw frames of the same size, and prints nothing but the figures as JSON', () => {
+  const { status, stdout, stderr } = bench('rpc', '--quick', '--json', '--only', 'raw')
+  expect(stderr).toContain('round 1')
+  expect(status, stderr).toBe(0)
+  const figures = JSON.parse(stdout)
+  expect(figures).toMatchObject({
+    bench: 'rpc',
+    quick: true,
+    ratios: { raw: expect.any(Number), latency: expect.any(Number) },
+  })
+  const { raw, fenbu } = figures.cases.text64
+  expect(raw).toMatchObject({ requestBytes: fenbu.requestBytes, replyBytes: fenbu.replyBytes })
+  expect(fenbu.requestBytes).toBeGreaterThan(1024)
+})

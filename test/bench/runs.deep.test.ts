@@ -1,4 +1,4 @@
-// These tests run real benches, which use every core for several seconds.
+// This test builds a release, and runs a real bench twice.
 import { expect, it } from 'vitest'
 import { LATEST_RELEASE } from '../release/released-build.js'
 import { bench } from './command.ts'
@@ -14,19 +14,4 @@ it('runs a bench on a commit and on the working tree', () => {
     status: 1,
     stderr: expect.stringContaining('is not a commit'),
   })
-})
-
-it('measures calls against raw frames of the same size, and prints nothing but the figures as JSON', () => {
-  const { status, stdout, stderr } = bench('rpc', '--quick', '--json', '--only', 'raw')
-  expect(stderr).toContain('round 1')
-  expect(status, stderr).toBe(0)
-  const figures = JSON.parse(stdout)
-  expect(figures).toMatchObject({
-    bench: 'rpc',
-    quick: true,
-    ratios: { raw: expect.any(Number), latency: expect.any(Number) },
-  })
-  const { raw, fenbu } = figures.cases.text64
-  expect(raw).toMatchObject({ requestBytes: fenbu.requestBytes, replyBytes: fenbu.replyBytes })
-  expect(fenbu.requestBytes).toBeGreaterThan(1024)
 })

@@ -1,11 +1,8 @@
-import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-
-const mutants = (...args) =>
-  spawnSync(process.execPath, ['scripts/mutants.js', ...args], { encoding: 'utf8' })
+import { mutants } from './command.ts'
 
 test.each([
   ['--help', 0],
@@ -30,12 +27,6 @@ test('a no-op mutant survives, and a timeout catches only a mutant that declares
     ],
   })
   expect(status).toBe(1)
-})
-
-test('a mutant of the source is caught', () => {
-  const { status, stdout } = mutants('--json', '2pc: commit without one vote')
-  expect(JSON.parse(stdout.trimEnd().split('\n').at(-1)!)).toEqual({ killed: 1, total: 1, survived: [] })
-  expect(status).toBe(0)
 })
 
 test('--id selects by the whole id, and --report lists only the mutants that were caught', () => {

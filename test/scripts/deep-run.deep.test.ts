@@ -1,43 +1,8 @@
-import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
-import { runDeep } from '../../scripts/deep/run.js'
-
-const FILES = Array.from({ length: 12 }, (_, index) => `file-${index}`)
-const PARTS = [
-  { area: 'bytes', kind: 'tests', name: 'tests', items: ['codec'], roots: ['bytes'] },
-  { area: 'rpc', kind: 'tests', name: 'tests', items: FILES, roots: ['rpc'] },
-  {
-    area: 'rpc',
-    kind: 'mutants',
-    name: 'mutants',
-    items: ['mutant'],
-    roots: ['mutants'],
-    tools: ['runner.js'],
-  },
-]
-const ALL = PARTS.flatMap(({ items }) => items)
-
-it('records the commit, date, duration, seed and result of a part, and does not run it again', async () => {
-  const repository = createRepository()
-  expect(await repository.run({ seed: 7 })).toMatchObject({ passed: true, ran: ALL, seeds: [7, 7, 7, 7] })
-  expect(repository.record('bytes')).toEqual({
-    tests: {
-      result: 'passed',
-      commit: repository.head(),
-      uncommittedChanges: false,
-      codeHash: expect.stringMatching(/^[0-9a-f]{16}$/),
-      date: expect.stringMatching(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/),
-      seconds: expect.any(Number),
-      seed: 7,
-      failed: [],
-    },
-  })
-  expect(Object.keys(repository.record('rpc'))).toEqual(['mutants', 'tests'])
-  expect(await repository.run()).toMatchObject({ passed: true, ran: [] })
-})
+import { spawnSync } from 'node:child_process'
+import { existsSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { ALL, createRepository, FILES, PARTS } from './deep-repository.ts'
 
 it('continues after SIGKILL with the batch that was running, and with its seed', async () => {
   const repository = createRepository()
@@ -177,51 +142,3 @@ it('refuses a selection without parts', async () => {
     'No part matches',
   )
 })
-
-/** A git repository with one commit, on which `run` runs `PARTS` without starting a process for them. */
-function createRepository() {
-  const root = mkdtempSync(join(tmpdir(), 'fenbu-deep-'))
-  onTestFinished(() => rmSync(root, { recursive: true }))
-  const settings = ['user.name=Test', 'user.email=test@example.invalid', 'commit.gpgsign=false']
-  const git = (...args) =>
-    execFileSync('git', [...settings.flatMap((setting) => ['-c', setting]), ...args], {
-      cwd: root,
-      encoding: 'utf8',
-      stdio: 'pipe',
-    })
-  const repository = {
-    root,
-    head: () => git('rev-parse', 'HEAD').slice(0, 12),
-    record: (area) => JSON.parse(readFileSync(join(root, `.fenbu/deep/${area}.json`), 'utf8')),
-    write(path, text) {
-      mkdirSync(dirname(join(root, path)), { recursive: true })
-      writeFileSync(join(root, path), text)
-    },
-    commit(...options) {
-      git('add', '--all')
-      git('commit', '--message=Change', ...options)
-    },
-    async run({ failing = [], during = () => {}, ...options } = {}) {
-      const [ran, seeds, lines] = [[], [], []]
-      const run = async (items, seed) => {
-        during()
-        ran.push(...items)
-        seeds.push(seed)
-        return {
-          passed: items.filter((item) => !failing.includes(item)),
-          failed: items.filter((item) => failing.includes(item)),
-        }
-      }
-      const allParts = PARTS.map((part) => ({ ...part, run }))
-      const passed = await runDeep({ root, allParts, env: {}, log: (line) => lines.push(line), ...options })
-      return { passed, ran, seeds, lines }
-    },
-  }
-  git('init')
-  repository.write('.gitignore', '.fenbu/\n')
-  repository.write('bytes/source.js', 'original')
-  repository.write('rpc/source.js', "import '../bytes/source.js'")
-  repository.write('runner.js', "import './rpc/source.js'")
-  repository.commit()
-  return repository
-}
