@@ -13,6 +13,8 @@ import { parseCoordinationUrl } from '../../src/coordination/url.ts'
 import { type EmbeddedEngine, startEmbedded } from './embedded-engine.ts'
 
 const EMPTY = new Uint8Array(0)
+/** The paths of the tests in a request, each after its length. `/a` alone can also occur in a session's random password. */
+const ENCODED_PATHS = ['\0\0\0\x02/a', '\0\0\0\x07/a/mine']
 
 /** A proxy in front of a server, which withholds replies and cuts connections. */
 class Relay {
@@ -88,7 +90,8 @@ beforeEach(async () => {
   direct = connect(engine.url)
   await direct.create('/a', new Uint8Array([7]))
   cuts = 0
-  relay = await Relay.open(engine.port, (chunk) => chunk.includes('/a') && cuts-- > 0)
+  const hasPath = (chunk: Buffer) => ENCODED_PATHS.some((path) => chunk.includes(path))
+  relay = await Relay.open(engine.port, (chunk) => hasPath(chunk) && cuts-- > 0)
   client = connect(relay.url)
   await client.ready()
 })
