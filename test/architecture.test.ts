@@ -170,10 +170,11 @@ function isAllowed({ from, to, isDynamic, isType }): boolean {
   return fromGroup === 'application' && toGroup === 'server' && (isDynamic || isType)
 }
 
-/** The server's own files, its backups and its status are the module `server`. */
+/** A directory of `server` is a module if it has a README. The others belong to the module `server`, which assembles those. */
 function moduleOf(path: string): string {
-  const inGroup = /^src\/((?:platform|protocols|tools|server)\/(?!backup|status)[^/]+)\//.exec(path)
-  return inGroup?.[1] ?? path.split('/')[1]
+  const inGroup = /^src\/((?:platform|protocols|tools|server)\/[^/]+)\//.exec(path)?.[1]
+  const isOfServer = inGroup?.startsWith('server/') && !existsSync(`src/${inGroup}/README.md`)
+  return inGroup === undefined || isOfServer ? path.split('/')[1] : inGroup
 }
 
 /** `cli` is the executable of the tools. */

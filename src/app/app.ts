@@ -10,10 +10,10 @@ import type { Certificates, MetricSource, ProviderCertificates, RpcClient, RpcSe
 import type { SessionData, Sessions, SessionsOptions } from '../session/index.ts'
 import type { Inbox, InboxOptions, Outbox, OutboxOptions, Transactions } from '../transaction/index.ts'
 import type { Workflows, WorkflowsOptions } from '../workflow/index.ts'
-import type { ShutdownOptions } from './drain-time.ts'
-import type { AppHealth, HealthOptions } from './health.ts'
-import type { CloseOnSignalOptions } from './signal-shutdown.ts'
-import type { AppStatus } from './status.ts'
+import type { AppHealth, HealthOptions } from './monitoring/health.ts'
+import type { AppStatus } from './monitoring/status.ts'
+import type { ShutdownOptions } from './shutdown/drain-time.ts'
+import type { CloseOnSignalOptions } from './shutdown/signal-shutdown.ts'
 
 /**
  * A connected application: the client of each module, and shortcuts to their most common methods. Creating a handle

@@ -1,10 +1,10 @@
 import type { Lease } from '../lock/index.ts'
 import { FenbuError, isFenbuError } from '../platform/base/index.ts'
 import type { App } from './app.ts'
-import { closeAll } from './close-all.ts'
-import { connectEngines } from './connect-engines.ts'
+import { connectEngines } from './engines/connect-engines.ts'
+import type { ConnectTargets, LockLeaseOf } from './engines/targets.ts'
 import type { ConnectOptions } from './options.ts'
-import type { ConnectTargets, LockLeaseOf } from './targets.ts'
+import { closeAll } from './shutdown/close-all.ts'
 
 /**
  * Connects an application to its engines: one URL for all capabilities, or one for each. Resolves when every engine has

@@ -21,20 +21,16 @@ import {
 import { runningCall, withCertificates } from '../rpc/internal.ts'
 import type { Transactions } from '../transaction/index.ts'
 import type { App, AppCertificates } from './app.ts'
-import { Closings, closeAll } from './close-all.ts'
-import { DatabaseWork } from './database-work.ts'
-import { DrainTime, drainTimeOption, type ShutdownOptions } from './drain-time.ts'
-import type { EmbeddedServers } from './embedded-servers.ts'
+import { DatabaseWork } from './capabilities/database-work.ts'
+import { appLimiter } from './capabilities/limiters.ts'
+import { untilListed } from './capabilities/own-instance.ts'
+import type { AppSessions } from './capabilities/sessions.ts'
+import type { AppTransactions } from './capabilities/transactions.ts'
+import type { EmbeddedServers } from './engines/embedded-servers.ts'
 import { appError } from './errors.ts'
-import { type AppHealth, type HealthOptions, healthOf } from './health.ts'
-import { idMetrics } from './id-metrics.ts'
-import { appLimiter } from './limiters.ts'
-import { mqMetrics } from './mq-metrics.ts'
-import type { ResolvedConnectOptions } from './options.ts'
-import { untilListed } from './own-instance.ts'
-import { drainWork } from './running-work.ts'
-import type { AppSessions } from './sessions.ts'
-import { type CloseOnSignalOptions, SignalShutdown } from './signal-shutdown.ts'
+import { type AppHealth, type HealthOptions, healthOf } from './monitoring/health.ts'
+import { idMetrics } from './monitoring/id-metrics.ts'
+import { mqMetrics } from './monitoring/mq-metrics.ts'
 import {
   type AppStatus,
   coordinationStatus,
@@ -43,8 +39,12 @@ import {
   notesOnLimits,
   notesOnMq,
   notesOnRules,
-} from './status.ts'
-import type { AppTransactions } from './transactions.ts'
+} from './monitoring/status.ts'
+import type { ResolvedConnectOptions } from './options.ts'
+import { Closings, closeAll } from './shutdown/close-all.ts'
+import { DrainTime, drainTimeOption, type ShutdownOptions } from './shutdown/drain-time.ts'
+import { drainWork } from './shutdown/running-work.ts'
+import { type CloseOnSignalOptions, SignalShutdown } from './shutdown/signal-shutdown.ts'
 
 /** Time for each step after the drain (workflows, leaders, events, last answers and confirms) when the drain time is used up, in ms. */
 const LAST_STEPS_MS = 1_000

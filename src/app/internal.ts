@@ -1,6 +1,7 @@
 // For `fenbu/nestjs`, which starts and stops an application in Nest's phases.
-export { connectEngines } from './connect-engines.ts'
+
+export { DatabaseWork } from './capabilities/database-work.ts'
 export type { ConnectedApp } from './connected-app.ts'
-export { DatabaseWork } from './database-work.ts'
-export { targetsOfEnvironment } from './environment.ts'
-export { NO_ENGINES } from './targets.ts'
+export { connectEngines } from './engines/connect-engines.ts'
+export { targetsOfEnvironment } from './engines/environment.ts'
+export { NO_ENGINES } from './engines/targets.ts'

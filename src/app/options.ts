@@ -13,8 +13,8 @@ import type { TlsOptions } from '../platform/engines/index.ts'
 import type { Logger } from '../platform/telemetry/index.ts'
 import type { RegistryOptions } from '../registry/index.ts'
 import type { CompressionOptions, RpcClientOptions, RpcServerOptions } from '../rpc/index.ts'
-import { drainTimeOption } from './drain-time.ts'
-import type { AppTransactionsOptions } from './transactions.ts'
+import type { AppTransactionsOptions } from './capabilities/transactions.ts'
+import { drainTimeOption } from './shutdown/drain-time.ts'
 
 export interface ConnectOptions {
   /** Name of the application. It also names the registry's cache file; without a name there is no cache. */

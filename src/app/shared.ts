@@ -1,3 +1,3 @@
 // For `fenbu console`, which takes the URLs and variables of `connect`.
-export { targetsOfEnvironment } from './environment.ts'
-export { resolveTargets } from './targets.ts'
+export { targetsOfEnvironment } from './engines/environment.ts'
+export { resolveTargets } from './engines/targets.ts'

@@ -22,10 +22,10 @@ import { COMPILED, type Query, takeHint } from './runtime/query.ts'
 import type { ReplicaStatus } from './runtime/replicas.ts'
 import { isOutage } from './runtime/server-health.ts'
 import { SingleRouter } from './runtime/single-router.ts'
-import { logicalIntrospector } from './sharding/introspector.ts'
 import { resolveShardedOptions, type ShardedOptions } from './sharding/options.ts'
-import { type Preview, previewOn } from './sharding/preview.ts'
-import { ShardRouter } from './sharding/shard-router.ts'
+import { logicalIntrospector } from './sharding/query/introspector.ts'
+import { type Preview, previewOn } from './sharding/query/preview.ts'
+import { ShardRouter } from './sharding/query/shard-router.ts'
 
 /** A Kysely dialect of this module. Give each Kysely instance its own. */
 export interface DalDialect extends Dialect {

@@ -6,4 +6,4 @@ export type { DialectOptions, ReplicatedSource, SourceOption } from './options.t
 export { type Hint, route } from './runtime/query.ts'
 export type { ReplicaStatus } from './runtime/replicas.ts'
 export type { IdOption, ShardedOptions, ShardedTableOptions, TableOption } from './sharding/options.ts'
-export type { Preview } from './sharding/preview.ts'
+export type { Preview } from './sharding/query/preview.ts'

@@ -1,9 +1,9 @@
-export { type AdoptOptions, type AdoptResult, adopt } from './sharding/adopt/adopt.ts'
-export type { CommandOptions } from './sharding/command.ts'
-export { extend } from './sharding/extend.ts'
-export { unguard } from './sharding/guard/insert-guards.ts'
-export { abortRebalance, type RebalanceProgress, rebalance } from './sharding/rebalance.ts'
-export { verify } from './sharding/verify.ts'
+export { type AdoptOptions, type AdoptResult, adopt } from './sharding/resharding/adopt/adopt.ts'
+export type { CommandOptions } from './sharding/resharding/command.ts'
+export { extend } from './sharding/resharding/extend.ts'
+export { unguard } from './sharding/resharding/guard/insert-guards.ts'
+export { abortRebalance, type RebalanceProgress, rebalance } from './sharding/resharding/rebalance.ts'
+export { verify } from './sharding/resharding/verify.ts'
 
 /** Only `fenbu dal explain` needs Kysely. */
 export function loadKysely(): Promise<typeof import('kysely')> {

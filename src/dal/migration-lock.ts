@@ -2,8 +2,8 @@ import type { DialectAdapter, Kysely, MigrationLockOptions } from 'kysely'
 import { acquireOrWarn } from './engines/lock-wait.ts'
 import type { Session } from './engines/session.ts'
 import { command } from './runtime/connection.ts'
-import type { DdlJournal } from './sharding/ddl-journal.ts'
-import { MigrationRun } from './sharding/migration-run.ts'
+import type { DdlJournal } from './sharding/ddl/ddl-journal.ts'
+import { MigrationRun } from './sharding/ddl/migration-run.ts'
 
 /** Migrations run outside a transaction, under a lock in the first source. On shards, the journal makes them resumable. */
 export function withMigrationLock(adapter: DialectAdapter, journal: DdlJournal | undefined): DialectAdapter {

@@ -16,21 +16,21 @@ import {
   validityProblem,
 } from '../platform/host/index.ts'
 import { callOrThrowLater, isLogging, log, warn, warnAtStart } from '../platform/telemetry/index.ts'
+import type { RemovedUsers } from './accounts/removed-users.ts'
+import { warnOfDefinedUsers } from './accounts/user-report.ts'
 import type { ManagementRequest, ManagementResponse } from './admin/index.ts'
 import { LastBackup } from './backup/last-backup.ts'
 import { type BackupSource, backupService, type ServerStatus } from './backup/service.ts'
 import type { DiskSpace } from './coordination/index.ts'
-import type { DataFolder } from './data-folder.ts'
+import type { DataFolder } from './directory/data-folder.ts'
+import type { ServerIdentity } from './directory/identity.ts'
+import { LOG_FOLDER } from './directory/open-log.ts'
 import { serverError } from './errors.ts'
 import type { FenbuServer, ReloadableServer } from './fenbu-server.ts'
-import type { ServerIdentity } from './identity.ts'
-import { LOG_FOLDER } from './open-log.ts'
+import type { FeatureState, ServerState } from './monitoring/server-state.ts'
+import { alarmsOf, ServerWatch } from './monitoring/server-watch.ts'
 import type { ResolvedServerOptions, ServerOptions } from './options.ts'
-import type { RemovedUsers } from './removed-users.ts'
-import type { FeatureState, ServerState } from './server-state.ts'
-import { alarmsOf, ServerWatch } from './server-watch.ts'
 import type { WriteAheadLog } from './storage/index.ts'
-import { warnOfDefinedUsers } from './user-report.ts'
 
 /**
  * The life cycle that standalone servers and cluster members share: one data folder, one log, the ports, and shutdown.
@@ -131,7 +131,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     mq = {},
   }: Pick<ServerOptions, 'coordination' | 'mq'>): Promise<void> {
     const { resolveBrokerOptions } = await import('./broker/internal.ts')
-    const { RemovedUsers } = await import('./removed-users.ts')
+    const { RemovedUsers } = await import('./accounts/removed-users.ts')
     const { users } = resolveBrokerOptions(mq)
 
     const kept = new Set(users.map(({ name }) => name))
@@ -300,7 +300,7 @@ export abstract class BaseServer implements FenbuServer, ReloadableServer {
     this.#warnOfSmallHeap()
     // First, so that probes are answered during recovery and while a member waits for its cluster.
     if (port !== undefined) {
-      const { openMonitoringPort } = await import('./monitoring-port.ts')
+      const { openMonitoringPort } = await import('./monitoring/monitoring-port.ts')
       this.#monitoring = await openMonitoringPort({ host, port }, this.#state)
     }
     await this.openComponents()

@@ -1,6 +1,6 @@
 import type { FenbuError } from '../platform/base/index.ts'
 import type { Certificates } from '../platform/host/index.ts'
-import type { ServerIdentity } from './identity.ts'
+import type { ServerIdentity } from './directory/identity.ts'
 import type { ServerOptions } from './options.ts'
 
 /** A running server. */

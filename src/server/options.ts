@@ -17,10 +17,10 @@ import {
   type TlsOptions,
 } from '../platform/host/index.ts'
 import type { MqServerOptions } from './broker/index.ts'
-import type { ClusterOptions } from './cluster-options.ts'
 import { type ConnectionLimits, resolveConnectionLimits } from './connection-limits.ts'
 import type { CoordinationServerOptions } from './coordination/index.ts'
 import { serverError } from './errors.ts'
+import type { ClusterOptions } from './member/cluster-options.ts'
 
 /** A feature that a server can run. */
 export type ServerFeature = 'coordination' | 'mq' | 'kv'

@@ -1,2 +1,2 @@
 // For `fenbu cluster restore`, which starts no server.
-export { restoreData } from './restoration.ts'
+export { restoreData } from './backup/restoration.ts'

@@ -7,19 +7,19 @@ import {
   type Service,
   type TlsOptions,
 } from '../platform/host/index.ts'
+import { reportUsers } from './accounts/user-report.ts'
 import type { ManagementRequest, ManagementResponse, ManagementServer } from './admin/index.ts'
 import { BaseServer } from './base-server.ts'
 import type { MqServer } from './broker/index.ts'
 import type { CoordinationServer } from './coordination/index.ts'
-import { COORDINATION_FOLDER, MQ_FOLDER } from './data-folder.ts'
 import { refusingMapService } from './data-sets/internal.ts'
+import { COORDINATION_FOLDER, MQ_FOLDER } from './directory/data-folder.ts'
+import { openServerLog } from './directory/open-log.ts'
 import { serverError } from './errors.ts'
 import { mainPortManagement } from './main-port-management.ts'
-import { openServerLog } from './open-log.ts'
-import { ServerDataSets } from './server-data-sets.ts'
-import type { FeatureState } from './server-state.ts'
+import { ServerDataSets } from './member/server-data-sets.ts'
+import type { FeatureState } from './monitoring/server-state.ts'
 import type { WriteAheadLog } from './storage/index.ts'
-import { reportUsers } from './user-report.ts'
 
 const NO_MAP =
   'a standalone server has no byte map; use connectDataSets of fenbu/kv, or app.kv, instead of connect'
@@ -105,7 +105,7 @@ export class StandaloneServer extends BaseServer {
       this.#dataSets = new ServerDataSets(this.options, { ...setup, clusterId: () => clusterId })
     await this.#dataSets?.openStored()
     if (this.options.definitions) {
-      const { checkImported, definitionsRequest } = await import('./start-definitions.ts')
+      const { checkImported, definitionsRequest } = await import('./accounts/start-definitions.ts')
       checkImported(await this.#manage(definitionsRequest(this.options.definitions)))
     }
     if (this.#mq) reportUsers(this.#mq.instance.broker.users.overview())

@@ -1,8 +1,8 @@
 import { UserHook } from '../platform/telemetry/shared.ts'
 import type { BaseServer } from './base-server.ts'
-import type { ClusterOptions } from './cluster-options.ts'
-import { openDataFolder } from './data-folder.ts'
+import { openDataFolder } from './directory/data-folder.ts'
 import type { FenbuServer } from './fenbu-server.ts'
+import type { ClusterOptions } from './member/cluster-options.ts'
 import { type ResolvedServerOptions, resolveServerOptions, type ServerOptions } from './options.ts'
 
 const ON_STARTING = new UserHook('onStarting')
@@ -47,8 +47,8 @@ async function newStandalone(options: ResolvedServerOptions): Promise<BaseServer
 }
 
 async function newMember(options: ResolvedServerOptions, cluster: ClusterOptions): Promise<BaseServer> {
-  const { resolveClusterOptions } = await import('./cluster-options.ts')
-  const { ClusterServer } = await import('./cluster-server.ts')
+  const { resolveClusterOptions } = await import('./member/cluster-options.ts')
+  const { ClusterServer } = await import('./member/cluster-server.ts')
   const resolved = resolveClusterOptions(
     cluster,
     options,

@@ -2,9 +2,9 @@ import { isFenbuError, normalizeUrl, optionError } from '../platform/base/index.
 import { isUnencryptedScheme } from '../platform/engines/index.ts'
 import { checkTakesTls, openBackend, type SessionsTarget } from './backends/open-backend.ts'
 import { resolveSessionsOptions, type SessionData, type SessionsOptions } from './options.ts'
-import { unavailable } from './records.ts'
+import { unavailable } from './records/records.ts'
 import { Sessions } from './sessions.ts'
-import type { LegacyStore } from './take-over.ts'
+import type { LegacyStore } from './take-over/take-over.ts'
 
 /** No session has this key or id. Reading it checks the connection, the credentials and the table. */
 const PROBE = 'fenbu-probe'
@@ -33,7 +33,7 @@ export async function connect<Data extends object = SessionData>(
   let legacy: LegacyStore | undefined
   try {
     if (resolved.takeOver) {
-      const { LegacyStore } = await import('./take-over.ts')
+      const { LegacyStore } = await import('./take-over/take-over.ts')
       legacy = await LegacyStore.open(resolved.takeOver, target, resolved)
       await legacy.probe(PROBE)
     }

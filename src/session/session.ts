@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto'
 import { checkRecord, isFenbuError } from '../platform/base/index.ts'
-import { assignedIn, isWatched, watchAssignments } from './assignments.ts'
 import {
   changedFields,
   changeOf,
@@ -9,9 +8,10 @@ import {
   type Snapshot,
   serializeFields,
 } from './core/index.ts'
+import { assignedIn, isWatched, watchAssignments } from './frameworks/assignments.ts'
 import type { SessionData } from './options.ts'
-import type { Repository } from './repository.ts'
-import { loginsOf, seenBy, type View } from './view.ts'
+import type { Repository } from './records/repository.ts'
+import { loginsOf, seenBy, type View } from './records/view.ts'
 
 const ID_BYTES = 32
 

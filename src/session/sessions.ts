@@ -11,12 +11,12 @@ import { TaskLog } from '../platform/telemetry/index.ts'
 import type { Backend } from './backends/backend.ts'
 import { GENERATION_PROPERTY, isLive, parseBody, sessionError } from './core/index.ts'
 import { type Environment, nodeEnvironment } from './environment.ts'
-import { SessionStore } from './framework-store.ts'
-import { type HonoMiddleware, honoMiddleware, type SessionCookieOptions } from './hono.ts'
+import { SessionStore } from './frameworks/framework-store.ts'
+import { type HonoMiddleware, honoMiddleware, type SessionCookieOptions } from './frameworks/hono.ts'
 import { isUserId, type ResolvedSessionsOptions, type SessionData, type UserId } from './options.ts'
 import { Problems } from './problems.ts'
-import { Records } from './records.ts'
-import { Repository } from './repository.ts'
+import { Records } from './records/records.ts'
+import { Repository } from './records/repository.ts'
 import {
   isSessionId,
   newSessionId,
@@ -25,7 +25,7 @@ import {
   Session,
   type WithRepository,
 } from './session.ts'
-import type { LegacyStore } from './take-over.ts'
+import type { LegacyStore } from './take-over/take-over.ts'
 
 /** A live session of a user. Its id is not stored, so it cannot be listed. */
 export interface SessionInfo<Data extends object = SessionData> {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { closeAll } from '../../src/app/close-all.ts'
+import { closeAll } from '../../src/app/shutdown/close-all.ts'
 
 it('a resource that fails to close does not keep the others open', async () => {
   const closed: string[] = []

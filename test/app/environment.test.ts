@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { targetsOfEnvironment } from '../../src/app/environment.ts'
+import { targetsOfEnvironment } from '../../src/app/engines/environment.ts'
 import { connect } from '../../src/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 

@@ -62,7 +62,7 @@ const REPEATING_TIMERS = {
     'server/coordination/replica-access.ts',
     'server/broker/page-files.ts',
     'server/broker/replica-adapter.ts',
-    'server/cluster-server.ts',
+    'server/member/cluster-server.ts',
     'server/storage/segment-set.ts',
     'transaction/coordinator/decision-writer.ts',
     'transaction/coordinator/last-agent-writer.ts',

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { CatalogCache } from '../../src/dal/sharding/catalog.ts'
+import { CatalogCache } from '../../src/dal/sharding/query/catalog.ts'
 
 it.each([
   ['binary', 'binary'],

@@ -2,7 +2,7 @@
 import { Migrator, sql } from 'kysely'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { rebalance } from '../../src/dal/internal.ts'
-import { RECHECK_MS } from '../../src/dal/sharding/layout-record.ts'
+import { RECHECK_MS } from '../../src/dal/sharding/layout/layout-record.ts'
 import { sleep } from '../../src/platform/base/index.ts'
 import { nodeTimers } from '../../src/platform/engines/index.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'

@@ -2,7 +2,7 @@ import { sql } from 'kysely'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { preview, route } from '../../src/dal/index.ts'
 import { rebalance, verify } from '../../src/dal/internal.ts'
-import { TableMove } from '../../src/dal/sharding/table-move.ts'
+import { TableMove } from '../../src/dal/sharding/resharding/table-move.ts'
 import { databases, failure, streamed } from './databases.ts'
 
 const at = (month) => new Date(`2026-0${month}-15Z`)

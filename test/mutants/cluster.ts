@@ -187,7 +187,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'cluster: the marker of an older copy is not durable',
-    file: 'src/server/older-copy-marker.ts',
+    file: 'src/server/directory/older-copy-marker.ts',
     find: "await this.#files.syncFolder('.')",
     replace: '',
     why: 'After a power cut and a restart of its peers, an older copy would vote.',

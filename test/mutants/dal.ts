@@ -40,7 +40,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: reads each source by the columns of the first',
-    file: 'src/dal/sharding/result-columns.ts',
+    file: 'src/dal/sharding/query/result-columns.ts',
     find: 'if (isSame) return',
     replace: 'if (own) return',
     why: 'Values would appear under the wrong column.',
@@ -49,7 +49,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: skips a change that was undone',
-    file: 'src/dal/sharding/migration-run.ts',
+    file: 'src/dal/sharding/ddl/migration-run.ts',
     find: 'return replacements !== undefined',
     replace: 'return true',
     why: 'A migration would be recorded without its effect.',
@@ -58,7 +58,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: checks a broadcast write only against cached defaults',
-    file: 'src/dal/sharding/broadcast-guard.ts',
+    file: 'src/dal/sharding/query/broadcast-guard.ts',
     find: '  checkBroadcastCopies(node, table, copies)\n',
     replace: '',
     why: 'The copies would differ after a change by another process.',
@@ -67,7 +67,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: keeps the columns after a change by another process',
-    file: 'src/dal/sharding/schema-watch.ts',
+    file: 'src/dal/sharding/query/schema-watch.ts',
     find: 'await this.#onChange(source)',
     replace: 'void 0',
     why: 'Rows would be routed by a key type that is gone.',
@@ -137,7 +137,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: knows a schema change only by its current SQL',
-    file: 'src/dal/sharding/ddl-journal.ts',
+    file: 'src/dal/sharding/ddl/ddl-journal.ts',
     find: '{ asReleased: true }',
     replace: '{}',
     why: 'A change that cb9c403 left incomplete could not be resumed.',
@@ -155,7 +155,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: rebalances without a fence',
-    file: 'src/dal/sharding/rebalance.ts',
+    file: 'src/dal/sharding/resharding/rebalance.ts',
     find: 'await this.#sources.engine.fence(session, table)',
     replace: 'return',
     why: 'A write after the copy would be lost.',
@@ -164,7 +164,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: rebalances without waiting for open transactions',
-    file: 'src/dal/sharding/move/sources.ts',
+    file: 'src/dal/sharding/resharding/move/sources.ts',
     find: "await this.#outlast(source, 'open', 'stop the application, or end them', deadlineMs)",
     replace: 'void source',
     why: 'A reader with the old layout would miss the moved rows.',
@@ -174,7 +174,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: aborts a rebalance during its cleanup',
-    file: 'src/dal/sharding/rebalance.ts',
+    file: 'src/dal/sharding/resharding/rebalance.ts',
     find: "if (records[0].state === 'cleaning')",
     replace: 'if (false)',
     why: 'The command would report no rebalance while rows are being deleted from the old layout.',
@@ -183,7 +183,7 @@ export const DAL_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'dal: drops a table without checking its rows',
-    file: 'src/dal/sharding/move/cleanup.ts',
+    file: 'src/dal/sharding/resharding/move/cleanup.ts',
     find: 'await move.checkDrops(source)',
     replace: 'void move',
     why: 'Rows that the plan has missed would be lost.',

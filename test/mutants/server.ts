@@ -39,7 +39,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'server begins anew where its log is gone',
-    file: 'src/server/open-log.ts',
+    file: 'src/server/directory/open-log.ts',
     find: 'if (hasData && ',
     replace: 'if (hasData && folder.path === "" && ',
     why: 'A disk that was not mounted, or a backup without its log, would be taken for an empty server.',
@@ -57,7 +57,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'server restores a backup without a leap of the epoch',
-    file: 'src/server/restoration.ts',
+    file: 'src/server/backup/restoration.ts',
     find: '=> restoredEpoch(lastEpoch, wallMs),',
     replace: '=> lastEpoch,',
     why: 'Fencing tokens that were given after the backup would be given again.',
@@ -66,7 +66,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'server restores without a look at the ledger',
-    file: 'src/server/restoration.ts',
+    file: 'src/server/backup/restoration.ts',
     find: 'Math.max(lastEpoch, notedEpoch)',
     replace: 'lastEpoch',
     why: 'Two restores of one backup could give the same fencing tokens.',
@@ -111,7 +111,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'restore begins a ledger in any folder',
-    file: 'src/server/restore-ledger.ts',
+    file: 'src/server/backup/restore-ledger.ts',
     find: 'isNew !== (lastEpoch === 0)',
     replace: 'false',
     why: 'After a slip of the finger fencing tokens could come twice.',

@@ -33,7 +33,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'session: the save of an ended session creates it again',
-    file: 'src/session/repository.ts',
+    file: 'src/session/records/repository.ts',
     find: 'view.stored ? this.#patch(view, view.stored, after) :',
     replace:
       'view.stored ? this.#patch(view, view.stored, after).then((is) => is ?? this.#put(view, after)) :',
@@ -43,7 +43,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'session: the id is stored without hashing',
-    file: 'src/session/repository.ts',
+    file: 'src/session/records/repository.ts',
     find: "return storeKey(this.#options.namespace, 'session', id)",
     replace: 'return id',
     why: 'A copy of the store would contain valid cookies.',
@@ -61,7 +61,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'session: destroy does not follow a regeneration',
-    file: 'src/session/repository.ts',
+    file: 'src/session/records/repository.ts',
     find: 'if (owner && endingOf(replaced).device !== undefined) await this.users.revokeDevice(owner.key, key)',
     replace: '',
     why: 'A logout would be lost if a parallel request regenerates first.',
@@ -70,7 +70,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'session: a login is not checked after its write',
-    file: 'src/session/writer.ts',
+    file: 'src/session/records/writer.ts',
     find: 'if (isContinued && ',
     replace: 'if (false && ',
     why: 'A revocation between the check and the write would miss the new session.',
@@ -79,7 +79,7 @@ export const SESSION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'session: a request ignores the revocation mark',
-    file: 'src/session/devices.ts',
+    file: 'src/session/users/devices.ts',
     find: 'mark === undefined && ',
     replace: '',
     why: 'A device record that is written just after a revocation would let the device log in again.',

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { makeDataFolder } from '../../src/server/data-folder.ts'
+import { makeDataFolder } from '../../src/server/directory/data-folder.ts'
 
 it('servers that start together create their folders below a common missing one', async () => {
   const root = mkdtempSync(join(tmpdir(), 'fenbu-folders-'))

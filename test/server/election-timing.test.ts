@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { CONSENSUS_PROTOCOLS } from '../../src/server/consensus-protocols.ts'
 import { startServer } from '../../src/server/index.ts'
+import { CONSENSUS_PROTOCOLS } from '../../src/server/member/consensus-protocols.ts'
 import { freePort } from '../free-port.ts'
 
 it('every replica group runs with the election timeout and heartbeat of the options', async () => {

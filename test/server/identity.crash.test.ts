@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { seededRandom, VirtualDisk, VirtualTime } from '../../sim/simulator/index.ts'
 import { type Files, isFenbuError } from '../../src/platform/base/index.ts'
-import { openIdentity, type ServerIdentity } from '../../src/server/identity.ts'
+import { openIdentity, type ServerIdentity } from '../../src/server/directory/identity.ts'
 
 const SEEDS = 300
 /** Durably, over what a power cut left of an earlier attempt. */

@@ -9,7 +9,7 @@ import {
   encodeIdentity,
   openIdentity,
   type ServerIdentity,
-} from '../../src/server/identity.ts'
+} from '../../src/server/directory/identity.ts'
 
 describe('the identity of a data folder', () => {
   it('is made once and read ever after', async () => {

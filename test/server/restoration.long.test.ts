@@ -6,10 +6,10 @@ import { connect } from '../../src/coordination/index.ts'
 import { connect as connectApp } from '../../src/index.ts'
 import { nodeClock } from '../../src/platform/host/index.ts'
 import type { NodeId } from '../../src/protocols/consensus/index.ts'
+import { restoreData, restoredLog } from '../../src/server/backup/restoration.ts'
+import { withLedger } from '../../src/server/backup/restore-ledger.ts'
 import { CoordinationMachine } from '../../src/server/coordination/core/machine.ts'
 import { startServer } from '../../src/server/index.ts'
-import { restoreData, restoredLog } from '../../src/server/restoration.ts'
-import { withLedger } from '../../src/server/restore-ledger.ts'
 import { freePort } from '../free-port.ts'
 
 const NOW_MS = Date.UTC(2030, 0)

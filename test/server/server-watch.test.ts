@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../sim/simulator/index.ts'
 import { useLogger } from '../../src/platform/telemetry/index.ts'
-import { ServerWatch } from '../../src/server/server-watch.ts'
+import { ServerWatch } from '../../src/server/monitoring/server-watch.ts'
 import { WriteAheadLog } from '../../src/server/storage/write-ahead-log.ts'
 
 const FREE = { freeBytes: 2, reserveBytes: 1 }

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { checkPrivilege } from '../../src/dal/sharding/move/engine.ts'
+import { checkPrivilege } from '../../src/dal/sharding/resharding/move/engine.ts'
 import { connect } from '../../src/transaction/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
 

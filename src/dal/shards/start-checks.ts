@@ -17,8 +17,8 @@ import type { BaseEngine } from '../engines/engine.ts'
 import { quoted, type Session } from '../engines/session.ts'
 import type { Cluster } from '../runtime/cluster.ts'
 import { isOutage } from '../runtime/server-health.ts'
-import { mismatch } from '../sharding/layout-record.ts'
-import { tableExists } from '../sharding/own-tables.ts'
+import { mismatch } from '../sharding/layout/layout-record.ts'
+import { tableExists } from '../sharding/layout/own-tables.ts'
 
 /** Keys of each source that are checked before a table is recorded. */
 const SAMPLE_KEYS = 1_000

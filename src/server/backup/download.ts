@@ -16,7 +16,7 @@ import {
 } from '../../platform/base/index.ts'
 import { nodeUnrefTimers, SELECTIONS_MAX, type Selection, ServerSelector } from '../../platform/host/index.ts'
 import { type AdminOptions, type AdminSession, openAdminSession } from '../cluster/peers/index.ts'
-import { syncNames } from '../data-folder.ts'
+import { syncNames } from '../directory/data-folder.ts'
 import { serverError } from '../errors.ts'
 import { isSystemError, ON_PROGRESS, readBackupFile } from './backup-file.ts'
 import { ask, REQUEST } from './requests.ts'

@@ -10,8 +10,8 @@
 //   end       empty; the last record
 import { crc32 } from 'node:zlib'
 import { ByteReader, type ByteWriter } from '../../platform/bytes/index.ts'
-import type { ConsensusName } from '../cluster-options.ts'
 import { serverError } from '../errors.ts'
+import type { ConsensusName } from '../member/cluster-options.ts'
 
 /** The groups that a server can have. Each name is also a stream of the log and a directory. */
 export const GROUPS = ['coordination', 'kv', 'mq', 'data', 'data-ap'] as const

@@ -6,8 +6,8 @@ import {
   wholeNumberOption,
 } from '../../platform/base/index.ts'
 import { formatAddress, parseAddress } from '../../platform/host/index.ts'
-import type { ConsensusName } from '../cluster-options.ts'
-import { CONSENSUS_PROTOCOLS } from '../consensus-protocols.ts'
+import type { ConsensusName } from '../member/cluster-options.ts'
+import { CONSENSUS_PROTOCOLS } from '../member/consensus-protocols.ts'
 import type { RestoreOptions } from './types.ts'
 
 /** The checked options of a restore. */

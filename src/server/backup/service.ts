@@ -8,7 +8,7 @@ import {
 } from '../../platform/host/index.ts'
 import type { PeerCredentials } from '../cluster/peers/index.ts'
 import type { DataServer } from '../data-sets/index.ts'
-import type { ServerIdentity } from '../identity.ts'
+import type { ServerIdentity } from '../directory/identity.ts'
 import type { OpenSnapshot } from '../storage/internal.ts'
 import type { LastBackup } from './last-backup.ts'
 

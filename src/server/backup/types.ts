@@ -1,6 +1,6 @@
 // The options and results of the public functions of backups.
 import type { TlsOptions } from '../../platform/host/index.ts'
-import type { ConsensusName } from '../cluster-options.ts'
+import type { ConsensusName } from '../member/cluster-options.ts'
 
 /** The progress of one phase of a backup or a restore. */
 export interface BackupProgress {

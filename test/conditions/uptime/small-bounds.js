@@ -2,7 +2,7 @@
 // them with its first operations instead of thousands, and tests that they stop growing.
 const BOUNDS = {
   'dal/engines/prepared-statements.js': { PREPARED_MAX: 5, SEEN_MAX: 3 },
-  'dal/sharding/lookup-cache.js': { ENTRIES_MAX: 10 },
+  'dal/sharding/query/lookup-cache.js': { ENTRIES_MAX: 10 },
   'lock/engines/mysql/mysql-rows.js': { COMPACTIONS_MAX: 5 },
   'mq/consuming/seen-messages.js': { REMEMBERED_MIN: 5 },
   'mq/failures/recent-attempts.js': { REMEMBERED_MIN: 5 },

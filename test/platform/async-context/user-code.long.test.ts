@@ -30,7 +30,7 @@ const {
 } = await user.run('importer', async () => ({
   fenbu: await import('../../../src/index.ts'),
   base: await import('../../../src/platform/base/index.ts'),
-  cluster: await import('../../../src/server/cluster-options.ts'),
+  cluster: await import('../../../src/server/member/cluster-options.ts'),
   coordination: await import('../../../src/coordination/index.ts'),
   dubbo: await import('../../../src/dubbo/index.ts'),
   governance: await import('../../../src/governance/index.ts'),

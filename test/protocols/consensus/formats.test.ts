@@ -8,7 +8,7 @@ import {
   multiPaxosCodec,
 } from '../../../src/protocols/consensus/multi-paxos/index.ts'
 import { decodeZabEpochs, zabCodec } from '../../../src/protocols/consensus/zab/index.ts'
-import { CONSENSUS_PROTOCOLS } from '../../../src/server/consensus-protocols.ts'
+import { CONSENSUS_PROTOCOLS } from '../../../src/server/member/consensus-protocols.ts'
 
 const FIXTURES = JSON.parse(readFileSync(new URL('fixtures/formats.json', import.meta.url), 'utf8'))
 const fixture = (name: string) => Uint8Array.from(Buffer.from(FIXTURES[name], 'hex'))

@@ -7,7 +7,7 @@ import {
   MULTI_PAXOS_MESSAGES,
 } from '../../../src/protocols/consensus/multi-paxos/index.ts'
 import { decodeZabEpochs, ZAB_MESSAGES } from '../../../src/protocols/consensus/zab/index.ts'
-import { CONSENSUS_PROTOCOLS } from '../../../src/server/consensus-protocols.ts'
+import { CONSENSUS_PROTOCOLS } from '../../../src/server/member/consensus-protocols.ts'
 import { effort } from '../../effort.ts'
 import { TestNode } from './test-node.ts'
 

@@ -15,8 +15,8 @@ import type {
   RequestId,
   SnapshotPosition,
 } from '../../../src/protocols/consensus/index.ts'
-import { CONSENSUS_PROTOCOLS } from '../../../src/server/consensus-protocols.ts'
 import type { ConsensusName } from '../../../src/server/index.ts'
+import { CONSENSUS_PROTOCOLS } from '../../../src/server/member/consensus-protocols.ts'
 import { shownEntry, shownMembers } from './shown.ts'
 
 /** A protocol, and the notation of its traces. */

@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { OlderCopyMarker } from '../../../src/server/older-copy-marker.ts'
+import { OlderCopyMarker } from '../../../src/server/directory/older-copy-marker.ts'
 import { MapNode } from './simulation/map-node.ts'
 import { VirtualCluster } from './simulation/virtual-cluster.ts'
 import type { PartSetup } from './simulation/virtual-node.ts'

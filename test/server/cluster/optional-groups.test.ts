@@ -7,7 +7,7 @@ import { nodeTaskWorld } from '../../../src/platform/host/index.ts'
 import { storedGroups } from '../../../src/server/cluster/peers/index.ts'
 import { storeGroups } from '../../../src/server/cluster/peers/optional/groups-file.ts'
 import { OptionalGroups } from '../../../src/server/cluster/peers/optional/optional-groups.ts'
-import { openDataFolder } from '../../../src/server/data-folder.ts'
+import { openDataFolder } from '../../../src/server/directory/data-folder.ts'
 
 async function newFolder() {
   const path = await mkdtemp(join(tmpdir(), 'fenbu-groups-'))

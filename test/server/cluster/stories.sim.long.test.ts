@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { isFenbuError } from '../../../src/platform/base/index.ts'
 import type { MapResult } from '../../../src/protocols/data-sets/index.ts'
+import { restoredLog } from '../../../src/server/backup/restoration.ts'
 import { restoreGroup } from '../../../src/server/cluster/index.ts'
 import { decodeGroupFrame, encodeGroupFrame } from '../../../src/server/cluster/peers/group/group-frames.ts'
 import { openMapGroup } from '../../../src/server/data-sets/index.ts'
-import { restoredLog } from '../../../src/server/restoration.ts'
 import { MapNode } from './simulation/map-node.ts'
 import { VirtualCluster } from './simulation/virtual-cluster.ts'
 

@@ -8,7 +8,7 @@ import {
 import { Connection } from '../../../../src/platform/host/index.ts'
 import { Replica } from '../../../../src/server/cluster/index.ts'
 import { networkPeers, Peers } from '../../../../src/server/cluster/peers/index.ts'
-import { CONSENSUS_PROTOCOLS } from '../../../../src/server/consensus-protocols.ts'
+import { CONSENSUS_PROTOCOLS } from '../../../../src/server/member/consensus-protocols.ts'
 import { SnapshotStore } from '../../../../src/server/storage/snapshot-store.ts'
 import { WriteAheadLog } from '../../../../src/server/storage/write-ahead-log.ts'
 import { CountingMachine } from '../counting-machine.ts'

@@ -15,8 +15,8 @@ import type {
 } from '../../../../src/protocols/consensus/index.ts'
 import type { Replica, ReplicaOptions, ReplicaPeers } from '../../../../src/server/cluster/index.ts'
 import { networkPeers, Peers } from '../../../../src/server/cluster/peers/index.ts'
-import { CONSENSUS_PROTOCOLS } from '../../../../src/server/consensus-protocols.ts'
 import type { ConsensusName } from '../../../../src/server/index.ts'
+import { CONSENSUS_PROTOCOLS } from '../../../../src/server/member/consensus-protocols.ts'
 import type { WriteAheadLogOptions } from '../../../../src/server/storage/index.ts'
 import { WriteAheadLog } from '../../../../src/server/storage/write-ahead-log.ts'
 
