@@ -53,7 +53,7 @@ const PACKAGES = {
 }
 
 /** Code without I/O, which is compiled without Node's types and also runs in a browser. */
-const PURE = /^sim\/|^src\/(?:protocols|platform\/(?:base|bytes|sql\/pool\/core)|(?:server\/)?[^/]+\/core)\//
+const PURE = /^sim\/|^src\/(?:protocols|platform\/(?:base|bytes)|sql\/pool\/core|(?:server\/)?[^/]+\/core)\//
 
 const SOURCES = ['src', 'sim'].flatMap((root) => filesBelow(root, '.ts'))
 const IMPORTS = SOURCES.flatMap(importsOf)

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module'
 import pg from 'pg'
 import { connect } from '../../dist/mq/index.js'
 import { openOutbox } from '../../dist/transaction/index.js'
-import { generatePrisma } from '../../test/platform/orm/clients.mjs'
+import { generatePrisma } from '../../test/sql/clients/clients.mjs'
 
 const { client: name, url, brokerUrl, connections } = JSON.parse(process.argv[2])
 const load = createRequire(new URL('../../test/interop/package.json', import.meta.url))

@@ -9,7 +9,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import type { TlsOptions } from '../platform/engines/index.ts'
+import type { TlsOptions } from '../platform/host/index.ts'
 import type { Logger } from '../platform/telemetry/index.ts'
 import type { RegistryOptions } from '../registry/index.ts'
 import type { CompressionOptions, RpcClientOptions, RpcServerOptions } from '../rpc/index.ts'

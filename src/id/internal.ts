@@ -1,6 +1,6 @@
 import { RECORD_TABLE } from '../lock/engines/mysql/index.ts'
 import { LOCK_TABLES } from '../lock/internal.ts'
-import type { ModuleTables } from '../platform/sql/index.ts'
+import type { ModuleTables } from '../sql/index.ts'
 import { TABLE as SQLITE } from './stores/sqlite.ts'
 
 /** On PostgreSQL, ids are allocated through the lock tables. */

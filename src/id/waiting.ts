@@ -9,7 +9,7 @@ import {
   type Timers,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import { keepAlive, nodeClock, nodeUnrefTimers } from '../platform/engines/index.ts'
+import { keepAlive, nodeClock, nodeUnrefTimers } from '../platform/host/index.ts'
 import { idError } from './core/index.ts'
 import type { TakeOptions } from './ids.ts'
 

@@ -7,9 +7,9 @@ import {
   type RedisClient,
   type Scheme,
   schemeOf,
-  type TlsOptions,
 } from '../platform/engines/index.ts'
-import { checkSchemaName, schemaParameterOf } from '../platform/sql/index.ts'
+import type { TlsOptions } from '../platform/host/index.ts'
+import { checkSchemaName, schemaParameterOf } from '../sql/index.ts'
 import { LazyEngine } from './engines/lazy-engine.ts'
 import type { FencedLease, Lease } from './lease.ts'
 import type { Locks } from './locks.ts'

@@ -1,5 +1,5 @@
 import { booleanOption, checkKnownOptions, TIMER_MS_MAX, wholeNumberOption } from '../platform/base/index.ts'
-import { checkClientTls, type TlsOptions } from '../platform/engines/index.ts'
+import { checkClientTls, type TlsOptions } from '../platform/host/index.ts'
 
 /** Options of `connect`. */
 export interface LocksOptions {

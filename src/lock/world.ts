@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { hostname } from 'node:os'
 import type { Clock, TaskWorld, Timers } from '../platform/base/index.ts'
-import { keepAlive, nodeClock, nodeUnrefTimers } from '../platform/engines/index.ts'
+import { keepAlive, nodeClock, nodeUnrefTimers } from '../platform/host/index.ts'
 import type { Moment } from './core/index.ts'
 
 /** Clock, timers and randomness of the locks. Tests inject their own. */

@@ -1,6 +1,6 @@
 import dns from 'node:dns'
 import { BackgroundTask } from '../platform/base/index.ts'
-import { nodeTaskWorld, reasonOf } from '../platform/engines/index.ts'
+import { nodeTaskWorld, reasonOf } from '../platform/host/index.ts'
 import { TaskLog } from '../platform/telemetry/index.ts'
 import type { ResolvedRegistryOptions } from './options.ts'
 

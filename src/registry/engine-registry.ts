@@ -1,5 +1,6 @@
 import { checkWaitOptions, TIMER_MS_MAX, type Timer } from '../platform/base/index.ts'
-import { loginRefusalOf, nodeTimers, reasonOf } from '../platform/engines/index.ts'
+import { loginRefusalOf } from '../platform/engines/index.ts'
+import { nodeTimers, reasonOf } from '../platform/host/index.ts'
 import type { CacheFile } from './cache-file.ts'
 import type { Instance, InstanceDescription } from './core/index.ts'
 import { registryError } from './errors.ts'

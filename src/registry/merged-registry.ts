@@ -1,5 +1,5 @@
 import { awaitUndo } from '../platform/base/index.ts'
-import { nodeTimers } from '../platform/engines/index.ts'
+import { nodeTimers } from '../platform/host/index.ts'
 import { allDone } from './all-done.ts'
 import {
   departedIds,

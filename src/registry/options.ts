@@ -8,7 +8,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import { checkClientTls, type TlsOptions } from '../platform/engines/index.ts'
+import { checkClientTls, type TlsOptions } from '../platform/host/index.ts'
 import { DEFAULT_ROOT } from './core/index.ts'
 
 export interface RegistryOptions {

@@ -7,7 +7,7 @@ import {
   sleep,
   TIMER_MS_MAX,
 } from '../platform/base/index.ts'
-import { nodeTimers } from '../platform/engines/index.ts'
+import { nodeTimers } from '../platform/host/index.ts'
 import type { Instance, InstanceChange } from './core/index.ts'
 import type { OwnRecord } from './driver.ts'
 import { registryError } from './errors.ts'

@@ -1,5 +1,5 @@
 import { BackgroundTask, type TaskReporter, type TaskWorld } from '../platform/base/index.ts'
-import { nodeTaskWorld, nodeTimers } from '../platform/engines/index.ts'
+import { nodeTaskWorld, nodeTimers } from '../platform/host/index.ts'
 
 /** Initial and longest backoff between attempts to reach a registry, in ms. */
 export const BACKOFF_MS = 50

@@ -5,7 +5,7 @@ import {
   checkWaitOptions,
   onAbort,
 } from '../platform/base/index.ts'
-import { nodeTimers } from '../platform/engines/index.ts'
+import { nodeTimers } from '../platform/host/index.ts'
 import { UserHook } from '../platform/telemetry/index.ts'
 import type { Instance, InstanceList, ListSource } from './core/index.ts'
 import { registryError } from './errors.ts'

@@ -1,5 +1,5 @@
 import type { BackgroundTask } from '../platform/base/index.ts'
-import { reasonOf } from '../platform/engines/index.ts'
+import { reasonOf } from '../platform/host/index.ts'
 import { log, logOrWarn } from '../platform/telemetry/index.ts'
 import { type Instance, ListGuard, type ListGuardOutput, type ListSource } from './core/index.ts'
 import type { ListReader } from './driver.ts'

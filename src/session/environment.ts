@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { backoffMs, sleep } from '../platform/base/index.ts'
-import { nodeTimers } from '../platform/engines/index.ts'
+import { nodeTimers } from '../platform/host/index.ts'
 
 const CONFLICT_BACKOFF_MS_MAX = 32
 const DEVICE_ID_BYTES = 12

@@ -7,7 +7,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import type { TlsOptions } from '../platform/engines/index.ts'
+import type { TlsOptions } from '../platform/host/index.ts'
 import type { BackendOptions } from './backends/backend.ts'
 import type { RedisTarget } from './backends/open-backend.ts'
 import { type Patch, parseBody, type SessionRecord, type Timeouts } from './core/index.ts'

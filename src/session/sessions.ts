@@ -6,7 +6,7 @@ import {
   describeError,
   invalidOption,
 } from '../platform/base/index.ts'
-import { nodeTaskWorld } from '../platform/engines/index.ts'
+import { nodeTaskWorld } from '../platform/host/index.ts'
 import { TaskLog } from '../platform/telemetry/index.ts'
 import type { Backend } from './backends/backend.ts'
 import { GENERATION_PROPERTY, isLive, parseBody, sessionError } from './core/index.ts'

@@ -1,15 +1,15 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { invalidOption, isFenbuError, shownError, sleep } from '../platform/base/index.ts'
-import { classifySqlError } from '../platform/engines/index.ts'
-import { sqlitePathOf } from '../platform/engines/sqlite/index.ts'
-import { createSchema, lacksPrivilege } from '../platform/sql/index.ts'
+import { classifySqlError } from '../sql/connection/index.ts'
+import { sqlitePathOf } from '../sql/connection/sqlite/index.ts'
+import { createSchema, lacksPrivilege } from '../sql/index.ts'
 import {
   checkNoRowsLeftBehind,
   checkSchemaOption,
   checkTables,
   txError,
   withSession,
-} from '../platform/sql/internal.ts'
+} from '../sql/internal.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'
 import { isPostgresLog, openDecisionLog } from './log/open.ts'

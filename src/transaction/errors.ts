@@ -1,7 +1,7 @@
-// The errors of global transactions. Local transactions use the same codes, so `platform/sql` has their table.
+// The errors of global transactions. Local transactions use the same codes, so `sql` has their table.
 import { FenbuError, recogniseAcrossCopies } from '../platform/base/index.ts'
 import { commandHint } from '../platform/base/internal.ts'
-import { TX_ERRORS, txError } from '../platform/sql/internal.ts'
+import { TX_ERRORS, txError } from '../sql/internal.ts'
 
 export function heuristicRollback(gid: string, databases: readonly string[], flag = '--repaired'): Error {
   const command = commandHint('fenbu tx resolve', [], { [flag.slice('--'.length)]: gid })

@@ -1,6 +1,6 @@
 export { isFenbuError } from '../platform/base/index.ts'
-export type { TransactionOf } from '../platform/orm/internal.ts'
-export { declarePoolSize, type TransactionErrorCode } from '../platform/sql/internal.ts'
+export type { TransactionOf } from '../sql/clients/internal.ts'
+export { declarePoolSize, type TransactionErrorCode } from '../sql/internal.ts'
 export { connect } from './connect.ts'
 export { type InDoubt, listInDoubt, type StepInput } from './coordinator/in-doubt.ts'
 export { TxAborted, TxOutcomeUnknown } from './errors.ts'

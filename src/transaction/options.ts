@@ -7,8 +7,8 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import type { PostgresClient } from '../platform/engines/index.ts'
 import { isSameObject } from '../platform/frameworks/index.ts'
+import type { PostgresClient } from '../sql/connection/index.ts'
 import { checkLog } from './log/clients.ts'
 import { type RoutedTopic, routeTopics } from './outbox/destination.ts'
 import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'

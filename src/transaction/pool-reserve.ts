@@ -1,6 +1,6 @@
 import { invalidOption, optionError } from '../platform/base/index.ts'
-import { isDatabaseClient } from '../platform/orm/internal.ts'
-import { recordReserve } from '../platform/sql/internal.ts'
+import { isDatabaseClient } from '../sql/clients/internal.ts'
+import { recordReserve } from '../sql/internal.ts'
 import { SqliteFile } from './resource/sqlite/sqlite-file.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { BackgroundTask, type TaskWorld } from '../platform/base/index.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../platform/sql/internal.ts'
 import { isLogging, log } from '../platform/telemetry/index.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../sql/internal.ts'
 
 type Problems = () => ReadonlyMap<string, unknown>
 

@@ -13,11 +13,11 @@ import {
   withTimeout,
 } from '../platform/base/index.ts'
 import { valueFor } from '../platform/frameworks/index.ts'
-import type { WorkLimits } from '../platform/sql/internal.ts'
-import { AbandonedAttempts, isSerializationFailure, locateTables, txError } from '../platform/sql/internal.ts'
 import { type MetricSource, warnOfDrainTimeout } from '../platform/telemetry/index.ts'
 import { renewed } from '../protocols/atomic-commit/index.ts'
 import type { Client } from '../rpc/index.ts'
+import type { WorkLimits } from '../sql/internal.ts'
+import { AbandonedAttempts, isSerializationFailure, locateTables, txError } from '../sql/internal.ts'
 import { OverdueWork, type WatchedLog } from './coordinator/overdue-work.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { TxAborted } from './errors.ts'

@@ -1,5 +1,5 @@
 import type { Clock, TaskWorld, Timers } from '../platform/base/index.ts'
-import { keepAlive, nodeClock, nodeRandom, nodeUnrefTimers } from '../platform/engines/index.ts'
+import { keepAlive, nodeClock, nodeRandom, nodeUnrefTimers } from '../platform/host/index.ts'
 
 /** The clock, timers and randomness of the transaction manager. Tests pass virtual ones. */
 export interface TransactionWorld extends TaskWorld {

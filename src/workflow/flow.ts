@@ -1,5 +1,5 @@
 import type { OutputOf, StandardSchema } from '../platform/base/index.ts'
-import type { TransactionOf } from '../platform/orm/internal.ts'
+import type { TransactionOf } from '../sql/clients/internal.ts'
 import type { StepCall } from '../transaction/index.ts'
 import type { SignalSchemas, WorkflowContract } from './contract.ts'
 import type { ChildOutcome } from './status.ts'

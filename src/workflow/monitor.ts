@@ -1,7 +1,7 @@
 import { type BackgroundTask, describeError, shown } from '../platform/base/index.ts'
-import { nodeTimers } from '../platform/engines/index.ts'
-import { closeTask } from '../platform/sql/internal.ts'
+import { nodeTimers } from '../platform/host/index.ts'
 import { isLogging, log, warn } from '../platform/telemetry/index.ts'
+import { closeTask } from '../sql/internal.ts'
 import {
   hasFailedUnexpectedly,
   type Run,

@@ -1,6 +1,6 @@
 import type { BackgroundTask } from '../platform/base/index.ts'
-import { nodeTimers } from '../platform/engines/index.ts'
-import { closeTask, PollDelay } from '../platform/sql/internal.ts'
+import { nodeTimers } from '../platform/host/index.ts'
+import { closeTask, PollDelay } from '../sql/internal.ts'
 import type { Run } from './core/index.ts'
 import { withDeadline } from './store/database.ts'
 import { notify, TOPICS_MAX } from './store/notifications.ts'

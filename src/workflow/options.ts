@@ -8,8 +8,8 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../platform/base/index.ts'
-import type { TransactionOf } from '../platform/orm/internal.ts'
-import { KEY_BYTES_MAX, LOCAL_OPTIONS } from '../platform/sql/internal.ts'
+import type { TransactionOf } from '../sql/clients/internal.ts'
+import { KEY_BYTES_MAX, LOCAL_OPTIONS } from '../sql/internal.ts'
 import { type EffectOperation, OVERDUE_MS, PRIORITY_MAX } from './core/index.ts'
 import type { AttemptOptions } from './flow.ts'
 

@@ -1,6 +1,6 @@
 import { abortableWait, type BackgroundTask, boundedWait } from '../platform/base/index.ts'
-import { keepAlive, nodeClock, nodeTimers } from '../platform/engines/index.ts'
-import { closeTask, PollDelay } from '../platform/sql/internal.ts'
+import { keepAlive, nodeClock, nodeTimers } from '../platform/host/index.ts'
+import { closeTask, PollDelay } from '../sql/internal.ts'
 import { type Run, type RunKey, runLabel, workflowError } from './core/index.ts'
 import { rowsWithKeys } from './store/listing.ts'
 import { notFound, type RunStore } from './store/run-store.ts'

@@ -1,6 +1,6 @@
 import type { BackgroundTask } from '../platform/base/index.ts'
-import { nodeTimers } from '../platform/engines/index.ts'
-import { closeTask } from '../platform/sql/internal.ts'
+import { nodeTimers } from '../platform/host/index.ts'
+import { closeTask } from '../sql/internal.ts'
 import { latestTick, type NextTick, type Run, skipped, TICK_MS_MIN, workflowError } from './core/index.ts'
 import { DURATION_MS_MAX } from './options.ts'
 import { isMutexLocked } from './store/lock-timeout.ts'

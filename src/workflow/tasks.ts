@@ -1,7 +1,7 @@
 import { BackgroundTask, type TaskOptions } from '../platform/base/index.ts'
-import { nodeTaskWorld } from '../platform/engines/index.ts'
-import { RUN_TIMEOUT_MS } from '../platform/sql/internal.ts'
+import { nodeTaskWorld } from '../platform/host/index.ts'
 import { TaskLog } from '../platform/telemetry/index.ts'
+import { RUN_TIMEOUT_MS } from '../sql/internal.ts'
 
 /** Interval of the quick poll, and the time after the last work for which it continues, in ms. */
 export const QUICK_POLL_MS = 40

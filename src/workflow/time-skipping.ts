@@ -1,6 +1,6 @@
 // The implementation of `testWorkflows` in `fenbu/testing`.
 import { checkOptions, sleep, wholeNumberOption } from '../platform/base/index.ts'
-import { nodeTimers } from '../platform/engines/index.ts'
+import { nodeTimers } from '../platform/host/index.ts'
 import { workflowsOf } from './open.ts'
 import { DURATION_MS_MAX, type WorkflowsOptions } from './options.ts'
 import { Runtime } from './runtime.ts'

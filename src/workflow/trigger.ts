@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { isDate } from 'node:util/types'
 import { invalidOption, shown } from '../platform/base/index.ts'
-import { retryConflicts } from '../platform/engines/index.ts'
+import { retryConflicts } from '../sql/connection/index.ts'
 import { type Run, runLabel, started, workflowError } from './core/index.ts'
 import { RETENTION_MS } from './options.ts'
 import { backOff, type WorkflowDatabase } from './store/database.ts'

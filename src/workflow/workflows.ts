@@ -1,6 +1,6 @@
 import type { AsyncClosable, InputOf, OutputOf } from '../platform/base/index.ts'
-import type { AnyTransactionOf } from '../platform/orm/internal.ts'
 import type { MetricSource } from '../platform/telemetry/index.ts'
+import type { AnyTransactionOf } from '../sql/clients/internal.ts'
 import type { WorkflowContract, WorkflowInputOf, WorkflowReturnOf } from './contract.ts'
 import type { Flow, FlowOf } from './flow.ts'
 import type { DefineOptions, HandleOptions, ScheduleOptions, WorkflowsOptions } from './options.ts'

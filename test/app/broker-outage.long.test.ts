@@ -9,7 +9,7 @@ import { startServer } from '../../src/testing/index.ts'
 import { openOutbox } from '../../src/transaction/index.ts'
 import { freePort, refusedAddress } from '../free-port.ts'
 import { emittedWarnings } from '../mq/emitted-warnings.ts'
-import { closing } from '../platform/orm/databases.ts'
+import { closing } from '../sql/clients/databases.ts'
 
 const OPTIONS = { requireMq: false, timeoutMs: 100 }
 

@@ -9,7 +9,7 @@ import { openDedupeLog } from '../../src/rpc/index.ts'
 import { startServer } from '../../src/server/index.ts'
 import { kafkaTopic, openOutbox } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
-import { closing } from '../platform/orm/databases.ts'
+import { closing } from '../sql/clients/databases.ts'
 import { openFileBank } from '../transaction/file-bank.ts'
 
 const nothing = async () => {}

@@ -35,9 +35,9 @@ const CLIENTS = {
   consul: 'platform/engines/consul/consul.js',
   etcd: 'platform/engines/etcd/etcd.js',
   eureka: 'platform/engines/eureka/eureka.js',
-  mysql: 'platform/engines/mysql/mysql.js',
+  mysql: 'sql/connection/mysql/mysql.js',
   nacos: 'platform/engines/nacos/nacos.js',
-  postgres: 'platform/engines/postgres/postgres.js',
+  postgres: 'sql/connection/postgres/postgres.js',
   redis: 'platform/engines/redis/redis.js',
   zookeeper: 'coordination/internal.js',
 }

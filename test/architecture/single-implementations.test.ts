@@ -9,7 +9,7 @@ import { Syntax } from './syntax.ts'
 const REPEATING_TIMERS = {
   'the task and the timers themselves': ['platform/base/background-task.ts', 'platform/host/world.ts'],
   'ticks of protocol state machines, which are synchronous so that the simulator can drive them': [
-    'platform/sql/pool/core/pool-admission.ts',
+    'sql/pool/core/pool-admission.ts',
     'server/cluster/replica.ts',
     'server/coordination/core/serving/proposer.ts',
     'server/coordination/core/serving/reaper.ts',
@@ -66,7 +66,7 @@ const REPEATING_TIMERS = {
     'server/storage/segment-set.ts',
     'transaction/coordinator/decision-writer.ts',
     'transaction/coordinator/last-agent-writer.ts',
-    'platform/sql/pool/pool-size-probe.ts',
+    'sql/pool/pool-size-probe.ts',
   ],
 }
 
@@ -88,7 +88,7 @@ const PLATFORM_TIMERS = {
 /** They give the tasks of one module their common settings. */
 const TASK_FACTORIES = ['src/registry/registry-task.ts']
 
-const SQL_ERRORS = 'platform/engines/sql-errors.ts'
+const SQL_ERRORS = 'sql/connection/sql-errors.ts'
 /** The modules that reach an SQL database. */
 const SQL_MODULES =
   /^(app|dal|id|lock|nestjs|session|transaction|workflow|tools\/cli|platform\/(engines|orm|sql))\//
@@ -99,7 +99,7 @@ const OTHER_NUMBERS = {
   // Default ports.
   'platform/engines/url-addresses.ts': [2181, 2379],
   'platform/engines/etcd/url.ts': [2379],
-  'platform/engines/mssql.ts': [1433],
+  'sql/connection/mssql.ts': [1433],
   // The polynomial of CRC16.
   'platform/engines/redis/cluster.ts': [0x1021],
   // A bit mask, and ten years in days.
@@ -193,15 +193,11 @@ describe('the source', () => {
   })
 
   it.each([
-    [
-      'the lock for creating tables',
-      /pg_advisory_xact_lock\(hashtext\(/,
-      'platform/sql/tables/postgres-creation.ts',
-    ],
+    ['the lock for creating tables', /pg_advisory_xact_lock\(hashtext\(/, 'sql/schema/postgres-creation.ts'],
     [
       "the database's clock",
       /epoch(?:',| from) \w*(?:now|timestamp)\(\)\)|julianday\(|utc_timestamp\(3/,
-      'platform/sql/clock.ts',
+      'sql/clock.ts',
     ],
     ['the text for the causes of an error', /['`][;, (]+caused by /, 'platform/base/error-description.ts'],
     ['the test for a thenable', /\.then [!=]== 'function'/, 'platform/base/async.ts'],
@@ -211,7 +207,7 @@ describe('the source', () => {
       'platform/telemetry/user-hook.ts',
     ],
     ['the names of secrets', /password\|passwd/, 'platform/base/secrets.ts'],
-    ['the settings of the planner', /enable_bitmapscan/, 'platform/engines/postgres/fragments.ts'],
+    ['the settings of the planner', /enable_bitmapscan/, 'sql/connection/postgres/fragments.ts'],
     [
       'the replacement of a small file',
       /writeDurably\(0, new TextEncoder.*\.rename\(/s,

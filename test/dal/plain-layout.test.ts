@@ -1,4 +1,4 @@
-// The stored layout of `shards()`, its options, and `fenbu dal verify`. test/platform/orm has the tests with the ORMs.
+// The stored layout of `shards()`, its options, and `fenbu dal verify`. test/sql/clients has the tests with the ORMs.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { sql } from 'kysely'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { peerTimers } from '../../src/platform/engines/index.ts'
+import { peerTimers } from '../../src/platform/host/index.ts'
 import { namedWait } from '../named-wait.ts'
 import { databases, failure } from './databases.ts'
 

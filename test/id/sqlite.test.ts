@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { openSqliteStore } from '../../src/id/stores/sqlite.ts'
-import { sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
+import { sqliteOf } from '../../src/sql/connection/sqlite/index.ts'
 import { itAddsAtomically, itGivesIds, LONG_WAIT, sourcesOn } from './engine-contract.ts'
 
 describe('an SQLite file', () => {

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { etcdKeysBelow, openEtcd } from '../../src/platform/engines/etcd/index.ts'
-import type { TlsOptions } from '../../src/platform/engines/index.ts'
+import type { TlsOptions } from '../../src/platform/host/index.ts'
 import { freePort } from '../free-port.ts'
 import { engineFolder } from './engine-folder.ts'
 import { startEngine } from './engine-process.ts'

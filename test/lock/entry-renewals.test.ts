@@ -3,7 +3,8 @@ import { setImmediate as settled } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
-import { engineError, nodeUnrefTimers } from '../../src/platform/engines/index.ts'
+import { engineError } from '../../src/platform/engines/index.ts'
+import { nodeUnrefTimers } from '../../src/platform/host/index.ts'
 import { ManualTime } from '../coordination/manual-time.ts'
 
 const unreachable = () =>

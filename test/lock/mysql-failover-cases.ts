@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { replay } from '../../src/lock/engines/mysql/journal.ts'
-import { MysqlEngine } from '../../src/platform/engines/mysql/engine.ts'
+import { MysqlEngine } from '../../src/sql/connection/mysql/engine.ts'
 import { startReplicatedMySql } from '../interop/mysql-failover.ts'
 import { waitFor } from '../production/wait-for.ts'
 import { open } from './mysql-cases.ts'

@@ -6,7 +6,7 @@ const RACES = ['test/session/races.long.test.ts']
 export const SESSION_MUTANTS: readonly Mutant[] = [
   {
     id: 'session: a pool keeps its idle connections after one is lost',
-    file: 'src/platform/engines/pool-health.ts',
+    file: 'src/sql/connection/pool-health.ts',
     find: 'lastUse < this.#unansweredUse',
     replace: 'false',
     why: 'Each connection that a firewall has dropped would fail one request.',

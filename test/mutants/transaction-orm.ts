@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const tests = ['test/platform/orm/prisma.crash.interop.test.ts']
+const tests = ['test/sql/clients/prisma.crash.interop.test.ts']
 
 export const TRANSACTION_ORM_MUTANTS: readonly Mutant[] = [
   {
@@ -9,11 +9,11 @@ export const TRANSACTION_ORM_MUTANTS: readonly Mutant[] = [
     find: 'queue.run(proceed)',
     replace: 'proceed()',
     why: 'The rest of a nested write would commit after the rollback.',
-    tests: ['test/platform/orm/held-session.test.ts'],
+    tests: ['test/sql/clients/held-session.test.ts'],
   },
   {
     id: 'handler goes on after the server has rolled back',
-    file: 'src/platform/sql/guards/handler-guard.ts',
+    file: 'src/sql/guards/handler-guard.ts',
     find: 'if (this.rollbackOnly) throw',
     replace: 'if (false) throw',
     why: 'Its statements after a caught deadlock would commit by themselves.',
@@ -22,7 +22,7 @@ export const TRANSACTION_ORM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'event is stored without a check of its transaction',
-    file: 'src/platform/sql/local/local-database.ts',
+    file: 'src/sql/local/local-database.ts',
     find: 'isOwn || !INSERT.test(text)',
     replace: 'true',
     why: 'After a caught deadlock, an event would be published without its data.',

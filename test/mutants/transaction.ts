@@ -12,7 +12,7 @@ const FORGETTING = { tests: ['test/transaction/sqlite-losses.long.test.ts'], tit
 const PREPARED_TESTS = ['test/transaction/prepared-statements.interop.test.ts']
 const CORE = 'src/transaction/core'
 const GUARD = {
-  file: 'src/platform/sql/guards/branch-guard.ts',
+  file: 'src/sql/guards/branch-guard.ts',
   tests: ['test/transaction/proxy.test.ts'],
 }
 
@@ -65,7 +65,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'if (this.#pending > 0) await this.settled',
     replace: '',
     why: 'Only some of the accepted statements would commit.',
-    file: 'src/platform/sql/guards/statement-guard.ts',
+    file: 'src/sql/guards/statement-guard.ts',
     // SQLite has answered them before the commit begins.
     tests: ['test/transaction/proxy.interop.test.ts'],
     title: 'did not await',

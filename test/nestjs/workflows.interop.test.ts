@@ -5,7 +5,7 @@ import { NestFactory } from '@nestjs/core'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { FENBU_APP, FENBU_OUTBOX, FENBU_WORKFLOWS, FenbuModule } from '../../src/nestjs/index.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
-import { openShop } from '../platform/orm/databases.ts'
+import { openShop } from '../sql/clients/databases.ts'
 import { latch, open } from '../workflow/setup.ts'
 
 const payment = (flow) => flow.waitFor('paid')

@@ -26,14 +26,14 @@ const OTHERS = [
 /** Test files, each with a pattern for the titles of the tests to run. */
 const SUITES = [
   ['platform/private-members.interop', '.'],
-  ['platform/orm/private-members.interop', 'a client is checked'],
-  ['platform/orm/bypass.interop', '.'],
+  ['sql/clients/private-members.interop', 'a client is checked'],
+  ['sql/clients/bypass.interop', '.'],
   [
-    'platform/orm/orms.deep',
+    'sql/clients/orms.deep',
     'on (postgres|mysql) .*(commits in both|nested trans|commits nothing|that go on after)',
   ],
-  ['platform/orm/shards.interop', 'models name another schema'],
-  ['platform/sql/mysql-proxies.interop', 'has overtaken'],
+  ['sql/clients/shards.interop', 'models name another schema'],
+  ['sql/mysql-proxies.interop', 'has overtaken'],
   ['platform/engines/sentinel.interop', '.'],
   ['platform/async-context/user-code.long', '.'],
   ['nestjs/conventions.long', '.'],

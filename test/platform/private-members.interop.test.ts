@@ -6,11 +6,11 @@ import { TLSSocket } from 'node:tls'
 import { DiagConsoleLogger, diag } from '@opentelemetry/api'
 import { Redis } from 'ioredis'
 import { expect, it, onTestFinished } from 'vitest'
-import { driverOf, ormOf } from '../../src/platform/orm/internal.ts'
-import { driverPoolOf, settingsOf } from '../../src/platform/sql/pool/pool-settings.ts'
+import { driverOf, ormOf } from '../../src/sql/clients/internal.ts'
+import { driverPoolOf, settingsOf } from '../../src/sql/pool/pool-settings.ts'
 import { sharedRedis } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
-import { openShop } from './orm/databases.ts'
+import { openShop } from '../sql/clients/databases.ts'
 
 const METHOD = expect.any(Function)
 

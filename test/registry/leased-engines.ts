@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { openConsul } from '../../src/platform/engines/consul/index.ts'
 import { etcdKey, openEtcd } from '../../src/platform/engines/etcd/index.ts'
-import { openPostgres } from '../../src/platform/engines/postgres/index.ts'
+import { openPostgres } from '../../src/sql/connection/postgres/index.ts'
 import { startRealConsul } from '../interop/real-consul.ts'
 import { startRealEtcd } from '../interop/real-etcd.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'

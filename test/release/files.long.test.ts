@@ -7,7 +7,7 @@ import { coordinatorRecords } from '../../src/protocols/atomic-commit/record-cod
 import { openRegistry } from '../../src/registry/index.ts'
 import * as rpc from '../../src/rpc/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { closing } from '../platform/orm/databases.ts'
+import { closing } from '../sql/clients/databases.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { releasesWith, unpack } from './fixture-directory.ts'
 import { expectRules } from './restored-engine.ts'

@@ -1,5 +1,5 @@
 // The databases of `shards()`. Shared by the writer of the fixtures and by the test that opens them.
-import { openClient } from '../platform/orm/clients.mjs'
+import { openClient } from '../sql/clients/clients.mjs'
 
 const TABLES = { item: { key: 'id' }, tenant: { key: 'id' }, kind: 'broadcast', audit: 'local' }
 

@@ -3,8 +3,8 @@ import Libsql from 'libsql'
 import mysql from 'mysql2/promise'
 import { onTestFinished } from 'vitest'
 import { openWorkflows } from '../../src/workflow/index.ts'
-import { openClient } from '../platform/orm/clients.mjs'
-import { closing, openDatabase, restrictedUrl } from '../platform/orm/databases.ts'
+import { openClient } from '../sql/clients/clients.mjs'
+import { closing, openDatabase, restrictedUrl } from '../sql/clients/databases.ts'
 import { codeOf, Declined, open, recordLog } from '../workflow/setup.ts'
 
 /**

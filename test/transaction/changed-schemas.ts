@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import * as current from '../../src/index.ts'
-import { closing } from '../platform/orm/databases.ts'
+import { closing } from '../sql/clients/databases.ts'
 
 export const withDefault = (order) => ({ ...order, currency: 'EUR' })
 export const inCents = (order) => ({ ...order, total: order.total * 100 })

@@ -1,5 +1,5 @@
-import { inOwnTransaction } from '../../src/platform/sql/dialects/mysql-queries.ts'
-import { withSession } from '../../src/platform/sql/table-database.ts'
+import { inOwnTransaction } from '../../src/sql/dialects/mysql-queries.ts'
+import { withSession } from '../../src/sql/table-database.ts'
 import type { DatabaseHandle } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'

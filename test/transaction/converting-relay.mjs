@@ -1,7 +1,7 @@
 // node converting-relay.mjs URL FILE: publishes the topics `placed` and `steps` to lines of a file, until it is killed.
 import { openSync, writeSync } from 'node:fs'
 import { openOutbox } from 'fenbu/transaction'
-import { openClient } from '../platform/orm/clients.mjs'
+import { openClient } from '../sql/clients/clients.mjs'
 
 const [url, path] = process.argv.slice(2)
 const file = openSync(path, 'a')

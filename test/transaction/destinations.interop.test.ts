@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { openOutbox } from '../../src/transaction/index.ts'
-import { openClient } from '../platform/orm/clients.mjs'
-import { closing, openDatabase } from '../platform/orm/databases.ts'
+import { openClient } from '../sql/clients/clients.mjs'
+import { closing, openDatabase } from '../sql/clients/databases.ts'
 import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { openVirtualOutbox } from './virtual-outbox.ts'
 

@@ -1,6 +1,6 @@
 // Moves 10 from the left account to the right one, both in SQLite files of a folder, and is killed or frozen by `signal`
 // where the statements so far, each with the name of its file, match `dies`; `holds` is one that never gets the file. Says how it ended, if it does.
-import { SqliteConnection } from '../../dist/platform/engines/sqlite/sqlite.js'
+import { SqliteConnection } from '../../dist/sql/connection/sqlite/sqlite.js'
 import { connect, openSqlite } from '../../dist/transaction/index.js'
 
 const [folder, plan] = process.argv.slice(2)

@@ -1,5 +1,5 @@
 // Rows of the outbox, as another process would store them.
-import { TABLE_SQL } from '../../src/platform/sql/internal.ts'
+import { TABLE_SQL } from '../../src/sql/internal.ts'
 
 /** The stored destination of a custom topic of the service `shop`. */
 export function destinationOf(topic: string): string {

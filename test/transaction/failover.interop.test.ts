@@ -1,6 +1,6 @@
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
-import { withSession } from '../../src/platform/sql/table-database.ts'
+import { withSession } from '../../src/sql/table-database.ts'
 import { forgetDatabase } from '../../src/transaction/coordinator/in-doubt.ts'
 import { connect, listInDoubt, type TransactionsOptions } from '../../src/transaction/index.ts'
 import { openDecisionLog } from '../../src/transaction/log/open.ts'

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest'
-import type { Session } from '../../src/platform/sql/session.ts'
+import type { Session } from '../../src/sql/session.ts'
 import { markRepaired } from '../../src/transaction/coordinator/in-doubt.ts'
 import { listInDoubt, type Transaction, type TransactionsOptions } from '../../src/transaction/index.ts'
 import { openDecisionLog } from '../../src/transaction/log/open.ts'

@@ -4,7 +4,7 @@ import { deserialize, serialize } from 'node:v8'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, openInbox } from '../../src/transaction/index.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
-import { closing, openDatabase, openShop } from '../platform/orm/databases.ts'
+import { closing, openDatabase, openShop } from '../sql/clients/databases.ts'
 import { inCents, openDeliveries, withDefault } from './changed-schemas.ts'
 import { openPgPool } from './pools.ts'
 

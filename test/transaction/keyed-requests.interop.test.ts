@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
 import { currentCall } from '../../src/rpc/index.ts'
 import { openInbox } from '../../src/transaction/index.ts'
-import { openClient } from '../platform/orm/clients.mjs'
-import { closing, openShop, restrictedUrl } from '../platform/orm/databases.ts'
-import { itRunsKeyedRequests } from '../platform/orm/keyed-contract.ts'
 import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
+import { openClient } from '../sql/clients/clients.mjs'
+import { closing, openShop, restrictedUrl } from '../sql/clients/databases.ts'
+import { itRunsKeyedRequests } from '../sql/clients/keyed-contract.ts'
 
 const BUY = { scope: 'ada', key: 'k', request: ['buy', 1] }
 

@@ -2,7 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { withSession } from '../../src/platform/sql/table-database.ts'
+import { withSession } from '../../src/sql/table-database.ts'
 import { connect, type DatabaseHandle, listInDoubt } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { bundledProgram } from '../bundle.ts'

@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
-import { withSession } from '../../src/platform/sql/table-database.ts'
+import { withSession } from '../../src/sql/table-database.ts'
 import { connect, type DatabaseHandle, type Transaction } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { bundledProgram } from '../bundle.ts'

@@ -1,7 +1,7 @@
 import mysql from 'mysql2/promise'
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { withSession } from '../../src/platform/sql/table-database.ts'
+import { withSession } from '../../src/sql/table-database.ts'
 import { startServer } from '../../src/testing/index.ts'
 import {
   connect,

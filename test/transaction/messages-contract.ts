@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
-import type { Session } from '../../src/platform/sql/internal.ts'
-import { withSession } from '../../src/platform/sql/table-database.ts'
+import type { Session } from '../../src/sql/internal.ts'
+import { withSession } from '../../src/sql/table-database.ts'
 import { connect, type DatabaseHandle, outsideTransaction } from '../../src/transaction/index.ts'
 import { workLeaseMsOf } from '../../src/transaction/log/work-lease.ts'
 import { EventStore } from '../../src/transaction/outbox/event-store.ts'

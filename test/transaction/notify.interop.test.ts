@@ -1,7 +1,7 @@
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/transaction/index.ts'
-import { closing, openDatabase } from '../platform/orm/databases.ts'
+import { closing, openDatabase } from '../sql/clients/databases.ts'
 
 /** `shop` has the log and a listener. A duplicate in `seat` of `stock` fails only when its branch is prepared. */
 async function open() {

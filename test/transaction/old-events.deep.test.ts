@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { openDatabase } from '../platform/orm/databases.ts'
+import { openDatabase } from '../sql/clients/databases.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { createOldTable, storePlain, storeRouted } from './old-events.ts'
 

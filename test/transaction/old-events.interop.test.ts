@@ -1,8 +1,8 @@
 // The conversion of old rows in numbers. `release/events.interop` has each form, as the releases have stored it.
 import { describe, expect, it } from 'vitest'
 import { openOutbox } from '../../src/transaction/index.ts'
-import { openClient } from '../platform/orm/clients.mjs'
-import { closing, openDatabase } from '../platform/orm/databases.ts'
+import { openClient } from '../sql/clients/clients.mjs'
+import { closing, openDatabase } from '../sql/clients/databases.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { createOldTable, storePlain, storeRouted } from './old-events.ts'
 

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { connect as connectSessions } from '../../src/session/index.ts'
 import { openOutbox } from '../../src/transaction/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
-import { closing, recordingTopic } from '../platform/orm/databases.ts'
+import { closing, recordingTopic } from '../sql/clients/databases.ts'
 import { openDatabase } from '../workflow/faults/databases.ts'
 import { insertEvents } from './event-rows.ts'
 

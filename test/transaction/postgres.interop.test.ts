@@ -1,8 +1,8 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { DDL, indexed } from '../../src/platform/sql/index.ts'
-import type { Session } from '../../src/platform/sql/session.ts'
-import { withSession } from '../../src/platform/sql/table-database.ts'
+import { DDL, indexed } from '../../src/sql/index.ts'
+import type { Session } from '../../src/sql/session.ts'
+import { withSession } from '../../src/sql/table-database.ts'
 import { forgetDatabase, markRepaired } from '../../src/transaction/coordinator/in-doubt.ts'
 import {
   connect,

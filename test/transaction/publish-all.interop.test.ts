@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
 import { openOutbox } from '../../src/transaction/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
-import { closing, openShop, recordingTopic } from '../platform/orm/databases.ts'
+import { closing, openShop, recordingTopic } from '../sql/clients/databases.ts'
 import { gate } from './manual-timeout.ts'
 
 const DIALECTS = ['postgres', 'mysql', 'sqlite']

@@ -5,7 +5,7 @@ import { z } from 'zod'
 import { connect } from '../../src/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { openOutbox } from '../../src/transaction/index.ts'
-import { closing, openShop } from '../platform/orm/databases.ts'
+import { closing, openShop } from '../sql/clients/databases.ts'
 import { OLD_TABLE } from './event-rows.ts'
 import { openFileBank } from './file-bank.ts'
 

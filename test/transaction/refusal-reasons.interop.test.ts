@@ -4,7 +4,7 @@ import { connect as connectLocks } from '../../src/lock/index.ts'
 import { FaultProxy } from '../../src/testing/index.ts'
 import { connect } from '../../src/transaction/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
-import { closing } from '../platform/orm/databases.ts'
+import { closing } from '../sql/clients/databases.ts'
 import { openPgPool } from './pools.ts'
 
 it('a commit that finds the decision log down does not blame the application', async () => {

@@ -6,7 +6,7 @@ import { dialect as dalDialect } from '../../src/dal/index.ts'
 import { openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
-import { closing, openDatabase, openShop, recordingTopic } from '../platform/orm/databases.ts'
+import { closing, openDatabase, openShop, recordingTopic } from '../sql/clients/databases.ts'
 import { gate } from './manual-timeout.ts'
 import { openVirtualOutbox } from './virtual-outbox.ts'
 

@@ -2,8 +2,8 @@
 
 import { describe, expect, it, vi } from 'vitest'
 import { Branch } from '../../src/transaction/resource/branch.ts'
-import { openBehindProxy } from '../platform/orm/fault-contract.ts'
-import { TARGET } from '../platform/orm/faulty-proxy.ts'
+import { openBehindProxy } from '../sql/clients/fault-contract.ts'
+import { TARGET } from '../sql/clients/faulty-proxy.ts'
 import { execute, GID, openTrade, REGRET } from './services-contract.ts'
 
 describe.each(['postgres', 'mysql'])('a remote branch on %s destroys a silent connection', (dialect) => {

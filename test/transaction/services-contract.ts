@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { withSession } from '../../src/platform/sql/table-database.ts'
 import { currentCall, type ServiceOptions } from '../../src/rpc/index.ts'
+import { withSession } from '../../src/sql/table-database.ts'
 import { endRemoteBranch } from '../../src/transaction/coordinator/in-doubt.ts'
 import {
   connect,

@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
-import { openClient } from '../platform/orm/clients.mjs'
-import { closing } from '../platform/orm/databases.ts'
+import { openClient } from '../sql/clients/clients.mjs'
+import { closing } from '../sql/clients/databases.ts'
 import { gate } from './manual-timeout.ts'
 
 const EVENTS = 1_200

@@ -1,4 +1,4 @@
-import type { Session } from '../../src/platform/sql/session.ts'
+import type { Session } from '../../src/sql/session.ts'
 import type { PostgresPool } from '../../src/transaction/resource/handle.ts'
 import { postgresDialect } from '../../src/transaction/resource/postgres/dialect.ts'
 import { IS_BEGUN } from '../../src/transaction/resource/postgres/limits.ts'

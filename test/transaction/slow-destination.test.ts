@@ -1,7 +1,7 @@
 import Libsql from 'libsql'
 import { describe, expect, it, vi } from 'vitest'
 import { connect, openOutbox } from '../../src/transaction/index.ts'
-import { closing, recordingTopic } from '../platform/orm/databases.ts'
+import { closing, recordingTopic } from '../sql/clients/databases.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'
 import { openVirtualOutbox } from './virtual-outbox.ts'

@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { onTestFinished } from 'vitest'
-import { type SqliteConnection, sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
 import type { TransactionId } from '../../src/protocols/atomic-commit/index.ts'
+import { type SqliteConnection, sqliteOf } from '../../src/sql/connection/sqlite/index.ts'
 import { openSqlite } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { SqliteConnection, sqliteOf } from '../../src/platform/engines/sqlite/sqlite.ts'
 import type { TransactionId } from '../../src/protocols/atomic-commit/index.ts'
+import { SqliteConnection, sqliteOf } from '../../src/sql/connection/sqlite/sqlite.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { Wal } from '../../src/transaction/resource/sqlite/wal.ts'
 import { add, openFileBank } from './file-bank.ts'

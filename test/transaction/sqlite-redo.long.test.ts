@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { type SqliteConnection, sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
+import { type SqliteConnection, sqliteOf } from '../../src/sql/connection/sqlite/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { dump, messageOf, openBranchFile, temporaryDirectory } from './sqlite-pair.ts'
 

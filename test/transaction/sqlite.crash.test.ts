@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { sqliteOf } from '../../src/platform/engines/sqlite/index.ts'
+import { sqliteOf } from '../../src/sql/connection/sqlite/index.ts'
 import { forgetDatabase } from '../../src/transaction/coordinator/in-doubt.ts'
 import { connect, listInDoubt, openSqlite } from '../../src/transaction/index.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it, vi } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
 import { connect, openInbox, stepHandler } from '../../src/transaction/index.ts'
-import { closing, openShop } from '../platform/orm/databases.ts'
-import { statementsOf } from '../platform/sql/earlier-tables.ts'
+import { closing, openShop } from '../sql/clients/databases.ts'
+import { statementsOf } from '../sql/earlier-tables.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 
 const fixture = (name) => readFileSync(new URL(`fixtures/${name}`, import.meta.url), 'utf8')

@@ -4,16 +4,16 @@ import Libsql from 'libsql'
 import mysql from 'mysql2'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { LocalDatabase } from '../../src/platform/sql/local/local-database.ts'
 import { SESSION_TABLES } from '../../src/session/backends/tables.ts'
 import { connect as connectSessions } from '../../src/session/index.ts'
+import { LocalDatabase } from '../../src/sql/local/local-database.ts'
 import { MysqlDecisionLog } from '../../src/transaction/log/mysql/decision-log.ts'
 import { PostgresDecisionLog } from '../../src/transaction/log/postgres/decision-log.ts'
 import { SqliteDecisionLog } from '../../src/transaction/log/sqlite/decision-log.ts'
 import { INBOX_TABLES, LOG_TABLES } from '../../src/transaction/resource/definitions.ts'
 import { Barrier } from '../../src/transaction/saga/barrier.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
-import { openDatabase } from '../platform/orm/databases.ts'
+import { openDatabase } from '../sql/clients/databases.ts'
 
 const ROWS = 20_000
 const DIGIT = `(${Array.from({ length: 10 }, (_, digit) => `select ${digit} as d`).join(' union all ')})`

@@ -1,6 +1,6 @@
 import mysql from 'mysql2/promise'
 import { onTestFinished, vi } from 'vitest'
-import { mysqlRows } from '../../src/platform/engines/index.ts'
+import { mysqlRows } from '../../src/sql/connection/index.ts'
 import type { Bank } from './bank.ts'
 import { mysqlPoolOf } from './mixed-bank.ts'
 

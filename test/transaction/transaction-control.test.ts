@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { classify } from '../../src/platform/sql/guards/transaction-control.ts'
+import { classify } from '../../src/sql/guards/transaction-control.ts'
 
 const kindsOf = (text, syntax, quotes = syntax === 'mysql' ? `'"` : '') =>
   classify(text, syntax, quotes).controls.map(({ kind }) => kind)

@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { onTestFinished } from 'vitest'
 import { seededRandom, VirtualTime } from '../../sim/simulator/index.ts'
-import { LocalDatabase } from '../../src/platform/sql/local/local-database.ts'
+import { LocalDatabase } from '../../src/sql/local/local-database.ts'
 import { LocalOutbox } from '../../src/transaction/local/outbox.ts'
 import { routeTopics } from '../../src/transaction/outbox/destination.ts'
 

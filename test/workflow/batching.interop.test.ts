@@ -1,12 +1,12 @@
 // Group commit and claims ahead. The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { nodeClock } from '../../src/platform/engines/index.ts'
+import { nodeClock } from '../../src/platform/host/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
 import { LENGTH_MAX } from '../../src/workflow/store/table.ts'
 import { ClaimsAhead } from '../../src/workflow/worker/claims-ahead.ts'
-import { closing, openShop } from '../platform/orm/databases.ts'
+import { closing, openShop } from '../sql/clients/databases.ts'
 import { codeOf, latch, recordLog } from './setup.ts'
 
 const range = (count) => [...Array(count).keys()]

@@ -2,7 +2,7 @@
 
 import { describe } from 'vitest'
 import { repeatsInDeepRun } from '../effort.ts'
-import { BINARY_ON_MARIADB } from '../platform/orm/clients.mjs'
+import { BINARY_ON_MARIADB } from '../sql/clients/clients.mjs'
 import { itRunsWorkflows } from './contract.ts'
 
 const on = (name, ...dialects) => dialects.map((dialect) => [name, dialect])

@@ -3,7 +3,7 @@ import { openInbox } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { RunStore } from '../../src/workflow/store/run-store.ts'
 import { repeatsInDeepRun } from '../effort.ts'
-import { closing, leaseOptions, openShop } from '../platform/orm/databases.ts'
+import { closing, leaseOptions, openShop } from '../sql/clients/databases.ts'
 import { codeOf, DAY_MS, Declined, HOUR_MS, latch, MINUTE_MS, open, recordWarnings } from './setup.ts'
 
 /** Texts that some quoting, placeholder syntax or collation gets wrong. */

@@ -1,7 +1,7 @@
 // The cases that depend on one driver or database. The deep run repeats those that use sharedMariaDb on MySQL.
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { openInbox } from '../../src/transaction/index.ts'
-import { closing, leaseOptions, openShop } from '../platform/orm/databases.ts'
+import { closing, leaseOptions, openShop } from '../sql/clients/databases.ts'
 import { HOUR_MS, latch, open, recordWarnings } from './setup.ts'
 
 it.each(['drizzlePostgresJs', 'drizzlePostgresJs4'])(

@@ -1,6 +1,6 @@
 // The advice of the guide that needs an engine or a large batch.
 import { expect, it } from 'vitest'
-import { leaseOptions, openShop } from '../platform/orm/databases.ts'
+import { leaseOptions, openShop } from '../sql/clients/databases.ts'
 import { codeOf, Declined, open } from './setup.ts'
 
 it('startAll starts 20,000 runs, and none waits for the pool', async () => {

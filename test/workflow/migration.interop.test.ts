@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest'
 import { started } from '../../src/workflow/core/index.ts'
 import { encode } from '../../src/workflow/values.ts'
-import { openShop } from '../platform/orm/databases.ts'
-import { statementsOf } from '../platform/sql/earlier-tables.ts'
+import { openShop } from '../sql/clients/databases.ts'
+import { statementsOf } from '../sql/earlier-tables.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { open } from './setup.ts'
 

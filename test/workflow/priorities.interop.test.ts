@@ -1,7 +1,7 @@
 // The MySQL cases use sharedMariaDb, so the deep run repeats this file on MySQL.
 import { describe } from 'vitest'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
-import { closing } from '../platform/orm/databases.ts'
+import { closing } from '../sql/clients/databases.ts'
 import { openDatabase } from './faults/databases.ts'
 import { itOrdersRuns } from './priorities.ts'
 import { open } from './setup.ts'

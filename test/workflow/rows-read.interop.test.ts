@@ -12,7 +12,7 @@ import { changingColumnsOf, runOf } from '../../src/workflow/store/table.ts'
 import { encode } from '../../src/workflow/values.ts'
 import { Admission } from '../../src/workflow/worker/admission.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
-import { closing } from '../platform/orm/databases.ts'
+import { closing } from '../sql/clients/databases.ts'
 import { openDatabase } from './faults/databases.ts'
 import { DAY_MS, HOUR_MS, memoryDatabase, open, recordLog } from './setup.ts'
 

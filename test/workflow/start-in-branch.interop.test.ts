@@ -5,7 +5,7 @@ import { dialect as dalDialect } from '../../src/dal/index.ts'
 import { connect, openInbox, openOutbox, openSqlite } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
-import { closing, expectFailure, openDatabase, openShop, recordingTopic } from '../platform/orm/databases.ts'
+import { closing, expectFailure, openDatabase, openShop, recordingTopic } from '../sql/clients/databases.ts'
 
 const DECLINED = new Error('declined')
 

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { nodeClock } from '../../src/platform/engines/index.ts'
+import { nodeClock } from '../../src/platform/host/index.ts'
 import { testWorkflows } from '../../src/testing/index.ts'
 import { openInbox } from '../../src/transaction/index.ts'
 import { DatabaseClock } from '../../src/workflow/store/clock.ts'

@@ -1,6 +1,7 @@
 import { connectDataSets, type DataSets } from '../../kv/internal.ts'
 import { normalizeUrl, shown, withoutCredentials } from '../../platform/base/index.ts'
-import { engineError, type TlsOptions } from '../../platform/engines/index.ts'
+import { engineError } from '../../platform/engines/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import type { EmbeddedServers } from '../engines/embedded-servers.ts'
 
 const HAS_DATA_SETS = /^(?:fenbu|embedded|etcd):/i

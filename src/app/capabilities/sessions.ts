@@ -1,5 +1,5 @@
 import { checkRecord, normalizeUrl } from '../../platform/base/index.ts'
-import type { TlsOptions } from '../../platform/engines/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import type { Sessions, SessionsOptions, SessionsTarget } from '../../session/index.ts'
 import type { EmbeddedServers } from '../engines/embedded-servers.ts'
 import { appError } from '../errors.ts'

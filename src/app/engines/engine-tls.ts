@@ -5,16 +5,10 @@ import {
   optionError,
   withoutCredentials,
 } from '../../platform/base/index.ts'
-import {
-  addressesOf,
-  checkClientTls,
-  isMysql,
-  isPostgres,
-  isUnencryptedScheme,
-  type TlsOptions,
-} from '../../platform/engines/index.ts'
-import { mysqlRequiresTls } from '../../platform/engines/mysql/shared.ts'
-import { postgresRequiresTls } from '../../platform/engines/postgres/shared.ts'
+import { addressesOf, isMysql, isPostgres, isUnencryptedScheme } from '../../platform/engines/index.ts'
+import { checkClientTls, type TlsOptions } from '../../platform/host/index.ts'
+import { mysqlRequiresTls } from '../../sql/connection/mysql/shared.ts'
+import { postgresRequiresTls } from '../../sql/connection/postgres/shared.ts'
 import type { ResolvedConnectOptions, TargetTls } from '../options.ts'
 import type { ResolvedTargets } from './targets.ts'
 

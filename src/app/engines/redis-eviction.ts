@@ -1,6 +1,7 @@
 // Reads at the start whether the Redis of the locks or of the sessions evicts keys. Both modules connect only on first use.
 import { isFenbuError } from '../../platform/base/index.ts'
-import type { RedisClient, TlsOptions } from '../../platform/engines/index.ts'
+import type { RedisClient } from '../../platform/engines/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import type { ResolvedConnectOptions } from '../options.ts'
 
 /** Time for which a Redis that the application may not need can delay its start, in ms. */

@@ -1,4 +1,4 @@
-import { isPgDuplicateObject } from '../../platform/engines/index.ts'
+import { isPgDuplicateObject } from '../../sql/connection/index.ts'
 import type { Statement } from '../compile/template.ts'
 import { type Node, rulesOf } from '../core/index.ts'
 import type { RawResult } from './raw-result.ts'

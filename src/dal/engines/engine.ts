@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { DatabaseIntrospector, DialectAdapter, Kysely } from 'kysely'
-import type { OwnedSockets } from '../../platform/engines/index.ts'
+import type { OwnedSockets } from '../../sql/connection/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import type { Compile, Statement } from '../compile/template.ts'
 import type { ColumnInfo, ColumnKind, Node } from '../core/index.ts'

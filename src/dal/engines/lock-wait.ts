@@ -1,7 +1,7 @@
 // A lock for migrations lasts as long as its holder's session, which can outlive a lost host by hours. So a
 // waiter tells the operator which session to end.
 import { describeError, sleep } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 
 /** A shorter wait is usual when several instances start together, and is not reported. */

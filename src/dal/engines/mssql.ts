@@ -1,7 +1,7 @@
 // SQL Server, through Kysely's own driver for `tedious`. Experimental: CI has no SQL Server.
 import type { DatabaseConnection, MssqlDialectConfig, QueryResult, TransactionSettings } from 'kysely'
 import { CompiledQuery, MssqlAdapter, MssqlDriver, MssqlIntrospector } from 'kysely'
-import { openMssql } from '../../platform/engines/index.ts'
+import { openMssql } from '../../sql/connection/index.ts'
 import { compileMssql } from '../compile/mssql-compiler.ts'
 import type { Statement } from '../compile/template.ts'
 import { type DalErrorCode, dalError, type RawRow } from '../core/index.ts'

@@ -1,6 +1,6 @@
 // ON CONFLICT and RETURNING on MySQL. MariaDB returns rows from INSERT and DELETE itself.
 import type * as K from 'kysely'
-import { classifySqlError } from '../../platform/engines/index.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
 import { isTranslatable, READ_SKIPPED, RESET_UPSERT } from '../compile/mysql-upsert.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { ast, columnIndex, dalError, isDefault, type Node, type RawRow, withRows } from '../core/index.ts'

@@ -1,6 +1,6 @@
 // A demoted MySQL primary keeps its connections open, and answers their reads without the writes to the new primary.
 import type { EventEmitter } from 'node:events'
-import { MYSQL_IS_READ_ONLY } from '../../platform/engines/index.ts'
+import { MYSQL_IS_READ_ONLY } from '../../sql/connection/index.ts'
 
 interface PooledConnection {
   /** The driver's connection, which outlasts this wrapper. */

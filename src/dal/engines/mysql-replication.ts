@@ -1,6 +1,6 @@
 // A position is `<server id>@<CRC-32 of the database's name>@<GTIDs>`. A sample of MariaDB adds `@<past GTIDs>`.
 // Any account may read the variables that it needs.
-import { MYSQL_IS_READ_ONLY } from '../../platform/engines/index.ts'
+import { MYSQL_IS_READ_ONLY } from '../../sql/connection/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError } from '../core/index.ts'
 import type { ReplicationSupport } from './engine.ts'

@@ -2,13 +2,13 @@ import type { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { types } from 'node:util'
 import { abortable, invalidOption, Semaphore } from '../../platform/base/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import {
   MYSQL_RESTORE_IDLE_LIMIT,
   mysqlIdleLimit,
-  nodeTimers,
   OWN_IDLE_MS,
   OwnedSockets,
-} from '../../platform/engines/index.ts'
+} from '../../sql/connection/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
   type ColumnInfo,
@@ -398,7 +398,7 @@ async function openDriverPool(
     for (const name of ['innodb_lock_wait_timeout', 'lock_wait_timeout'])
       settings.push(`${name} = ${Math.ceil(lockTimeoutMs / 1_000)}`)
 
-  const { openMysqlPool } = await import('../../platform/engines/mysql/index.ts')
+  const { openMysqlPool } = await import('../../sql/connection/mysql/index.ts')
   const pool = await openMysqlPool(
     url.replace(/^mariadb:/, 'mysql:'),
     options,

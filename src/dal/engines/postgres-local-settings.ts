@@ -4,7 +4,7 @@ import {
   OWN_IDLE_MS,
   postgresIdleLimit,
   showAndSetIdleLimit,
-} from '../../platform/engines/index.ts'
+} from '../../sql/connection/index.ts'
 
 // These match the keywords of one statement, which have no comments.
 const BEGINS = /^(?:begin|start transaction)\b/

@@ -1,5 +1,5 @@
 import { sleep } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError } from '../core/index.ts'
 import { acquireOrWarn, type LockHolder, type ReentrantLock } from './lock-wait.ts'

@@ -7,7 +7,7 @@ import {
   POSTGRES_MAY_SET_CONFIG,
   postgresIdleLimit,
   showAndSetIdleLimit,
-} from '../../platform/engines/index.ts'
+} from '../../sql/connection/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { type ColumnKind, dalError, isVolatileDefault, type RawRow, type ValueType } from '../core/index.ts'
 import type { BaseEngine, PoolOptions } from './engine.ts'
@@ -361,7 +361,7 @@ function parameterOf(value: unknown): unknown {
 }
 
 async function openDriverPool(url: string, { size, connectTimeoutMs, onSocket, sockets }: PoolOptions) {
-  const { loadPostgresParsers, openPostgresPool } = await import('../../platform/engines/postgres/index.ts')
+  const { loadPostgresParsers, openPostgresPool } = await import('../../sql/connection/postgres/index.ts')
   parserOf = (await loadPostgresParsers()) as typeof parserOf
   const pool = await openPostgresPool(url, { max: size, connectionTimeoutMillis: connectTimeoutMs }, sockets)
   // The pool does not listen while a client is in use, and an error without a listener ends the process.
@@ -387,7 +387,7 @@ export const postgres: BaseEngine = {
   },
 
   async handshake(url, { connectTimeoutMs }, signal) {
-    const { pingPostgres } = await import('../../platform/engines/postgres/index.ts')
+    const { pingPostgres } = await import('../../sql/connection/postgres/index.ts')
     await pingPostgres(url, connectTimeoutMs, signal)
   },
 

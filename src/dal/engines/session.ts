@@ -1,6 +1,6 @@
 import type { TransactionSettings } from 'kysely'
 import { errorMessage, isFenbuError } from '../../platform/base/index.ts'
-import { classifySqlError, type SqlErrorKind } from '../../platform/engines/index.ts'
+import { classifySqlError, type SqlErrorKind } from '../../sql/connection/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {
   type DalErrorCode,

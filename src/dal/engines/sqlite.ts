@@ -1,6 +1,7 @@
 import { Semaphore, sleep } from '../../platform/base/index.ts'
-import { classifySqlError, nodeTimers } from '../../platform/engines/index.ts'
-import { type SqliteConnection, sqliteOf } from '../../platform/engines/sqlite/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
+import { type SqliteConnection, sqliteOf } from '../../sql/connection/sqlite/index.ts'
 import type { SqliteClient } from '../../transaction/index.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import {

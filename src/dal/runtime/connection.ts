@@ -1,6 +1,6 @@
 import { CompiledQuery, type DatabaseConnection, type QueryResult, type TransactionSettings } from 'kysely'
 import { invalidOption } from '../../platform/base/index.ts'
-import { ConnectionHolder } from '../../platform/sql/shared.ts'
+import { ConnectionHolder } from '../../sql/shared.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { dalError, type Flavor, rulesOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'

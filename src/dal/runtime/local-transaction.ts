@@ -1,6 +1,7 @@
 import type { TransactionSettings } from 'kysely'
 import { shownError, type Timer, withTimeout } from '../../platform/base/index.ts'
-import { nodeTimers, nodeUnrefTimers, OWN_IDLE_MS } from '../../platform/engines/index.ts'
+import { nodeTimers, nodeUnrefTimers } from '../../platform/host/index.ts'
+import { OWN_IDLE_MS } from '../../sql/connection/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError } from '../core/index.ts'
 import type { Session } from '../engines/session.ts'

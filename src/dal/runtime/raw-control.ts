@@ -1,6 +1,6 @@
 // Transaction control in raw SQL, which the router would send to the first source only.
 import { splitStatements } from '../../platform/base/index.ts'
-import { classify } from '../../platform/sql/shared.ts'
+import { classify } from '../../sql/shared.ts'
 import type { Flavor } from '../core/index.ts'
 import type { SavepointCommand } from '../engines/session.ts'
 

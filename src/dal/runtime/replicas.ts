@@ -1,5 +1,5 @@
 import { BackgroundTask, describeError, type TaskWorld, TIMER_MS_MAX } from '../../platform/base/index.ts'
-import { nodeTaskWorld } from '../../platform/engines/index.ts'
+import { nodeTaskWorld } from '../../platform/host/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { Replay, ReplicationSupport } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'

@@ -6,7 +6,8 @@ import {
   TIMER_MS_MAX,
   withTimeout,
 } from '../../platform/base/index.ts'
-import { OwnedSockets, peerTimers } from '../../platform/engines/index.ts'
+import { peerTimers } from '../../platform/host/index.ts'
+import { OwnedSockets } from '../../sql/connection/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, PoolOptions } from '../engines/engine.ts'
 

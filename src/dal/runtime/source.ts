@@ -1,5 +1,5 @@
 import { abortable, isFenbuError, shownError, withTimeout } from '../../platform/base/index.ts'
-import { peerTimers } from '../../platform/engines/index.ts'
+import { peerTimers } from '../../platform/host/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
 import type { BaseEngine, Participant, Pool, PoolOptions } from '../engines/engine.ts'
@@ -166,7 +166,7 @@ export class Source {
 
   async #sharePool(): Promise<Participant> {
     // `shards()` and the commands load this file too, and need no coordinator.
-    const { sharePool } = await import('../../platform/sql/internal.ts')
+    const { sharePool } = await import('../../sql/internal.ts')
     const handle = (await this.pool.open()).handle!
     sharePool(handle, this.connections.share)
     return { handle, close: async () => {} }

@@ -1,6 +1,6 @@
 import type { TransactionSettings } from 'kysely'
 import { isFenbuError } from '../../platform/base/index.ts'
-import type { SqlErrorKind } from '../../platform/engines/index.ts'
+import type { SqlErrorKind } from '../../sql/connection/index.ts'
 import type { Statement } from '../compile/template.ts'
 import { dalError, type EngineRules, rulesOf } from '../core/index.ts'
 import type { RawResult } from '../engines/raw-result.ts'

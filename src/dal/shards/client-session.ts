@@ -1,4 +1,4 @@
-import { driverErrorOf, type OwnedClient } from '../../platform/orm/internal.ts'
+import { driverErrorOf, type OwnedClient } from '../../sql/clients/internal.ts'
 import type { Statement } from '../compile/template.ts'
 import { dalError, type RawValue } from '../core/index.ts'
 import type { BaseEngine } from '../engines/engine.ts'

@@ -1,5 +1,5 @@
-import { classifySqlError } from '../../platform/engines/index.ts'
-import { type SqliteConnection, sqliteOf } from '../../platform/engines/sqlite/index.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
+import { type SqliteConnection, sqliteOf } from '../../sql/connection/sqlite/index.ts'
 
 /** A connection that is garbage collected would release its lock. */
 const held = new Set<SqliteConnection>()

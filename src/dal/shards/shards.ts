@@ -1,7 +1,7 @@
 import { checkFunction, quoting, shown, shownError, withTimeout } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/host/index.ts'
-import { type OwnedClient, ownedClient } from '../../platform/orm/internal.ts'
 import { warnOfDrainTimeout } from '../../platform/telemetry/index.ts'
+import { type OwnedClient, ownedClient } from '../../sql/clients/internal.ts'
 import {
   type Algorithm,
   algorithmOf,

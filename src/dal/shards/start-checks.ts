@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { invalidOption, shown } from '../../platform/base/index.ts'
 import { engineError } from '../../platform/engines/index.ts'
-import type { OwnedClient } from '../../platform/orm/internal.ts'
+import type { OwnedClient } from '../../sql/clients/internal.ts'
 import { statementOf } from '../compile/template.ts'
 import {
   type ColumnInfo,

@@ -5,7 +5,7 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../platform/base/index.ts'
-import type { TlsOptions } from '../../platform/engines/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import type { RuleBackend } from './backends/rule-backend.ts'
 import { rulePaths } from './rule-paths.ts'
 import type { RuleSource } from './rule-source.ts'

@@ -14,7 +14,7 @@ import {
   wholeNumberOption,
   withoutCredentials,
 } from '../../platform/base/index.ts'
-import type { TlsOptions } from '../../platform/engines/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import { nodeTaskWorld } from '../../platform/host/internal.ts'
 import { warn } from '../../platform/telemetry/index.ts'
 import { type Grant, governanceError, isShared, type ResolvedLimitOptions } from '../core/index.ts'

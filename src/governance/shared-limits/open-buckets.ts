@@ -1,5 +1,6 @@
 import { openCoordinationEngine } from '../../coordination/shared.ts'
-import { engineUrl, schemeOf, type TlsOptions } from '../../platform/engines/index.ts'
+import { engineUrl, schemeOf } from '../../platform/engines/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import type { BucketStore } from './bucket-store.ts'
 import { TreeBuckets } from './tree-buckets.ts'
 

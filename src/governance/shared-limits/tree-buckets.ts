@@ -1,6 +1,6 @@
 import type { ZooKeeperEngine } from '../../coordination/shared.ts'
 import { isFenbuError, sleep, unlessCode } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import type { Grant } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
 import { CONFLICTS, EMPTY, pathOf, ROOT, type TreeCall, withinTime } from './tree-requests.ts'

@@ -1,7 +1,8 @@
 // The paths and the time limit that buckets and windows on a fenbu server have in common.
 import type { ZooKeeperEngine } from '../../coordination/shared.ts'
 import { runWithTimeout } from '../../platform/base/index.ts'
-import { engineError, peerTimers } from '../../platform/engines/index.ts'
+import { engineError } from '../../platform/engines/index.ts'
+import { peerTimers } from '../../platform/host/index.ts'
 
 /** Parent of the buckets and windows. It is written to in order to read the server's clock. */
 export const ROOT = '/fenbu/limits'

@@ -1,6 +1,7 @@
 import { sleep } from '../../platform/base/index.ts'
-import type { RedisClient, TlsOptions } from '../../platform/engines/index.ts'
+import type { RedisClient } from '../../platform/engines/index.ts'
 import { allowWhenFull, openRedis, redisScript, redisSetting } from '../../platform/engines/redis/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import { idError } from '../core/index.ts'
 import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'

@@ -1,7 +1,7 @@
 import { sleep } from '../../platform/base/index.ts'
-import { classifySqlError } from '../../platform/engines/index.ts'
-import { type SqliteResult, sqliteOf } from '../../platform/engines/sqlite/index.ts'
-import { missingTable } from '../../platform/sql/index.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
+import { type SqliteResult, sqliteOf } from '../../sql/connection/sqlite/index.ts'
+import { missingTable } from '../../sql/index.ts'
 import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'
 

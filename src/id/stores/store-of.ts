@@ -1,6 +1,7 @@
 import type { LocksTarget } from '../../lock/index.ts'
 import { normalizeUrl } from '../../platform/base/index.ts'
-import { checkRedisClient, engineUrl, type TlsOptions } from '../../platform/engines/index.ts'
+import { checkRedisClient, engineUrl } from '../../platform/engines/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 import type { Store } from './store.ts'
 
 /** Returns a function that loads and opens the target's store, or undefined if the target allocates through locks. */

@@ -3,17 +3,13 @@
 import type { ZooKeeperEngine } from '../../coordination/shared.ts'
 import { unlessCode } from '../../platform/base/index.ts'
 import { etcdKeysBelow, etcdNameBelow, openEtcd } from '../../platform/engines/etcd/index.ts'
-import {
-  classifySqlError,
-  engineUrl,
-  isMysql,
-  schemeOf,
-  type TlsOptions,
-} from '../../platform/engines/index.ts'
-import { openMysql } from '../../platform/engines/mysql/index.ts'
-import { openPostgres } from '../../platform/engines/postgres/index.ts'
+import { engineUrl, isMysql, schemeOf } from '../../platform/engines/index.ts'
 import { openRedis, redisScript } from '../../platform/engines/redis/index.ts'
-import { checkSchemaName, schemaParameterOf } from '../../platform/sql/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
+import { openMysql } from '../../sql/connection/mysql/index.ts'
+import { openPostgres } from '../../sql/connection/postgres/index.ts'
+import { checkSchemaName, schemaParameterOf } from '../../sql/index.ts'
 import type { QueueEntry } from '../core/index.ts'
 import * as etcd from './etcd/requests.ts'
 import { listMysqlQueues } from './mysql/mysql-rows.ts'

@@ -1,4 +1,4 @@
-import type { ModuleTables } from '../../platform/sql/index.ts'
+import type { ModuleTables } from '../../sql/index.ts'
 import { MYSQL_LOCK_TABLES } from './mysql/mysql-rows.ts'
 import { RECORD_TABLE } from './mysql/record-table.ts'
 import { POSTGRES_LOCK_TABLES } from './postgres/lock-tables.ts'

@@ -1,5 +1,5 @@
 import { checkKnownOptions, invalidOption, oneOfOption, stringOption } from '../../platform/base/index.ts'
-import type { ModuleTables } from '../../platform/sql/index.ts'
+import type { ModuleTables } from '../../sql/index.ts'
 import { checkToken, type FencingToken } from '../core/index.ts'
 import { fencedOff } from './memory-fence.ts'
 

@@ -1,7 +1,7 @@
 import { isFenbuError } from '../base/index.ts'
 import { causesOf, TLS_FAULTS, tlsFaultOf } from '../host/index.ts'
 import { type AccessReason, recordedAccessReason } from './access-reason.ts'
-import { sqlLoginFaultOf, sqlLoginRefusalOf } from './sql-errors.ts'
+import { sqlLoginFaultOf, sqlLoginRefusalOf } from './sql-logins.ts'
 
 /** The reason why a server does not let a command in, and the remedy in the terms of the command line. */
 export interface AccessProblem {

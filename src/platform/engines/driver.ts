@@ -3,50 +3,11 @@ import { engineError } from './errors.ts'
 // The drivers are optional peers. Each import stands directly in a `try` block, because bundlers then include an
 // installed driver and tolerate a missing one. A function fails with `ENGINE_DRIVER_MISSING`, unless it says otherwise.
 
-export async function loadPg(): Promise<typeof import('pg').default> {
-  try {
-    return (await import('pg')).default
-  } catch (cause) {
-    throw driverFailure(cause, 'postgres', 'pg')
-  }
-}
-
-export async function loadMysql2(): Promise<typeof import('mysql2/promise')> {
-  try {
-    return await import('mysql2/promise')
-  } catch (cause) {
-    throw driverFailure(cause, 'mysql', 'mysql2', 'mysql')
-  }
-}
-
-type PostgresJs = (options: object) => {
-  unsafe(text: string): Promise<readonly object[]>
-  end(options: { readonly timeout: number }): Promise<void>
-}
-
-/** Undefined if the package cannot be imported from here. */
-export async function loadPostgresJs(): Promise<PostgresJs | undefined> {
-  try {
-    // The cast lets fenbu compile without the package.
-    return (await import('postgres' as string)).default
-  } catch {
-    return undefined
-  }
-}
-
 export async function loadIoredis(): Promise<Pick<typeof import('ioredis'), 'Redis' | 'Cluster'>> {
   try {
     return await import('ioredis')
   } catch (cause) {
     throw driverFailure(cause, 'redis', 'ioredis', 'redis')
-  }
-}
-
-export async function loadLibsql(): Promise<typeof import('libsql')> {
-  try {
-    return (await import('libsql')).default
-  } catch (cause) {
-    throw driverFailure(cause, 'sqlite', 'libsql', 'driver')
   }
 }
 

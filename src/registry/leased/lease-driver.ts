@@ -1,6 +1,6 @@
 import { type BackgroundTask, boundedWait, isFenbuError } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
 import { ConnectionLog } from '../../platform/engines/shared.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import { decodeInstance, decodeName, type Instance } from '../core/index.ts'
 import type { ListReader, OwnRecord, ReaderEvents, RegistryDriver } from '../driver.ts'
 import { registryError } from '../errors.ts'

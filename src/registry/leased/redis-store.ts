@@ -1,11 +1,12 @@
 import { onAbort, type Timer } from '../../platform/base/index.ts'
-import { type EngineCallOptions, nodeTimers } from '../../platform/engines/index.ts'
+import type { EngineCallOptions } from '../../platform/engines/index.ts'
 import {
   onAnyShard,
   openRedis,
   type RedisEngine,
   type RedisScript,
 } from '../../platform/engines/redis/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import { decodeName, encodeInstance, encodeName, type Instance } from '../core/index.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { LeaseStore, ReadChanges } from './lease-store.ts'

@@ -1,4 +1,4 @@
-import type { TlsOptions } from '../../platform/engines/index.ts'
+import type { TlsOptions } from '../../platform/host/index.ts'
 
 export interface BackendOptions {
   readonly timeoutMs: number

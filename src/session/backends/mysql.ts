@@ -6,9 +6,9 @@ import {
   mysqlReadOnlyError,
   mysqlRows,
   type SqlErrorKind,
-} from '../../platform/engines/index.ts'
-import { openTimedMysqlPool } from '../../platform/engines/mysql/index.ts'
-import { NOW_MS } from '../../platform/sql/index.ts'
+} from '../../sql/connection/index.ts'
+import { openTimedMysqlPool } from '../../sql/connection/mysql/index.ts'
+import { NOW_MS } from '../../sql/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import type { OnAbandoned } from './statement-admission.ts'

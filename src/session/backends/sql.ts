@@ -1,11 +1,8 @@
 import { randomUUID } from 'node:crypto'
-import {
-  classifySqlError,
-  nodeTimers,
-  type SqlDialect,
-  type SqlErrorKind,
-} from '../../platform/engines/index.ts'
-import { missingTable } from '../../platform/sql/index.ts'
+import type { SqlDialect } from '../../platform/engines/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
+import { classifySqlError, type SqlErrorKind } from '../../sql/connection/index.ts'
+import { missingTable } from '../../sql/index.ts'
 import type { Backend, Row } from './backend.ts'
 import { type OnAbandoned, StatementAdmission } from './statement-admission.ts'
 

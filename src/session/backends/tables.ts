@@ -1,4 +1,4 @@
-import type { ModuleTables } from '../../platform/sql/index.ts'
+import type { ModuleTables } from '../../sql/index.ts'
 
 const name = 'fenbu_session'
 

@@ -1,5 +1,5 @@
 import { isFenbuError, type Outcome, shownError } from '../../platform/base/index.ts'
-import { isConnectionLimit } from '../../platform/engines/index.ts'
+import { isConnectionLimit } from '../../sql/connection/index.ts'
 import type { Backend, Version, Write } from '../backends/backend.ts'
 import {
   decodeRecord,

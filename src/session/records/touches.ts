@@ -1,5 +1,5 @@
 import { withTimeout } from '../../platform/base/index.ts'
-import { peerTimers } from '../../platform/engines/index.ts'
+import { peerTimers } from '../../platform/host/index.ts'
 import type { Problems } from '../problems.ts'
 import type { Versioned } from './records.ts'
 

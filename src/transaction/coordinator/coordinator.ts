@@ -1,6 +1,5 @@
 import { runDetached } from '../../platform/async-context/index.ts'
 import { abortable, assert, BackgroundTask, type Timer, withTimeout } from '../../platform/base/index.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
 import {
   type CommitWrite,
   type Coordinator,
@@ -17,6 +16,7 @@ import {
   type Vote,
 } from '../../protocols/atomic-commit/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../protocols/consensus/index.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
 import type { Waiter } from '../core/index.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'
 import { Branch } from '../resource/branch.ts'

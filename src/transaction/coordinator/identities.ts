@@ -1,5 +1,5 @@
 import { commandHint } from '../../platform/base/internal.ts'
-import { txError, withSession } from '../../platform/sql/internal.ts'
+import { txError, withSession } from '../../sql/internal.ts'
 import type { CoordinatorInfo } from '../log/decision-log.ts'
 import { identityOfLog } from '../log/open.ts'
 import type { TransactionsOptions } from '../options.ts'

@@ -1,8 +1,8 @@
 // Lists in-doubt transactions and resolves them manually, for `fenbu tx` and other operators' tools.
 
 import { describeError, sleep } from '../../platform/base/index.ts'
-import { txError, withSession } from '../../platform/sql/internal.ts'
 import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
+import { txError, withSession } from '../../sql/internal.ts'
 import { isPivot, SAGA_AGE_MS_MAX } from '../core/index.ts'
 import type { CoordinatorInfo, DecisionLogView } from '../log/decision-log.ts'
 import { viewDecisionLog } from '../log/open.ts'

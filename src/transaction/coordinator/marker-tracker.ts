@@ -1,6 +1,6 @@
 import { BackgroundTask, type TaskWorld } from '../../platform/base/index.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, withSession } from '../../platform/sql/internal.ts'
 import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, withSession } from '../../sql/internal.ts'
 import { type Position, type Span, settledSpans } from '../core/index.ts'
 import { ownerOf } from '../resource/commit-markers.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'

@@ -1,6 +1,6 @@
 import { abortable, BackgroundTask } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
 import type { CoordinatorInfo, DecisionLog, DecisionLogView } from '../log/decision-log.ts'
 import { pendingSteps } from '../log/saga-log.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'

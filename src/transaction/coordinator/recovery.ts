@@ -8,7 +8,7 @@ import {
   shownError,
 } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
-import { CLOSE_GRACE_MS, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
+import { CLOSE_GRACE_MS, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
 import { heuristicRollback } from '../errors.ts'
 import type { CoordinatorLease, DecisionLog } from '../log/decision-log.ts'
 import { callerOf } from '../remote/protocol.ts'

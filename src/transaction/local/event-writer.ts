@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { isFenbuError, shownError } from '../../platform/base/index.ts'
-import { type LocalDatabase, type LocalSession, tableIn, withAdvice } from '../../platform/sql/internal.ts'
+import { type LocalDatabase, type LocalSession, tableIn, withAdvice } from '../../sql/internal.ts'
 import type { RoutedTopic } from '../outbox/destination.ts'
 import type { CheckedEvent } from '../outbox/event-check.ts'
 import { checkMayDelete, insertsOf, type NewEvent } from '../outbox/event-inserts.ts'

@@ -5,8 +5,9 @@ import {
   checkKnownOptions,
   invalidOption,
 } from '../../platform/base/index.ts'
-import type { AnyTransactionOf, TransactionOf } from '../../platform/orm/internal.ts'
-import type { WorkLimits } from '../../platform/sql/internal.ts'
+import { TaskLog } from '../../platform/telemetry/index.ts'
+import type { AnyTransactionOf, TransactionOf } from '../../sql/clients/internal.ts'
+import type { WorkLimits } from '../../sql/internal.ts'
 import {
   BypassCheck,
   HandlerTransactions,
@@ -15,8 +16,7 @@ import {
   type LocalOptions,
   reaching,
   txError,
-} from '../../platform/sql/internal.ts'
-import { TaskLog } from '../../platform/telemetry/index.ts'
+} from '../../sql/internal.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'

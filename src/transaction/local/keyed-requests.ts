@@ -6,10 +6,11 @@ import {
   type TaskReporter,
   type TaskWorld,
 } from '../../platform/base/index.ts'
-import { classifySqlError, engineError } from '../../platform/engines/index.ts'
-import { driverErrorOf, writeResultOf } from '../../platform/orm/internal.ts'
-import type { LocalSession, TableDatabase, TableSql } from '../../platform/sql/internal.ts'
-import { migrateCommand, txError } from '../../platform/sql/internal.ts'
+import { engineError } from '../../platform/engines/index.ts'
+import { driverErrorOf, writeResultOf } from '../../sql/clients/internal.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
+import type { LocalSession, TableDatabase, TableSql } from '../../sql/internal.ts'
+import { migrateCommand, txError } from '../../sql/internal.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import { checkKey, decodeResult, digestOfRequest, encodeResult, isKey } from '../run/stored-results.ts'
 

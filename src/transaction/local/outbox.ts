@@ -10,17 +10,17 @@ import {
   withReloadAdvice,
   withTimeout,
 } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
-import type { AnyTransactionOf } from '../../platform/orm/internal.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
+import type { MetricSource } from '../../platform/telemetry/index.ts'
+import type { AnyTransactionOf } from '../../sql/clients/internal.ts'
 import {
   checkReadsEvents,
   LOCAL_OPTIONS,
   LocalDatabase,
   type LocalOptions,
   reaching,
-} from '../../platform/sql/internal.ts'
-import type { MetricSource } from '../../platform/telemetry/index.ts'
+} from '../../sql/internal.ts'
 import { outboxMetrics, problemMetric } from '../metrics.ts'
 import { type RoutedTopic, routeTopics } from '../outbox/destination.ts'
 import {

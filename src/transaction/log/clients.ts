@@ -1,6 +1,6 @@
 // Recognises the clients that can hold the decision log by their members, so that no driver has to be loaded.
 import { invalidOption, withoutCredentials } from '../../platform/base/index.ts'
-import { hasMethods } from '../../platform/orm/internal.ts'
+import { hasMethods } from '../../sql/clients/internal.ts'
 import type { MysqlClient } from '../resource/handle.ts'
 import { SqliteFile } from '../resource/sqlite/sqlite-file.ts'
 

@@ -1,6 +1,7 @@
 import type { CoordinationClient } from '../../coordination/shared.ts'
 import { normalizeUrl } from '../../platform/base/index.ts'
-import { isMysql, type PostgresClient } from '../../platform/engines/index.ts'
+import { isMysql } from '../../platform/engines/index.ts'
+import type { PostgresClient } from '../../sql/connection/index.ts'
 import type { TransactionsOptions } from '../options.ts'
 import type { MysqlClient } from '../resource/handle.ts'
 import { IDENTITY } from '../resource/postgres/dialect.ts'
@@ -82,7 +83,7 @@ export async function identityOfLog(given: GivenLog): Promise<string | undefined
   }
   const mysql = mysqlOf(log)
   if (mysql !== undefined) return (await import('./mysql/log-view.ts')).identityOfMysqlLog(mysql)
-  const { openPostgres } = await import('../../platform/engines/postgres/index.ts')
+  const { openPostgres } = await import('../../sql/connection/postgres/index.ts')
   const engine = await openPostgres(log as string | PostgresClient)
   const [row] = await engine.query<{ id: string }>(IDENTITY).finally(() => engine.close())
   return row!.id

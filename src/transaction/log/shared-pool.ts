@@ -1,5 +1,5 @@
-import { corePoolOf } from '../../platform/orm/internal.ts'
-import type { PoolAdmission } from '../../platform/sql/internal.ts'
+import { corePoolOf } from '../../sql/clients/internal.ts'
+import type { PoolAdmission } from '../../sql/internal.ts'
 import type { TransactionsOptions } from '../options.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { isMysqlClient } from './clients.ts'

@@ -1,4 +1,4 @@
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import type { Decision, Saga, SagaStep } from '../core/index.ts'
 import type { SagaLog, WaitingSaga } from './saga-log.ts'
 import { BY_INDEX, type SagaEntry, type SagaTable } from './saga-table.ts'

@@ -1,6 +1,6 @@
 import { BackgroundTask, shown } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
-import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
+import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
 import type { TransactionWorld } from '../world.ts'
 import type { RoutedTopic } from './destination.ts'
 import { type Backlog, type EventStore, OVERDUE_MS } from './event-store.ts'

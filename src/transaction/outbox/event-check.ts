@@ -12,7 +12,7 @@ import {
   wholeNumberOption,
   withReloadAdvice,
 } from '../../platform/base/index.ts'
-import { txError, withAdvice } from '../../platform/sql/internal.ts'
+import { txError, withAdvice } from '../../sql/internal.ts'
 import { jsonOf } from '../run/json.ts'
 import { storedHeadersOf } from './event-headers.ts'
 import { type EventTopic, haveDifferentRoutes, topicCheckOf } from './event-topic.ts'

@@ -1,6 +1,6 @@
 import type { SqlDialect } from '../../platform/engines/index.ts'
-import type { Session, TableDatabase, TableSql } from '../../platform/sql/internal.ts'
-import { findTable, tableIn, withSession } from '../../platform/sql/internal.ts'
+import type { Session, TableDatabase, TableSql } from '../../sql/internal.ts'
+import { findTable, tableIn, withSession } from '../../sql/internal.ts'
 import { dueRangesSql } from '../log/work-lease.ts'
 import { byIdSql, type EventSql, type IdRow, type IndexedTable } from './sql/event-sql.ts'
 import { mysqlEventSql } from './sql/mysql.ts'

@@ -3,7 +3,7 @@
 // Processes of 0.6.0 keep storing such rows during a rolling deploy. They share `fenbu_event` and its key hashes with this
 // version, so neither relay lets an event overtake one of the other version. Their rows are converted as they are read, and
 // stay valid for those processes. The rows of `fenbu_outbox` are first moved to `fenbu_event`.
-import { IS_READABLE } from '../../platform/sql/internal.ts'
+import { IS_READABLE } from '../../sql/internal.ts'
 import { dueSql } from '../log/work-lease.ts'
 import { topicNameIn } from './destination.ts'
 import type { EventStore, EventTable } from './event-store.ts'

@@ -1,5 +1,5 @@
 import { abortable, assert, BackgroundTask, isFenbuError, shownError } from '../../platform/base/index.ts'
-import { IN_PROBLEM_LIST, PollDelay, RUN_TIMEOUT_MS, txError } from '../../platform/sql/internal.ts'
+import { IN_PROBLEM_LIST, PollDelay, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
 import { Relay, type Urgency, type Waiter } from '../core/index.ts'
 import { toPromise, toWaiter } from '../waiters.ts'
 import type { TransactionWorld } from '../world.ts'

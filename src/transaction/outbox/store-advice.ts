@@ -1,7 +1,7 @@
 import { shown } from '../../platform/base/index.ts'
-import { classifySqlError } from '../../platform/engines/index.ts'
-import { driverErrorOf } from '../../platform/orm/internal.ts'
-import { isConflict, type TableDatabase, withAdvice } from '../../platform/sql/internal.ts'
+import { driverErrorOf } from '../../sql/clients/internal.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
+import { isConflict, type TableDatabase, withAdvice } from '../../sql/internal.ts'
 import type { EventTopic } from './event-topic.ts'
 import type { StoredOptions } from './stored-event.ts'
 

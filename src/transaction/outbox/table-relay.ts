@@ -1,12 +1,6 @@
 import { type BackgroundTask, describeError, shown, withTimeout } from '../../platform/base/index.ts'
-import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
-import {
-  closeTask,
-  ensureTables,
-  IN_PROBLEM_LIST,
-  txError,
-  WritableCheck,
-} from '../../platform/sql/internal.ts'
+import type { Session, TableDatabase } from '../../sql/internal.ts'
+import { closeTask, ensureTables, IN_PROBLEM_LIST, txError, WritableCheck } from '../../sql/internal.ts'
 import { workLeaseMsOf } from '../log/work-lease.ts'
 import { createSweep } from '../resource/sweep.ts'
 import type { TransactionWorld } from '../world.ts'

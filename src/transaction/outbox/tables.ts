@@ -1,6 +1,6 @@
 import type { SqlDialect } from '../../platform/engines/index.ts'
-import { indexed, PRIVILEGES, type Privilege, type TableDefinition } from '../../platform/sql/index.ts'
-import { TABLE_SQL } from '../../platform/sql/internal.ts'
+import { indexed, PRIVILEGES, type Privilege, type TableDefinition } from '../../sql/index.ts'
+import { TABLE_SQL } from '../../sql/internal.ts'
 
 /** The first release with `fenbu_event`. */
 const SINCE = '0.1.1'

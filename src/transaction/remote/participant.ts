@@ -1,7 +1,7 @@
 import { checkFunction, checkRecord, invalidOption, subscribed } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
+import { txError } from '../../sql/internal.ts'
 import type { Transaction } from '../run/transaction.ts'
 import { BRANCH_KEY, callerOf, type Participant, remoteBranchName } from './protocol.ts'
 import type { RemoteBranches } from './remote-branches.ts'

@@ -6,15 +6,15 @@ import {
   type Timer,
   withTimeout,
 } from '../../platform/base/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
+import { runningCall } from '../../rpc/internal.ts'
 import {
   ConnectionHolder,
   isConflict,
   TransactionHolder,
   txError,
   waitingHolder,
-} from '../../platform/sql/internal.ts'
-import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
-import { runningCall } from '../../rpc/internal.ts'
+} from '../../sql/internal.ts'
 import { TxAborted } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'

@@ -1,5 +1,5 @@
-import { txError } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
+import { txError } from '../../sql/internal.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { OpenTransaction } from '../run/open-transaction.ts'
 import { callerOf } from './protocol.ts'

@@ -1,7 +1,7 @@
 import { assert } from '../../platform/base/index.ts'
-import { missingTable } from '../../platform/sql/index.ts'
-import type { Session } from '../../platform/sql/internal.ts'
 import { parseTransactionId } from '../../protocols/atomic-commit/index.ts'
+import { missingTable } from '../../sql/index.ts'
+import type { Session } from '../../sql/internal.ts'
 import { type Span, spanOf } from '../core/index.ts'
 import type { BranchId } from './branch-id.ts'
 

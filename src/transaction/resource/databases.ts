@@ -8,8 +8,8 @@ import {
   ormOf,
   poolObserver,
   unsupported,
-} from '../../platform/orm/internal.ts'
-import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
+} from '../../sql/clients/internal.ts'
+import type { Session, TableDatabase } from '../../sql/internal.ts'
 import {
   AbandonedCommits,
   ApplicationPool,
@@ -18,7 +18,7 @@ import {
   txError,
   withinShare,
   withSession,
-} from '../../platform/sql/internal.ts'
+} from '../../sql/internal.ts'
 import { CommitMarkers } from './commit-markers.ts'
 import type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool } from './handle.ts'
 import { mysqlMarkers } from './mysql/commit-markers.ts'

@@ -1,9 +1,9 @@
 // The tables of this module, as `fenbu schema` prints and creates them.
 
 import type { SqlDialect } from '../../platform/engines/index.ts'
-import type { ModuleTables, TableDefinition } from '../../platform/sql/index.ts'
-import { inEachDialect } from '../../platform/sql/index.ts'
-import { TABLE_SQL } from '../../platform/sql/internal.ts'
+import type { ModuleTables, TableDefinition } from '../../sql/index.ts'
+import { inEachDialect } from '../../sql/index.ts'
+import { TABLE_SQL } from '../../sql/internal.ts'
 import { REQUEST_TABLE } from '../local/keyed-requests.ts'
 import { LOG_TABLES as MYSQL_LOG } from '../log/mysql/tables.ts'
 import { LOG_TABLES as POSTGRES_LOG } from '../log/postgres/statements.ts'

@@ -4,8 +4,8 @@ import {
   type TaskReporter,
   type TaskWorld,
 } from '../../platform/base/index.ts'
-import { indexed, lacksPrivilege, type TableDefinition } from '../../platform/sql/index.ts'
-import type { Session, TableDatabase, TableSql } from '../../platform/sql/internal.ts'
+import { indexed, lacksPrivilege, type TableDefinition } from '../../sql/index.ts'
+import type { Session, TableDatabase, TableSql } from '../../sql/internal.ts'
 import {
   admitted,
   closeTask,
@@ -16,7 +16,7 @@ import {
   RUN_TIMEOUT_MS,
   tableIn,
   txError,
-} from '../../platform/sql/internal.ts'
+} from '../../sql/internal.ts'
 import { checkNotHeld } from '../run/propagation.ts'
 import { createSweep } from './sweep.ts'
 

@@ -1,4 +1,4 @@
-import type { BranchMark, ConnectionOf, TransactionOf } from '../../platform/orm/internal.ts'
+import type { BranchMark, ConnectionOf, TransactionOf } from '../../sql/clients/internal.ts'
 import type { SqliteClient, SqliteDatabase } from './sqlite/sqlite-file.ts'
 
 /** The members that fenbu uses of a `Pool` of `pg`. */

@@ -1,5 +1,5 @@
-import type { Session } from '../../platform/sql/internal.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
+import type { Session } from '../../sql/internal.ts'
 import type { BranchId } from './branch-id.ts'
 import type { BranchChanges } from './resource-manager.ts'
 

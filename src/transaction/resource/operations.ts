@@ -1,8 +1,8 @@
 // Operations on a resource manager that run outside of any transaction.
 
 import { isFenbuError, shownError } from '../../platform/base/index.ts'
-import { lacksPrivilege } from '../../platform/sql/index.ts'
-import { type Session, txError, withSession } from '../../platform/sql/internal.ts'
+import { lacksPrivilege } from '../../sql/index.ts'
+import { type Session, txError, withSession } from '../../sql/internal.ts'
 import type { PreparedBranch, ResourceManager } from './resource-manager.ts'
 
 /** Lists the prepared branches of a database. */

@@ -1,5 +1,5 @@
-import type { ClientObserver, Method } from '../../platform/orm/internal.ts'
-import type { AbandonedCommits, Session, SessionDialect, TableDatabase } from '../../platform/sql/internal.ts'
+import type { ClientObserver, Method } from '../../sql/clients/internal.ts'
+import type { AbandonedCommits, Session, SessionDialect, TableDatabase } from '../../sql/internal.ts'
 import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, RowInsert } from './commit-markers.ts'
 

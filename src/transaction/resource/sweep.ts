@@ -1,6 +1,6 @@
 import { BackgroundTask, type TaskReporter, type TaskWorld } from '../../platform/base/index.ts'
-import type { Session, TableDatabase } from '../../platform/sql/internal.ts'
-import { RUN_TIMEOUT_MS, withSession } from '../../platform/sql/internal.ts'
+import type { Session, TableDatabase } from '../../sql/internal.ts'
+import { RUN_TIMEOUT_MS, withSession } from '../../sql/internal.ts'
 
 const BACKOFF_MS = 1_000
 

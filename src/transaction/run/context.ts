@@ -1,5 +1,5 @@
 import type { AsyncContext } from '../../platform/async-context/index.ts'
-import type { Context } from '../../platform/sql/internal.ts'
+import type { Context } from '../../sql/internal.ts'
 import type { RunningStep } from '../saga/step.ts'
 import type { AmbientTransaction } from './transaction.ts'
 

@@ -1,6 +1,6 @@
 import { invalidOption } from '../../platform/base/index.ts'
 import { identityOf } from '../../platform/frameworks/index.ts'
-import { useDeclaredReserve } from '../../platform/sql/internal.ts'
+import { useDeclaredReserve } from '../../sql/internal.ts'
 import type { TransactionsOptions } from '../options.ts'
 import type { DatabaseHandle } from '../resource/handle.ts'
 import { DATABASE_GROUP } from './database-group-key.ts'

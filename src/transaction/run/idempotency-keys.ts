@@ -1,5 +1,5 @@
 import type { Clock } from '../../platform/base/index.ts'
-import { isConflict, txError } from '../../platform/sql/internal.ts'
+import { isConflict, txError } from '../../sql/internal.ts'
 import { TxAborted, TxOutcomeUnknown } from '../errors.ts'
 import type { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'

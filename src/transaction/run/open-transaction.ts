@@ -3,14 +3,14 @@ import type { HandlerScope } from '../../platform/async-context/internal.ts'
 import { asOwnWork } from '../../platform/async-context/internal.ts'
 import { invalidOption, isFenbuError, shownError, withReloadAdvice } from '../../platform/base/index.ts'
 import { isSameObject, valueFor } from '../../platform/frameworks/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import {
   ISOLATION_LEVELS,
   isConflict,
   noteOtherDatabases,
   TransactionHolder,
   txError,
-} from '../../platform/sql/internal.ts'
-import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
+} from '../../sql/internal.ts'
 import type { TransactionCoordinator } from '../coordinator/coordinator.ts'
 import { TxAborted } from '../errors.ts'
 import type { RoutedTopic } from '../outbox/destination.ts'

@@ -1,4 +1,4 @@
-import type { ConnectionHolder } from '../../platform/sql/internal.ts'
+import type { ConnectionHolder } from '../../sql/internal.ts'
 import { isPostgres } from '../resource/databases.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 

@@ -1,6 +1,6 @@
 import { abortable, isFenbuError, shownError, type Timers, withTimeout } from '../../platform/base/index.ts'
-import { isConflict } from '../../platform/sql/internal.ts'
 import type { TransactionEnd, TransactionId } from '../../protocols/atomic-commit/index.ts'
+import { isConflict } from '../../sql/internal.ts'
 import type { Begun, TransactionCoordinator } from '../coordinator/coordinator.ts'
 import type { RecoveryManager } from '../coordinator/recovery.ts'
 import { heuristicRollback, TxAborted, TxOutcomeUnknown } from '../errors.ts'

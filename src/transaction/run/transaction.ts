@@ -1,4 +1,4 @@
-import type { ConnectionHolder } from '../../platform/sql/internal.ts'
+import type { ConnectionHolder } from '../../sql/internal.ts'
 import type { PublishOptions } from '../outbox/event-check.ts'
 import type { OutboxDestination } from '../outbox/queue-topic.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'

@@ -1,5 +1,5 @@
-import type { TableDatabase, WorkLimits } from '../../platform/sql/internal.ts'
-import { txError } from '../../platform/sql/internal.ts'
+import type { TableDatabase, WorkLimits } from '../../sql/internal.ts'
+import { txError } from '../../sql/internal.ts'
 import { barrierOpsOf, barrierVerdict, type StepOperation } from '../core/index.ts'
 import { type RunningStep, signalOf } from './step.ts'
 import { noteStart } from './unstarted-actions.ts'

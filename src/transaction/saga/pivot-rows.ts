@@ -1,8 +1,8 @@
 // The stored form of a pivot: its entry in the saga log, and its barrier rows.
 
 import { randomUUID } from 'node:crypto'
-import type { Session } from '../../platform/sql/internal.ts'
-import { txError, withSession } from '../../platform/sql/internal.ts'
+import type { Session } from '../../sql/internal.ts'
+import { txError, withSession } from '../../sql/internal.ts'
 import { PIVOT_NUMBER, pivotHasCommitted, type SagaStep } from '../core/index.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 

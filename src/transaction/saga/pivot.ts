@@ -1,7 +1,9 @@
 import { abortable, BackgroundTask, shownError, withTimeout } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
-import { classifySqlError } from '../../platform/engines/index.ts'
-import type { Session } from '../../platform/sql/internal.ts'
+import { log } from '../../platform/telemetry/index.ts'
+import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
+import type { Session } from '../../sql/internal.ts'
 import {
   closeTask,
   inContext,
@@ -10,9 +12,7 @@ import {
   RUN_TIMEOUT_MS,
   txError,
   withSession,
-} from '../../platform/sql/internal.ts'
-import { log } from '../../platform/telemetry/index.ts'
-import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
+} from '../../sql/internal.ts'
 import { PIVOT_NUMBER, type SagaStep } from '../core/index.ts'
 import type { Branch } from '../resource/branch.ts'
 import type { BranchId } from '../resource/branch-id.ts'

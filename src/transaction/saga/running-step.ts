@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto'
-import { currentContext, inContext, txError } from '../../platform/sql/internal.ts'
 import {
   type CountedCall,
   countStepCallsWith,
@@ -7,6 +6,7 @@ import {
   runningCall,
   STEP_KEY,
 } from '../../rpc/internal.ts'
+import { currentContext, inContext, txError } from '../../sql/internal.ts'
 import type { StepOperation } from '../core/index.ts'
 import type { TransactionContext } from '../run/context.ts'
 import type { RunningStep, StepCall } from './step.ts'

@@ -1,6 +1,6 @@
 import { sentBodyOf } from '../../mq/shared.ts'
 import { isFenbuError } from '../../platform/base/index.ts'
-import { txError } from '../../platform/sql/internal.ts'
+import { txError } from '../../sql/internal.ts'
 import { digestOf } from './barrier.ts'
 import { runStep, stepIn } from './running-step.ts'
 import { signalOf, subscriptionOf } from './step.ts'

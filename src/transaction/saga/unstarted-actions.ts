@@ -2,7 +2,7 @@
 // connection for about as long as a short action does, so at twice its capacity a pool would do nothing else.
 // It is needless if the action is itself a guarded function and never reached its barrier, because nothing
 // can then take effect later. Any other action may have sent a call that is still in progress.
-import { txError } from '../../platform/sql/internal.ts'
+import { txError } from '../../sql/internal.ts'
 import { runningStep } from './running-step.ts'
 import type { RunningStep, StepFunctions } from './step.ts'
 

@@ -1,6 +1,6 @@
 // The statements with which a worker admits the runs of a workflow that has `perKey` or `perSecond`.
 import { randomUUID } from 'node:crypto'
-import { OWN_IDLE_MS, POSTGRES_BY_INDEX, postgresIdleLimit } from '../../platform/engines/index.ts'
+import { OWN_IDLE_MS, POSTGRES_BY_INDEX, postgresIdleLimit } from '../../sql/connection/index.ts'
 import type { RunKey } from '../core/index.ts'
 import { assignmentsOf } from './bulk-changes.ts'
 import type { Query, WorkflowDatabase } from './database.ts'

@@ -1,5 +1,7 @@
 // Commits the writes of many runs together. Each has its own stamp, and none waits for a locked row.
-import { POSTGRES_ON_DISK, type SqlDialect } from '../../platform/engines/index.ts'
+
+import type { SqlDialect } from '../../platform/engines/index.ts'
+import { POSTGRES_ON_DISK } from '../../sql/connection/index.ts'
 import { updateLocked } from './bulk-changes.ts'
 import { postgresRowsOf } from './column-lists.ts'
 import type { Query, WorkflowDatabase } from './database.ts'

@@ -7,15 +7,10 @@ import {
   shownError,
   sleep,
 } from '../../platform/base/index.ts'
-import {
-  classifySqlError,
-  nodeClock,
-  nodeTimers,
-  peerTimers,
-  retryConflicts,
-  type SqlDialect,
-} from '../../platform/engines/index.ts'
-import { driverErrorOf } from '../../platform/orm/internal.ts'
+import type { SqlDialect } from '../../platform/engines/index.ts'
+import { nodeClock, nodeTimers, peerTimers } from '../../platform/host/index.ts'
+import { driverErrorOf } from '../../sql/clients/internal.ts'
+import { classifySqlError, retryConflicts } from '../../sql/connection/index.ts'
 import {
   checkReadsEvents,
   ensureTables,
@@ -28,7 +23,7 @@ import {
   reaching,
   TABLE_SQL,
   tableIn,
-} from '../../platform/sql/internal.ts'
+} from '../../sql/internal.ts'
 import { workflowError } from '../core/index.ts'
 import { DatabaseClock } from './clock.ts'
 import { type Request, RequestAdmission } from './request-admission.ts'

@@ -1,13 +1,14 @@
 // The ways in which the databases differ when they find and write a run.
+
+import type { SqlDialect } from '../../platform/engines/index.ts'
+import { writeResultOf } from '../../sql/clients/internal.ts'
 import {
   classifySqlError,
   OWN_IDLE_MS,
   POSTGRES_ON_DISK,
   postgresIdleLimit,
-  type SqlDialect,
-} from '../../platform/engines/index.ts'
-import { writeResultOf } from '../../platform/orm/internal.ts'
-import { UNLOCKED as MYSQL_UNLOCKED, TABLE_SQL } from '../../platform/sql/internal.ts'
+} from '../../sql/connection/index.ts'
+import { UNLOCKED as MYSQL_UNLOCKED, TABLE_SQL } from '../../sql/internal.ts'
 import type { RunKey, Write } from '../core/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 import {

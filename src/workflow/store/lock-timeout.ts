@@ -1,6 +1,7 @@
 // An insert has no SKIP LOCKED: it waits for any open transaction that has written the same key.
 import { abortable } from '../../platform/base/index.ts'
-import { classifySqlError, type SqlDialect } from '../../platform/engines/index.ts'
+import type { SqlDialect } from '../../platform/engines/index.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
 import type { Query, WorkflowDatabase } from './database.ts'
 
 /** MySQL allows no shorter time. */

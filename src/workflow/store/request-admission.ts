@@ -1,5 +1,5 @@
 import { abortable, abortableWait, type Clock, onAbort, type Timers } from '../../platform/base/index.ts'
-import type { PoolSettings } from '../../platform/sql/internal.ts'
+import type { PoolSettings } from '../../sql/internal.ts'
 import { workflowError } from '../core/index.ts'
 
 /** Statements that may wait in the pool for each of its connections, so that its other users do not crowd them out. */

@@ -2,9 +2,9 @@
 
 import { createHash } from 'node:crypto'
 import type { SqlDialect } from '../../platform/engines/index.ts'
-import type { AddedIndex, ModuleTables } from '../../platform/sql/index.ts'
-import { indexed, inEachDialect, MYSQL_NOW_US, STATEMENT_US } from '../../platform/sql/index.ts'
-import { TABLE_SQL } from '../../platform/sql/internal.ts'
+import type { AddedIndex, ModuleTables } from '../../sql/index.ts'
+import { indexed, inEachDialect, MYSQL_NOW_US, STATEMENT_US } from '../../sql/index.ts'
+import { TABLE_SQL } from '../../sql/internal.ts'
 import {
   formatOf,
   hasExpired,

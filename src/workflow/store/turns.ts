@@ -1,5 +1,5 @@
 import { withTimeout } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 
 /** Longest time for which work keeps the next waiting, in ms, because its connection may be silent. */
 const TURN_MS = 1_000

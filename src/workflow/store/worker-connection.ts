@@ -7,9 +7,9 @@ import {
   shown,
   shownError,
 } from '../../platform/base/index.ts'
-import { classifySqlError } from '../../platform/engines/index.ts'
-import { connectorOf, DedicatedConnection, isReadOnlyError } from '../../platform/orm/internal.ts'
-import { reaching, sharesPool } from '../../platform/sql/internal.ts'
+import { connectorOf, DedicatedConnection, isReadOnlyError } from '../../sql/clients/internal.ts'
+import { classifySqlError } from '../../sql/connection/index.ts'
+import { reaching, sharesPool } from '../../sql/internal.ts'
 import type { Settings, WorkflowsOptions } from '../options.ts'
 import { workflowTask } from '../tasks.ts'
 import { request, WorkflowDatabase, withDeadline } from './database.ts'

@@ -1,6 +1,6 @@
 import { runDetached } from '../../platform/async-context/index.ts'
 import { assert, type Timer } from '../../platform/base/index.ts'
-import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
+import { nodeClock, nodeTimers } from '../../platform/host/index.ts'
 import { firstDueMsOf, type Run } from '../core/index.ts'
 import type { Share } from './share.ts'
 

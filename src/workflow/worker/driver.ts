@@ -6,7 +6,7 @@ import {
   unlessCode,
   unreachable,
 } from '../../platform/base/index.ts'
-import { nodeClock, nodeTimers, peerTimers } from '../../platform/engines/index.ts'
+import { nodeClock, nodeTimers, peerTimers } from '../../platform/host/index.ts'
 import { log, TaskLog } from '../../platform/telemetry/index.ts'
 import {
   type Attempt,

@@ -1,5 +1,5 @@
 import { shownError } from '../../platform/base/index.ts'
-import { KEY_BYTES_MAX } from '../../platform/sql/internal.ts'
+import { KEY_BYTES_MAX } from '../../sql/internal.ts'
 import type { Defect, Run } from '../core/index.ts'
 import { placeKeyOf } from '../options.ts'
 import { decode } from '../values.ts'

@@ -1,6 +1,6 @@
 import type { BackgroundTask } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
-import { closeTask } from '../../platform/sql/internal.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
+import { closeTask } from '../../sql/internal.ts'
 import type { Run } from '../core/index.ts'
 import type { WorkflowDatabase } from '../store/database.ts'
 import { expireRuns } from '../store/deadlines.ts'

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers'
 import { runDetached } from '../../platform/async-context/index.ts'
-import { nodeClock } from '../../platform/engines/index.ts'
+import { nodeClock } from '../../platform/host/index.ts'
 import { type Defect, type Run, type WorkerWorld, withOnAbort } from '../core/index.ts'
 import { warnOfFailure } from '../warnings.ts'
 import type { AttemptTools } from './attempts.ts'

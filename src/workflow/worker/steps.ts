@@ -1,5 +1,5 @@
 import { subscribed, withTimeout } from '../../platform/base/index.ts'
-import { nodeUnrefTimers } from '../../platform/engines/index.ts'
+import { nodeUnrefTimers } from '../../platform/host/index.ts'
 import { runStep } from '../../transaction/saga/shared.ts'
 import type { Call } from '../core/index.ts'
 import type { FlowCall } from '../flow.ts'

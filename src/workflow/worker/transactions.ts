@@ -6,7 +6,7 @@ import {
   isInHandlerOf,
   isOutsideTransaction,
   txError,
-} from '../../platform/sql/internal.ts'
+} from '../../sql/internal.ts'
 import type { TransactionContext } from '../../transaction/saga/shared.ts'
 import { type Run, type Write, workflowError } from '../core/index.ts'
 import type { RunStore } from '../store/run-store.ts'

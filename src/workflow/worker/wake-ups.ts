@@ -1,6 +1,6 @@
 import type { BackgroundTask } from '../../platform/base/index.ts'
-import { nodeClock, nodeTimers } from '../../platform/engines/index.ts'
-import { closeTask } from '../../platform/sql/internal.ts'
+import { nodeClock, nodeTimers } from '../../platform/host/index.ts'
+import { closeTask } from '../../sql/internal.ts'
 import { topicOf, topicsOf } from '../store/notifications.ts'
 import type { Due } from '../store/run-store.ts'
 import { QUICK_POLL_MS, RECENT_MS, workflowTask } from '../tasks.ts'

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { invalidOption, withReloadAdvice, withTimeout } from '../../platform/base/index.ts'
-import { nodeTimers } from '../../platform/engines/index.ts'
+import { nodeTimers } from '../../platform/host/index.ts'
 import { warnOfUnfinishedWork } from '../../platform/telemetry/index.ts'
 import {
   parentToWake,

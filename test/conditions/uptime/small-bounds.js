@@ -8,7 +8,7 @@ const BOUNDS = {
   'mq/failures/recent-attempts.js': { REMEMBERED_MIN: 5 },
   'mq/topology/topology.js': { DECLARATIONS_MAX: 10 },
   'platform/bytes/text.js': { SLOTS: 8 },
-  'platform/engines/sqlite/sqlite.js': { STATEMENTS_MAX: 4 },
+  'sql/connection/sqlite/sqlite.js': { STATEMENTS_MAX: 4 },
   'rpc/client/discovery/instance.js': { METHODS_REMEMBERED_MAX: 10 },
   'rpc/client/discovery/targets.js': { INVOKED_TARGETS_MAX: 10 },
   'rpc/client/policies.js': { METHODS_REMEMBERED_MAX: 10 },

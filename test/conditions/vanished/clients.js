@@ -1,4 +1,4 @@
-import { openClient } from '../../platform/orm/clients.mjs'
+import { openClient } from '../../sql/clients/clients.mjs'
 import { closing } from '../cell.js'
 
 /** The column of the modules that open their own connections. */

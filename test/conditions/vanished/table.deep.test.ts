@@ -8,7 +8,7 @@ import { startRealPgBouncer } from '../../interop/real-pgbouncer.ts'
 import { startRealPostgres } from '../../interop/real-postgres.ts'
 import { MARIADB_DATABASES, POSTGRES_DATABASES } from '../../interop/test-databases.ts'
 import { thirdPartyPackage } from '../../interop/third-party.ts'
-import { generatePrisma } from '../../platform/orm/clients.mjs'
+import { generatePrisma } from '../../sql/clients/clients.mjs'
 import { inNewProcess, listCells } from '../cells.ts'
 
 /** The least and the most time between the starts of two cells, in ms. */

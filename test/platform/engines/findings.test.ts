@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { type Finding, mysqlFindings, postgresFindings } from '../../../src/platform/engines/index.ts'
-import { mysqlRightsFindings } from '../../../src/platform/engines/mysql/findings.ts'
+import type { Finding } from '../../../src/platform/engines/index.ts'
 import { redisFindings } from '../../../src/platform/engines/redis/findings.ts'
+import { mysqlFindings, postgresFindings } from '../../../src/sql/connection/index.ts'
+import { mysqlRightsFindings } from '../../../src/sql/connection/mysql/findings.ts'
 
 const POSTGRES = {
   version: 15,

@@ -6,9 +6,9 @@ import { parseMqUrl } from '../../../src/mq/connection/url.ts'
 import { isFenbuError, urlOption, withoutCredentials } from '../../../src/platform/base/index.ts'
 import { openEtcd } from '../../../src/platform/engines/etcd/index.ts'
 import { schemeOf } from '../../../src/platform/engines/index.ts'
-import { parseMysqlUrl } from '../../../src/platform/engines/mysql/url.ts'
-import { parsePostgresUrl } from '../../../src/platform/engines/postgres/url.ts'
-import { sqlitePathOf } from '../../../src/platform/engines/sqlite/index.ts'
+import { parseMysqlUrl } from '../../../src/sql/connection/mysql/url.ts'
+import { parsePostgresUrl } from '../../../src/sql/connection/postgres/url.ts'
+import { sqlitePathOf } from '../../../src/sql/connection/sqlite/index.ts'
 
 const READERS: Readonly<Record<string, (url: string) => unknown>> = {
   coordination: parseCoordinationUrl,

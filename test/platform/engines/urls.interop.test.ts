@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { connect as connectIds } from '../../../src/id/index.ts'
 import { connect as connectLocks } from '../../../src/lock/index.ts'
-import { openMysqlPool } from '../../../src/platform/engines/mysql/index.ts'
-import { openPostgres } from '../../../src/platform/engines/postgres/index.ts'
 import { openRedis, redisScript } from '../../../src/platform/engines/redis/index.ts'
+import { openMysqlPool } from '../../../src/sql/connection/mysql/index.ts'
+import { openPostgres } from '../../../src/sql/connection/postgres/index.ts'
 import { sharedEtcd, sharedMariaDb, sharedPostgres, sharedRedis } from '../../interop/shared-engines.ts'
 import { SPELLINGS } from './spellings.ts'
 

@@ -7,8 +7,8 @@ import { describeError } from '../../../src/platform/base/index.ts'
 import { defineService } from '../../../src/rpc/index.ts'
 import { startServer } from '../../../src/testing/index.ts'
 import { connect as connectTransactions, openInbox, openOutbox } from '../../../src/transaction/index.ts'
+import { closing, openShop, recordingTopic } from '../../sql/clients/databases.ts'
 import { Declined, HOUR_MS, open, recordLog, recordWarnings } from '../../workflow/setup.ts'
-import { closing, openShop, recordingTopic } from '../orm/databases.ts'
 
 const MARKER = 'xq7-private'
 const VALUE = { email: MARKER }

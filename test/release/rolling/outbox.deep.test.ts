@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import { closing, openShop } from '../../platform/orm/databases.ts'
+import { closing, openShop } from '../../sql/clients/databases.ts'
 import { inCents, openDeliveries, withDefault } from '../../transaction/changed-schemas.ts'
 import { inRequest, startSdk } from '../../transaction/tracing.ts'
 import { eventDestinations } from '../stored-state.js'

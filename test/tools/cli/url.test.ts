@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { parseMysqlUrl } from '../../../src/platform/engines/mysql/url.ts'
 import { startServer } from '../../../src/server/index.ts'
+import { parseMysqlUrl } from '../../../src/sql/connection/mysql/url.ts'
 import { withDatabaseTls } from '../../../src/tools/cli/clients/database-tls.ts'
 import { serverAddresses } from '../../../src/tools/cli/server/server-addresses.ts'
 import { VERBS } from '../../../src/tools/cli/verbs.ts'

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
-import { closing, restrictedUrl } from '../../platform/orm/databases.ts'
+import { closing, restrictedUrl } from '../../sql/clients/databases.ts'
 import { openDriver, openFailures, openPrivateDatabase, openRuns, readerUrl } from '../workflow-runs.ts'
 import { EXIT, fenbu } from './command-line.ts'
 

@@ -7,7 +7,7 @@ import { installInEmptyProject, packCopy } from '../../packaging/empty-project.t
 import { launchChromium, newPage } from '../../pages/chromium.ts'
 import { LOW_CONTRAST } from '../../pages/low-contrast.ts'
 import { startRelay } from '../../platform/engines/relay.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { openRuns } from '../workflow-runs.ts'
 import { dataWhere, startConsole } from './client.ts'
 import {

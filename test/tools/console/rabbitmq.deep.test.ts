@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { connect } from '../../../src/mq/index.ts'
 import { sharedRabbitMq } from '../../interop/shared-engines.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { dataWhere, startConsole } from './client.ts'
 import { diskAlarm, openWorld } from './situations.ts'
 

@@ -20,9 +20,9 @@ import {
 } from '../../../src/transaction/index.ts'
 import { startRealRabbitMq } from '../../interop/real-rabbitmq.ts'
 import { sharedPostgres, sharedRabbitMq, sharedZooKeeper } from '../../interop/shared-engines.ts'
-import { openClient } from '../../platform/orm/clients.mjs'
-import { closing } from '../../platform/orm/databases.ts'
 import { startBrokerCluster } from '../../server/broker/cluster-broker.ts'
+import { openClient } from '../../sql/clients/clients.mjs'
+import { closing } from '../../sql/clients/databases.ts'
 
 /**
  * `fenbu` is a server with SQLite files, and `cluster` has three members instead. `engines` is ZooKeeper, RabbitMQ and

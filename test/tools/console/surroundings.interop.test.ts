@@ -11,7 +11,7 @@ import { connect, listInDoubt, openOutbox } from '../../../src/transaction/index
 import { freePort } from '../../free-port.ts'
 import { sharedMariaDb, sharedPostgres, sharedRabbitMq } from '../../interop/shared-engines.ts'
 import { startRelay } from '../../platform/engines/relay.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { insertEvents } from '../../transaction/event-rows.ts'
 import { startConsole } from './client.ts'
 

@@ -1,7 +1,7 @@
 // The MySQL case uses sharedMariaDb, so the deep run repeats this file on MySQL.
 import { expect, it } from 'vitest'
 import { launchChromium } from '../../pages/chromium.ts'
-import { closing, openDatabase } from '../../platform/orm/databases.ts'
+import { closing, openDatabase } from '../../sql/clients/databases.ts'
 import { open } from '../../workflow/setup.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
 import { openDriver, openFailures, openRuns, readerUrl } from '../workflow-runs.ts'

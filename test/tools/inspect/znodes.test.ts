@@ -3,7 +3,7 @@ import { acl, connect } from '../../../src/coordination/index.ts'
 import { FenbuError } from '../../../src/platform/base/index.ts'
 import { startServer } from '../../../src/server/index.ts'
 import { readZnode } from '../../../src/tools/inspect/znodes.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 
 it('lists a child whose ACL hides it, also if the server refuses its stat', async () => {
   const { url } = await closing(startServer({ temporary: true, port: 0, drainTimeoutMs: 0 }))

@@ -7,7 +7,7 @@ import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { REPLICATED_ENGINES, startReplicatedMySql } from '../../interop/mysql-failover.ts'
 import { sharedRabbitMq } from '../../interop/shared-engines.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 
 describe.each(REPLICATED_ENGINES)('a failover of %s', (engine) => {
   it('with asynchronous replication loses orders, events, runs and inbox records, and repeats events and steps', async () => {

@@ -1,7 +1,7 @@
 import mysql from 'mysql2/promise'
 import { expect, it } from 'vitest'
 import { connect, type TransactionsOptions } from '../../../src/transaction/index.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { itIsALogOfDecisions, join } from '../decisions-contract.ts'
 import type { AnyBank } from '../killed-coordinator.ts'
 import { itFinishesForAKilledWorker } from '../killed-worker.ts'

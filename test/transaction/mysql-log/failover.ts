@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { nodeClock } from '../../../src/platform/engines/index.ts'
-import { MysqlEngine } from '../../../src/platform/engines/mysql/index.ts'
+import { nodeClock } from '../../../src/platform/host/index.ts'
+import { MysqlEngine } from '../../../src/sql/connection/mysql/index.ts'
 import { connect } from '../../../src/transaction/index.ts'
 import {
   type ReplicatedEngine,
@@ -9,7 +9,7 @@ import {
   startReplicatedMySql,
 } from '../../interop/mysql-failover.ts'
 import { sharedMariaDb } from '../../interop/shared-engines.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { commitOf, join, viewOf } from '../decisions-contract.ts'
 import { crash, DECIDE } from '../killed-coordinator.ts'
 import { mysqlPoolOf } from '../mixed-bank.ts'

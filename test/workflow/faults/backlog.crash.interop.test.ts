@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { sharedMariaDb, sharedPostgres } from '../../interop/shared-engines.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import type { Task } from './backlog-main.ts'
 import { openDatabase } from './databases.ts'
 import { workerProcesses } from './worker-process.ts'

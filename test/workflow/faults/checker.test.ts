@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { expectConsistent, openChecker, violationsIn } from './checker.ts'
 import { openWorker, placeOrder } from './workload.ts'
 

@@ -1,7 +1,7 @@
 // Checks the workload with plain SQL. An action adds a row with the amount 1, and its compensation one with -1. The operations of
 // a run are numbered from 1 to 4, so the sum of the amounts so far is the number of the last operation that is in effect.
 import { expect } from 'vitest'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { type Database, openDatabase } from './databases.ts'
 
 const SERIAL = { postgres: 'serial', mysql: 'integer auto_increment', sqlite: 'integer' }

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { thirdPartyPackage } from '../../interop/third-party.ts'
-import { closing, openShop } from '../../platform/orm/databases.ts'
+import { closing, openShop } from '../../sql/clients/databases.ts'
 
 it.each(['driver', 'drizzle'])(
   '%s on libsql has committed a start that had to wait for the write lock',

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { namedWait } from '../../named-wait.ts'
 import { startRelay } from '../../platform/engines/relay.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { expectConsistent, openChecker } from './checker.ts'
 import { openDatabase } from './databases.ts'
 import { postgresUrl } from './deployments.ts'

@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { openChecker, violationsIn } from './checker.ts'
 import { openDatabase } from './databases.ts'
 import { workerProcesses } from './worker-process.ts'

@@ -3,7 +3,8 @@
 import { createHash } from 'node:crypto'
 import type { RawNode } from 'kysely'
 import { shownError, sleep } from '../../../platform/base/index.ts'
-import { needsPgAutocommit, nodeTimers } from '../../../platform/engines/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
+import { needsPgAutocommit } from '../../../sql/connection/index.ts'
 import { render, type Statement, statementOf, type Template } from '../../compile/template.ts'
 import {
   actualName,

@@ -1,6 +1,6 @@
 // Statements and schema changes on a table of which some actual tables are missing, as those of retired periods are.
 import { errorMessage, isFenbuError } from '../../../platform/base/index.ts'
-import { classifySqlError } from '../../../platform/engines/index.ts'
+import { classifySqlError } from '../../../sql/connection/index.ts'
 import { type Statement, statementOf } from '../../compile/template.ts'
 import {
   type Analysis,

@@ -1,5 +1,5 @@
 import type { ReferencesNode } from 'kysely'
-import { isSqlRefusal } from '../../../platform/engines/index.ts'
+import { isSqlRefusal } from '../../../sql/connection/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import { actualName, ast, dalError, type Layout, type Node } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'

@@ -1,6 +1,6 @@
 // Helpers for the tables in which this module keeps its own state.
 import type { RawNode, ValueNode } from 'kysely'
-import { missingTable } from '../../../platform/sql/shared.ts'
+import { missingTable } from '../../../sql/shared.ts'
 import { statementOf } from '../../compile/template.ts'
 import { createOwnTableSql, OWN_TABLES, type OwnTable, rulesOf } from '../../core/index.ts'
 import type { RawResult } from '../../engines/raw-result.ts'

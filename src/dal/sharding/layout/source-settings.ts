@@ -1,5 +1,5 @@
 // The settings that commonly make two databases answer the same statement differently.
-import { isSqlRefusal } from '../../../platform/engines/index.ts'
+import { isSqlRefusal } from '../../../sql/connection/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import type { Flavor, Layout } from '../../core/index.ts'
 import { quoted, type Session } from '../../engines/session.ts'

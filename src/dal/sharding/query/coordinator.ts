@@ -1,5 +1,5 @@
 import { abortable, BackgroundTask, invalidOption, shownError } from '../../../platform/base/index.ts'
-import { nodeTaskWorld } from '../../../platform/engines/index.ts'
+import { nodeTaskWorld } from '../../../platform/host/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
 import type { DatabaseHandle, Transactions } from '../../../transaction/index.ts'
 import { dalError, rulesOf } from '../../core/index.ts'

@@ -1,6 +1,6 @@
 // While a schema change has reached only some shards, their results have different columns.
 import { isFenbuError, shownError } from '../../../platform/base/index.ts'
-import { isUnionMismatch } from '../../../platform/engines/index.ts'
+import { isUnionMismatch } from '../../../sql/connection/index.ts'
 import { statementOf } from '../../compile/template.ts'
 import {
   actualName,

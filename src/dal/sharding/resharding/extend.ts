@@ -1,6 +1,6 @@
 // Adds periods to intervals while the application runs. docs/internals/dal.md lists the steps.
 import { sleep } from '../../../platform/base/index.ts'
-import { nodeTimers } from '../../../platform/engines/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
 import { intervalOf, isExtension, rulesOf, specOf, type Table } from '../../core/index.ts'
 import { incomplete, stepOf } from '../ddl/ddl-journal.ts'
 import { Findings } from '../layout/findings.ts'

@@ -1,6 +1,6 @@
 // Moves rows to the shards of a new layout while the application is stopped. docs/internals/dal.md lists the steps.
 import { describeError, isFenbuError, shownError, sleep } from '../../../platform/base/index.ts'
-import { nodeTimers } from '../../../platform/engines/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
 import { actualName, dalError, Layout, rulesOf } from '../../core/index.ts'
 import type { Session } from '../../engines/session.ts'
 import { tryFileLock } from '../../shards/file-lock.ts'

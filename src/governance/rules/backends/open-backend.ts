@@ -1,5 +1,6 @@
 import { openCoordinationEngine } from '../../../coordination/shared.ts'
-import { engineError, engineUrl, schemeOf, type TlsOptions } from '../../../platform/engines/index.ts'
+import { engineError, engineUrl, schemeOf } from '../../../platform/engines/index.ts'
+import type { TlsOptions } from '../../../platform/host/index.ts'
 import type { RulePaths } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
 import { treeBackend } from './tree.ts'

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { type EtcdEngine, openEtcd } from '../../../platform/engines/etcd/index.ts'
-import type { TlsOptions } from '../../../platform/engines/index.ts'
+import type { TlsOptions } from '../../../platform/host/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { EtcdLockSession, type GrantedLease } from './etcd-session.ts'
 import { base64, ROOT, type TransactionReply, text } from './requests.ts'

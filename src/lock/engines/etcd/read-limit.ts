@@ -1,5 +1,5 @@
 import { Semaphore } from '../../../platform/base/index.ts'
-import { nodeTimers } from '../../../platform/engines/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
 
 /** A handover needs two reads, and the next waiter's enqueue one. */
 const READS_MAX = 4

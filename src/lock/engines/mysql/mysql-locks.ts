@@ -5,14 +5,10 @@ import {
   shownError,
   withoutCredentials,
 } from '../../../platform/base/index.ts'
-import {
-  classifySqlError,
-  engineError,
-  isDeniedObject,
-  type MysqlEngine,
-} from '../../../platform/engines/index.ts'
-import { openMysql } from '../../../platform/engines/mysql/index.ts'
-import { ensureMysqlTables } from '../../../platform/sql/index.ts'
+import { engineError } from '../../../platform/engines/index.ts'
+import { classifySqlError, isDeniedObject, type MysqlEngine } from '../../../sql/connection/index.ts'
+import { openMysql } from '../../../sql/connection/mysql/index.ts'
+import { ensureMysqlTables } from '../../../sql/index.ts'
 import { lockError, type RecordStore } from '../../core/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { SqlQueues } from '../sql/sql-queues.ts'

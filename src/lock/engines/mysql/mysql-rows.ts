@@ -1,14 +1,13 @@
 import { isFenbuError, shownError } from '../../../platform/base/index.ts'
+import { type EngineCallOptions, engineError } from '../../../platform/engines/index.ts'
 import {
   classifySqlError,
-  type EngineCallOptions,
-  engineError,
   isDeniedObject,
   MYSQL_MAY_WRITE,
   type MysqlEngine,
   mysqlTableOf,
-} from '../../../platform/engines/index.ts'
-import { MYSQL_NOW_US, NOW_MS, type TableDefinition } from '../../../platform/sql/index.ts'
+} from '../../../sql/connection/index.ts'
+import { MYSQL_NOW_US, NOW_MS, type TableDefinition } from '../../../sql/index.ts'
 import { lockError, refusesTryLock } from '../../core/index.ts'
 import type { OwnEntry } from '../../session/lock-session.ts'
 import type { ChangedRow, FirstWaiterOf, LockRows, RowChange, StoredEntry } from '../sql/lock-rows.ts'

@@ -6,9 +6,9 @@ import {
   mysqlDiskFindings,
   mysqlReadOnlyError,
   mysqlRows,
-} from '../../../platform/engines/index.ts'
-import { openTimedMysqlPool } from '../../../platform/engines/mysql/index.ts'
-import { missingTable, type TableDefinition } from '../../../platform/sql/index.ts'
+} from '../../../sql/connection/index.ts'
+import { openTimedMysqlPool } from '../../../sql/connection/mysql/index.ts'
+import { missingTable, type TableDefinition } from '../../../sql/index.ts'
 
 /** Timeout of a statement, in ms. */
 const CALL_MS = 5_000

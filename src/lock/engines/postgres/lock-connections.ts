@@ -1,4 +1,4 @@
-import { openPostgres, type PostgresEngine } from '../../../platform/engines/postgres/index.ts'
+import { openPostgres, type PostgresEngine } from '../../../sql/connection/postgres/index.ts'
 
 /** The connections of the locks: one for renewals, one for everything else. */
 export interface LockConnections {

@@ -1,6 +1,6 @@
-import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
-import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { findOrCreateTables } from '../../../platform/sql/index.ts'
+import type { PostgresEngine } from '../../../sql/connection/postgres/index.ts'
+import type { TableDefinition } from '../../../sql/index.ts'
+import { findOrCreateTables } from '../../../sql/index.ts'
 import { lockError } from '../../core/index.ts'
 
 const TABLES: readonly TableDefinition[] = [

@@ -1,5 +1,5 @@
 import { propertyOf } from '../../../platform/base/index.ts'
-import { classifySqlError } from '../../../platform/engines/index.ts'
+import { classifySqlError } from '../../../sql/connection/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { SqlQueues } from '../sql/sql-queues.ts'
 import { SqlLockSession } from '../sql/sql-session.ts'

@@ -1,4 +1,4 @@
-import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
+import type { PostgresEngine } from '../../../sql/connection/postgres/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
 import { RowBatcher } from '../sql/row-batcher.ts'
 import type { LockStatements } from './statements.ts'

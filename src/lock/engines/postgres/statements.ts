@@ -1,5 +1,5 @@
-import { POSTGRES_ON_DISK, postgresLiteral } from '../../../platform/engines/index.ts'
-import { CLOCK_MS, creationLock, STATEMENT_MS, STATEMENT_US } from '../../../platform/sql/index.ts'
+import { POSTGRES_ON_DISK, postgresLiteral } from '../../../sql/connection/index.ts'
+import { CLOCK_MS, creationLock, STATEMENT_MS, STATEMENT_US } from '../../../sql/index.ts'
 import type { RowChange } from '../sql/lock-rows.ts'
 
 /**

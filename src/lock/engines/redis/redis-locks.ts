@@ -1,11 +1,12 @@
 import { propertyOf } from '../../../platform/base/index.ts'
-import type { RedisClient, TlsOptions } from '../../../platform/engines/index.ts'
+import type { RedisClient } from '../../../platform/engines/index.ts'
 import {
   isNotPrimary,
   openRedis,
   type RedisEngine,
   refuseEviction,
 } from '../../../platform/engines/redis/index.ts'
+import type { TlsOptions } from '../../../platform/host/index.ts'
 import type { LockDriver, LockSession } from '../../session/lock-session.ts'
 import { RedisLockSession } from './redis-session.ts'
 

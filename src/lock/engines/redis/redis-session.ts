@@ -1,5 +1,5 @@
-import { nodeTimers } from '../../../platform/engines/index.ts'
 import type { RedisEngine, RedisScript } from '../../../platform/engines/redis/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
 import { type EntryEvent, entryOf, labelOf, type QueueEntry } from '../../core/index.ts'
 import { EntryMap } from '../../session/entry-map.ts'
 import type {

@@ -1,7 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { runDetached } from '../../../platform/async-context/index.ts'
 import { backoffMs, isFenbuError } from '../../../platform/base/index.ts'
-import { classifySqlError, engineError, nodeTimers } from '../../../platform/engines/index.ts'
+import { engineError } from '../../../platform/engines/index.ts'
+import { nodeTimers } from '../../../platform/host/index.ts'
+import { classifySqlError } from '../../../sql/connection/index.ts'
 import type { Caller } from '../../session/lock-session.ts'
 import type { RowDatabase } from './lock-rows.ts'
 

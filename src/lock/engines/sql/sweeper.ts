@@ -1,5 +1,5 @@
 import { BackgroundTask } from '../../../platform/base/index.ts'
-import { nodeTaskWorld } from '../../../platform/engines/index.ts'
+import { nodeTaskWorld } from '../../../platform/host/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
 import type { LockRows } from './lock-rows.ts'
 

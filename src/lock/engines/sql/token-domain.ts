@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { isDeniedObject } from '../../../platform/engines/index.ts'
+import { isDeniedObject } from '../../../sql/connection/index.ts'
 import { lockError } from '../../core/index.ts'
 import type { LockRows } from './lock-rows.ts'
 

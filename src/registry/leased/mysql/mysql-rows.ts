@@ -1,12 +1,8 @@
 import { createHash } from 'node:crypto'
-import {
-  type EngineCallOptions,
-  isDeniedObject,
-  MYSQL_MAY_WRITE,
-  type MysqlEngine,
-} from '../../../platform/engines/index.ts'
-import { openMysql } from '../../../platform/engines/mysql/index.ts'
-import { ensureMysqlTables, NOW_MS } from '../../../platform/sql/index.ts'
+import type { EngineCallOptions } from '../../../platform/engines/index.ts'
+import { isDeniedObject, MYSQL_MAY_WRITE, type MysqlEngine } from '../../../sql/connection/index.ts'
+import { openMysql } from '../../../sql/connection/mysql/index.ts'
+import { ensureMysqlTables, NOW_MS } from '../../../sql/index.ts'
 import type { ResolvedRegistryOptions } from '../../options.ts'
 import { EMPTY_FINGERPRINT, type InstanceKey, type RegistryRows, SWEEP_ROWS } from '../sql/registry-rows.ts'
 import { TableLookup } from '../sql/table-lookup.ts'

@@ -1,4 +1,4 @@
-import type { TableDefinition } from '../../../platform/sql/index.ts'
+import type { TableDefinition } from '../../../sql/index.ts'
 
 /**
  * Version 1 of the table, with the columns that it has on PostgreSQL. The encoded names are too long for an index, so the key

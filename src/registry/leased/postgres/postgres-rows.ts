@@ -1,5 +1,5 @@
 import type { EngineCallOptions } from '../../../platform/engines/index.ts'
-import { openPostgres, type PostgresEngine } from '../../../platform/engines/postgres/index.ts'
+import { openPostgres, type PostgresEngine } from '../../../sql/connection/postgres/index.ts'
 import type { ResolvedRegistryOptions } from '../../options.ts'
 import type { RegistryRows } from '../sql/registry-rows.ts'
 import { TableLookup } from '../sql/table-lookup.ts'

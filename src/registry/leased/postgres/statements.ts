@@ -1,6 +1,6 @@
 // The statements of the PostgreSQL registry. Each is a transaction of its own and leaves nothing in the session, so they work
 // behind a pooler in transaction mode. All times come from the database's clock, and all result columns are text.
-import { POSTGRES_NOT_ON_STANDBY } from '../../../platform/engines/index.ts'
+import { POSTGRES_NOT_ON_STANDBY } from '../../../sql/connection/index.ts'
 import { SWEEP_ROWS } from '../sql/registry-rows.ts'
 
 /**

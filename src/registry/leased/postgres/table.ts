@@ -1,11 +1,12 @@
-import { engineError, POSTGRES_NOT_ON_STANDBY } from '../../../platform/engines/index.ts'
-import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
+import { engineError } from '../../../platform/engines/index.ts'
+import { POSTGRES_NOT_ON_STANDBY } from '../../../sql/connection/index.ts'
+import type { PostgresEngine } from '../../../sql/connection/postgres/index.ts'
 import {
   checkSchemaName,
   findOrCreateTables,
   schemaParameterOf,
   type TableDefinition,
-} from '../../../platform/sql/index.ts'
+} from '../../../sql/index.ts'
 import { registryError } from '../../errors.ts'
 
 /**

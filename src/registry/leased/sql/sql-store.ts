@@ -1,14 +1,9 @@
 import { createHash } from 'node:crypto'
 import { BackgroundTask, invalidOption, isFenbuError } from '../../../platform/base/index.ts'
-import {
-  accessProblemOf,
-  classifySqlError,
-  type EngineCallOptions,
-  isMysql,
-  nodeTaskWorld,
-  type SqlErrorKind,
-} from '../../../platform/engines/index.ts'
+import { accessProblemOf, type EngineCallOptions, isMysql } from '../../../platform/engines/index.ts'
+import { nodeTaskWorld } from '../../../platform/host/index.ts'
 import { TaskLog } from '../../../platform/telemetry/index.ts'
+import { classifySqlError, type SqlErrorKind } from '../../../sql/connection/index.ts'
 import { encodeInstance, encodeName, type Instance } from '../../core/index.ts'
 import type { ResolvedRegistryOptions } from '../../options.ts'
 import type { LeaseStore, ReadChanges } from '../lease-store.ts'

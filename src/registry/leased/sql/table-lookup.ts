@@ -1,10 +1,7 @@
 import { abortable, isFenbuError } from '../../../platform/base/index.ts'
-import {
-  accessProblemOf,
-  classifySqlError,
-  engineError,
-  tlsFaultOf,
-} from '../../../platform/engines/index.ts'
+import { accessProblemOf, engineError } from '../../../platform/engines/index.ts'
+import { tlsFaultOf } from '../../../platform/host/index.ts'
+import { classifySqlError } from '../../../sql/connection/index.ts'
 import type { RegistryRows } from './registry-rows.ts'
 
 /** Finds or creates the table before the first statement, and again after a statement has missed it. */

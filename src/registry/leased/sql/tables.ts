@@ -1,4 +1,4 @@
-import type { ModuleTables } from '../../../platform/sql/index.ts'
+import type { ModuleTables } from '../../../sql/index.ts'
 import { TABLE as MYSQL } from '../mysql/table.ts'
 import { TABLE as POSTGRES } from '../postgres/table.ts'
 

@@ -1,8 +1,9 @@
 // The parts that `fenbu outbox`, `fenbu workflow` and `fenbu tx` share.
 
 import { isFenbuError, shown, shownError } from '../../../platform/base/index.ts'
-import { engineError, isSocketError, isSqlRefusal } from '../../../platform/engines/index.ts'
-import { SCHEMA_NAME } from '../../../platform/sql/index.ts'
+import { engineError } from '../../../platform/engines/index.ts'
+import { isSocketError, isSqlRefusal } from '../../../sql/connection/index.ts'
+import { SCHEMA_NAME } from '../../../sql/index.ts'
 import { type DatabaseTarget, parseDatabaseTarget } from '../../inspect/transactions/index.ts'
 import { cliError } from '../errors.ts'
 import type { TlsFlags } from '../input/tls.ts'

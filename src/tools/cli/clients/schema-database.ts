@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs'
 import { isFenbuError, shownError, withoutCredentials } from '../../../platform/base/index.ts'
-import { engineError, isSocketError, mysqlRows, type SqlDialect } from '../../../platform/engines/index.ts'
-import { mysqlSetup, openMysqlPool } from '../../../platform/engines/mysql/index.ts'
-import { openPostgres } from '../../../platform/engines/postgres/index.ts'
-import { sqliteOf } from '../../../platform/engines/sqlite/index.ts'
-import { Migration, type SessionSource, type TableDefinition } from '../../../platform/sql/index.ts'
-import { rowsLeftBehind, type Session, type StoringModule } from '../../../platform/sql/internal.ts'
+import { engineError, type SqlDialect } from '../../../platform/engines/index.ts'
+import { isSocketError, mysqlRows } from '../../../sql/connection/index.ts'
+import { mysqlSetup, openMysqlPool } from '../../../sql/connection/mysql/index.ts'
+import { openPostgres } from '../../../sql/connection/postgres/index.ts'
+import { sqliteOf } from '../../../sql/connection/sqlite/index.ts'
+import { Migration, type SessionSource, type TableDefinition } from '../../../sql/index.ts'
+import { rowsLeftBehind, type Session, type StoringModule } from '../../../sql/internal.ts'
 
 export interface TableStatus {
   readonly table: string

@@ -14,30 +14,31 @@ import {
   engineError,
   engineUrl,
   type Finding,
-  mysqlRows,
-  postgresFindings,
 } from '../../../platform/engines/index.ts'
 import {
   CATALOG_HIDDEN,
   consulFindings,
   consulVersion,
   etcdRightsFindings,
-  mysqlQuery,
   openConsul,
   openEtcd,
-  openMysqlPool,
-  openPostgres,
   openRedis,
-  postgresRightsFindings,
   REDIS_INFO_DENIED,
   type RunQuery,
   readEvictionPolicy,
   redisFindings,
   redisRightsFindings,
-  sqliteFindings,
-  sqliteOf,
 } from '../../../platform/engines/internal.ts'
 import { causesOf, type TlsOptions } from '../../../platform/host/index.ts'
+import { mysqlRows, postgresFindings } from '../../../sql/connection/index.ts'
+import {
+  mysqlQuery,
+  openMysqlPool,
+  openPostgres,
+  postgresRightsFindings,
+  sqliteFindings,
+  sqliteOf,
+} from '../../../sql/connection/internal.ts'
 import { findAccessProblem } from './access-probe.ts'
 import { allMysqlFindings } from './mysql-findings.ts'
 

@@ -1,11 +1,12 @@
+import type { Finding } from '../../../platform/engines/index.ts'
+import type { RunQuery } from '../../../platform/engines/internal.ts'
 import {
-  type Finding,
   isSqlRefusal,
   mysqlFindings,
   mysqlGrants,
   mysqlReplicationFindings,
-} from '../../../platform/engines/index.ts'
-import { mysqlRightsFindings, type RunQuery } from '../../../platform/engines/internal.ts'
+} from '../../../sql/connection/index.ts'
+import { mysqlRightsFindings } from '../../../sql/connection/internal.ts'
 
 /** Matches the finding about an old version. */
 const ABOUT_XA = /with other databases/

@@ -76,7 +76,7 @@ async function allErrors(): Promise<ErrorTable<string>> {
     import('../../../lock/core/index.ts'),
     import('../../../id/core/index.ts'),
     import('../../../session/core/index.ts'),
-    import('../../../platform/sql/internal.ts'),
+    import('../../../sql/internal.ts'),
     import('../../../workflow/core/index.ts'),
     import('../../../server/internal.ts'),
     import('../../../app/index.ts'),

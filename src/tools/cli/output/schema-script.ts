@@ -8,7 +8,7 @@ import {
   MYSQL_LOCK_SETTINGS,
   PRIVILEGES,
   type TableDefinition,
-} from '../../../platform/sql/index.ts'
+} from '../../../sql/index.ts'
 import { cliError } from '../errors.ts'
 
 /** The tables of each module, by its name in `--for`. */

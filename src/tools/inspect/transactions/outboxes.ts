@@ -1,4 +1,4 @@
-import type { TableDatabase } from '../../../platform/sql/internal.ts'
+import type { TableDatabase } from '../../../sql/internal.ts'
 import type { WaitingEvent, WaitingEvents } from '../../../transaction/internal.ts'
 import type { OutboxEvent, OutboxList, ProblemCause } from '../types.ts'
 import { LOOKAHEAD, shortText, shownValue } from '../values.ts'
@@ -88,8 +88,8 @@ async function openPool(name: string, url: string, statementMs: number | undefin
 /** A file of the transaction manager needs `openSqlite`, which respects a prepared branch. That would add a table to an ORM's file. */
 async function openFile(name: string, url: string): Promise<Opened> {
   if (await hasTable(url, 'fenbu_prepared')) return await openPool(name, url, undefined)
-  const { sqliteOf } = await import('../../../platform/engines/sqlite/index.ts')
-  const { TABLE_SQL } = await import('../../../platform/sql/internal.ts')
+  const { sqliteOf } = await import('../../../sql/connection/sqlite/index.ts')
+  const { TABLE_SQL } = await import('../../../sql/internal.ts')
   const connection = (await sqliteOf(url)).connect()
   connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
   const session = {

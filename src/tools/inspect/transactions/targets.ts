@@ -3,7 +3,8 @@ import { existsSync } from 'node:fs'
 import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { normalizeUrl, withoutCredentials } from '../../../platform/base/index.ts'
 import { commandHint } from '../../../platform/base/internal.ts'
-import { classifySqlError, engineError, isMysql, type SqlDialect } from '../../../platform/engines/index.ts'
+import { engineError, isMysql, type SqlDialect } from '../../../platform/engines/index.ts'
+import { classifySqlError } from '../../../sql/connection/index.ts'
 import type { DatabaseHandle } from '../../../transaction/index.ts'
 import { cliError } from '../cli-errors.ts'
 
@@ -101,11 +102,11 @@ export async function openDatabase(
     return { handle: file, close: () => file.close() }
   }
   if (url.startsWith('postgres')) {
-    const { openInterruptiblePostgresPool } = await import('../../../platform/engines/postgres/index.ts')
+    const { openInterruptiblePostgresPool } = await import('../../../sql/connection/postgres/index.ts')
     const { pool, close } = await openInterruptiblePostgresPool(url)
     return { handle: pool, close }
   }
-  const { mysqlSetup, openMysqlPool } = await import('../../../platform/engines/mysql/index.ts')
+  const { mysqlSetup, openMysqlPool } = await import('../../../sql/connection/mysql/index.ts')
   const pool = await openMysqlPool(url, {}, statementMs === undefined ? undefined : mysqlSetup(statementMs))
   return { handle: pool, close: () => pool.end() }
 }
@@ -113,7 +114,7 @@ export async function openDatabase(
 /** Whether an SQLite file has a table. Unlike `openSqlite`, this adds no table and keeps the journal mode. */
 export async function hasTable(url: string, table: string): Promise<boolean> {
   await checkFile(url)
-  const { sqliteOf } = await import('../../../platform/engines/sqlite/index.ts')
+  const { sqliteOf } = await import('../../../sql/connection/sqlite/index.ts')
   const connection = (await sqliteOf(url)).connect()
   try {
     connection.exec(`pragma busy_timeout = ${BUSY_MS}`)
@@ -125,7 +126,7 @@ export async function hasTable(url: string, table: string): Promise<boolean> {
 
 /** Opening a misspelled path would create an empty database, in which nothing seems to be in doubt. */
 export async function checkFile(url: string): Promise<void> {
-  const { sqlitePathOf } = await import('../../../platform/engines/sqlite/index.ts')
+  const { sqlitePathOf } = await import('../../../sql/connection/sqlite/index.ts')
   const path = sqlitePathOf(url)
   if (!existsSync(path)) throw cliError('CLI_ARGUMENT_INVALID', `the file ${path} does not exist`)
 }
@@ -153,7 +154,7 @@ export async function checkLogFile(url: string): Promise<void> {
 /** Rejects a MySQL database without the tables of a log with `ENGINE_TABLE_MISSING`. Most likely, the URL names the wrong database. */
 export async function checkLogTables(url: string): Promise<void> {
   if (!isMysql(url)) return
-  const { openMysql } = await import('../../../platform/engines/mysql/index.ts')
+  const { openMysql } = await import('../../../sql/connection/mysql/index.ts')
   const engine = await openMysql(url, 1)
   try {
     await engine.read('select 1 as one from fenbu_coordinator, fenbu_decision, fenbu_saga limit 0')

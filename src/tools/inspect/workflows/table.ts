@@ -1,7 +1,8 @@
 import { isFenbuError, shownError } from '../../../platform/base/index.ts'
-import { engineError, isSqlRefusal, type SqlDialect } from '../../../platform/engines/index.ts'
-import { sqliteOf } from '../../../platform/engines/sqlite/index.ts'
-import { LocalDatabase, TABLE_SQL } from '../../../platform/sql/internal.ts'
+import { engineError, type SqlDialect } from '../../../platform/engines/index.ts'
+import { isSqlRefusal } from '../../../sql/connection/index.ts'
+import { sqliteOf } from '../../../sql/connection/sqlite/index.ts'
+import { LocalDatabase, TABLE_SQL } from '../../../sql/internal.ts'
 import { WORKFLOW_TABLE, WorkflowOperator } from '../../../workflow/internal.ts'
 import { BUSY_MS, checkFile, type DatabaseTarget, openDatabase } from '../transactions/index.ts'
 

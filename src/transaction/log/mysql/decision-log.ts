@@ -3,8 +3,8 @@ import {
   ignoresReadOnly,
   type MysqlEngine,
   mysqlTableOf,
-} from '../../../platform/engines/index.ts'
-import { ensureMysqlTables, NOW_MS } from '../../../platform/sql/index.ts'
+} from '../../../sql/connection/index.ts'
+import { ensureMysqlTables, NOW_MS } from '../../../sql/index.ts'
 import type { MysqlClient } from '../../resource/handle.ts'
 import type { CommitRecord, CoordinatorInfo, CoordinatorLease, DecisionLog } from '../decision-log.ts'
 import { isReusable, newCoordinatorId, nextEpoch } from '../epochs.ts'

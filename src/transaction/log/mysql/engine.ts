@@ -1,4 +1,6 @@
 import { optionError } from '../../../platform/base/index.ts'
+import { withinTime } from '../../../platform/engines/index.ts'
+import { mysqlRowsOf, writeResultOf } from '../../../sql/clients/internal.ts'
 import {
   AbandonedStatements,
   classifySqlError,
@@ -7,16 +9,14 @@ import {
   listRunningStatements,
   mysqlRows,
   mysqlStatement,
-  withinTime,
-} from '../../../platform/engines/index.ts'
+} from '../../../sql/connection/index.ts'
 import {
   MysqlEngine,
   type MysqlTransport,
   mysqlQuery,
   openMysql,
-} from '../../../platform/engines/mysql/index.ts'
-import { mysqlRowsOf, writeResultOf } from '../../../platform/orm/internal.ts'
-import { COMMIT, inContext, inOwnTransaction, NO_CONTEXT } from '../../../platform/sql/internal.ts'
+} from '../../../sql/connection/mysql/index.ts'
+import { COMMIT, inContext, inOwnTransaction, NO_CONTEXT } from '../../../sql/internal.ts'
 import type { MysqlClient } from '../../resource/handle.ts'
 
 /** Longest wait for a lock, in seconds. It is below the time limit of a statement, so that the outcome is known. */

@@ -1,6 +1,6 @@
-import type { MysqlEngine } from '../../../platform/engines/index.ts'
-import { NOW_MS } from '../../../platform/sql/index.ts'
 import type { TransactionId } from '../../../protocols/atomic-commit/index.ts'
+import type { MysqlEngine } from '../../../sql/connection/index.ts'
+import { NOW_MS } from '../../../sql/index.ts'
 import type { MysqlClient } from '../../resource/handle.ts'
 import type { CommitRecord, CoordinatorInfo, DecisionLogView } from '../decision-log.ts'
 import type { SagaLog } from '../saga-log.ts'

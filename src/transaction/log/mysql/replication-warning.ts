@@ -1,6 +1,7 @@
 import { runDetached } from '../../../platform/async-context/index.ts'
-import { type MysqlEngine, mysqlReplicationFindings, nodeClock } from '../../../platform/engines/index.ts'
+import { nodeClock } from '../../../platform/host/index.ts'
 import { warn } from '../../../platform/telemetry/index.ts'
+import { type MysqlEngine, mysqlReplicationFindings } from '../../../sql/connection/index.ts'
 
 /** Least time between two checks, in ms. */
 const INTERVAL_MS = 5_000

@@ -1,5 +1,5 @@
-import { classifySqlError, type MysqlEngine, mysqlTableOf } from '../../../platform/engines/index.ts'
-import { NOW_MS } from '../../../platform/sql/index.ts'
+import { classifySqlError, type MysqlEngine, mysqlTableOf } from '../../../sql/connection/index.ts'
+import { NOW_MS } from '../../../sql/index.ts'
 import type { Returned, SagaEntry, SagaTable } from '../saga-table.ts'
 import { confirmOnPrimary } from './demoted-primary.ts'
 

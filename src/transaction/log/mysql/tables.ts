@@ -1,4 +1,4 @@
-import type { TableDefinition } from '../../../platform/sql/index.ts'
+import type { TableDefinition } from '../../../sql/index.ts'
 
 /**
  * Version 1 of the tables. A null `lease_ends_ms` means released with nothing to recover. `resources` and `participants` are JSON

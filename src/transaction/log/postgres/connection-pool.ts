@@ -1,5 +1,5 @@
-import type { PostgresClient } from '../../../platform/engines/index.ts'
-import { openPostgres } from '../../../platform/engines/postgres/index.ts'
+import type { PostgresClient } from '../../../sql/connection/index.ts'
+import { openPostgres } from '../../../sql/connection/postgres/index.ts'
 import { inSchema, type LogEngine } from './log-schema.ts'
 import { withPoolerAdvice } from './pooler-advice.ts'
 

@@ -1,9 +1,9 @@
-import type { PostgresClient } from '../../../platform/engines/index.ts'
-import { openPostgres } from '../../../platform/engines/postgres/index.ts'
-import { Migration, type SessionSource } from '../../../platform/sql/index.ts'
-import { checkSchemaOption, selectJson } from '../../../platform/sql/internal.ts'
 import type { TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
+import type { PostgresClient } from '../../../sql/connection/index.ts'
+import { openPostgres } from '../../../sql/connection/postgres/index.ts'
+import { Migration, type SessionSource } from '../../../sql/index.ts'
+import { checkSchemaOption, selectJson } from '../../../sql/internal.ts'
 import { selectOnPrimary } from '../../resource/postgres/primary.ts'
 import type {
   CommitRecord,

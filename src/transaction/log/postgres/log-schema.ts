@@ -1,9 +1,9 @@
 // The schema of the log's tables, which the option `schema` or the `search_path` chooses.
 import { optionError } from '../../../platform/base/index.ts'
-import { classifySqlError } from '../../../platform/engines/index.ts'
-import type { PostgresEngine } from '../../../platform/engines/postgres/index.ts'
-import { IS_DEDICATED, IS_READABLE, selectJson } from '../../../platform/sql/internal.ts'
 import { warn } from '../../../platform/telemetry/index.ts'
+import { classifySqlError } from '../../../sql/connection/index.ts'
+import type { PostgresEngine } from '../../../sql/connection/postgres/index.ts'
+import { IS_DEDICATED, IS_READABLE, selectJson } from '../../../sql/internal.ts'
 
 /** The connection of a log. */
 export type LogEngine = Pick<PostgresEngine, 'query' | 'repeat' | 'close'>

@@ -1,6 +1,6 @@
-import { POSTGRES_ON_DISK } from '../../../platform/engines/index.ts'
-import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { CLOCK_MS, STATEMENT_MS } from '../../../platform/sql/index.ts'
+import { POSTGRES_ON_DISK } from '../../../sql/connection/index.ts'
+import type { TableDefinition } from '../../../sql/index.ts'
+import { CLOCK_MS, STATEMENT_MS } from '../../../sql/index.ts'
 import { isReusableSql, nextEpochSql } from '../epochs.ts'
 import { SAGA_COLUMNS, type SagaSql } from '../saga-table.ts'
 

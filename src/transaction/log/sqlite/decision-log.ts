@@ -1,8 +1,8 @@
-import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
-import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { Migration, NOW_MS } from '../../../platform/sql/index.ts'
 import type { CoordinatorRecord, TransactionId } from '../../../protocols/atomic-commit/index.ts'
 import type { NodeId } from '../../../protocols/consensus/index.ts'
+import type { SqliteConnection } from '../../../sql/connection/sqlite/index.ts'
+import type { TableDefinition } from '../../../sql/index.ts'
+import { Migration, NOW_MS } from '../../../sql/index.ts'
 import { openSqlite, type SqliteFile } from '../../resource/sqlite/sqlite-file.ts'
 import type {
   CommitRecord,

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { stat } from 'node:fs/promises'
-import type { TableDefinition } from '../../../platform/sql/index.ts'
+import type { TableDefinition } from '../../../sql/index.ts'
 import type { SqliteFile } from '../../resource/sqlite/sqlite-file.ts'
 
 const SCHEMA = `create table if not exists fenbu_log (

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { CoordinationClient } from '../../../coordination/shared.ts'
 import { unlessCode } from '../../../platform/base/index.ts'
-import { txError } from '../../../platform/sql/internal.ts'
+import { txError } from '../../../sql/internal.ts'
 import type {
   CommitRecord,
   CoordinatorInfo,

@@ -5,7 +5,7 @@ import {
   type ZooKeeperEngine,
 } from '../../../coordination/shared.ts'
 import { unlessCode } from '../../../platform/base/index.ts'
-import { txError } from '../../../platform/sql/internal.ts'
+import { txError } from '../../../sql/internal.ts'
 
 /** The last segment is the version of the layout; see docs/internals/decision-log.md. */
 const ROOT = '/fenbu/transactions/1'

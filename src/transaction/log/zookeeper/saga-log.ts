@@ -1,5 +1,5 @@
 import { unlessCode } from '../../../platform/base/index.ts'
-import { txError } from '../../../platform/sql/internal.ts'
+import { txError } from '../../../sql/internal.ts'
 import type { Decision, Saga, SagaStep } from '../../core/index.ts'
 import type { SagaLog, WaitingSaga } from '../saga-log.ts'
 import { workLeaseMsOf } from '../work-lease.ts'

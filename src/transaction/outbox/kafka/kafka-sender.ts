@@ -1,5 +1,5 @@
 import { isThenable, shown, shownError, type Timers } from '../../../platform/base/index.ts'
-import { txError } from '../../../platform/sql/internal.ts'
+import { txError } from '../../../sql/internal.ts'
 import { EventTraces } from '../event-traces.ts'
 import { bytesOf, ID_HEADER } from './kafka-message.ts'
 import type { KafkaMessage, KafkaProducer } from './kafka-producer.ts'

@@ -10,8 +10,8 @@ import {
   shownError,
   wholeNumberOption,
 } from '../../../platform/base/index.ts'
-import { nodeUnrefTimers } from '../../../platform/engines/index.ts'
-import { txError } from '../../../platform/sql/internal.ts'
+import { nodeUnrefTimers } from '../../../platform/host/index.ts'
+import { txError } from '../../../sql/internal.ts'
 import { type EventTopic, KAFKA_SETTINGS } from '../event-topic.ts'
 import { IS_BATCH_SAFE } from './batch-producer.ts'
 import { bytesOf, ID_HEADER, messageOf, uuidOf } from './kafka-message.ts'

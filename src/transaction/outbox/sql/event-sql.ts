@@ -1,4 +1,4 @@
-import type { Session } from '../../../platform/sql/internal.ts'
+import type { Session } from '../../../sql/internal.ts'
 import { dueRangesSql } from '../../log/work-lease.ts'
 
 /** Most ids in one statement. */

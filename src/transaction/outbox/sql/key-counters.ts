@@ -1,8 +1,8 @@
 // `fenbu_event_key` has one counter per key. A transaction holds the counter's row lock until it ends, so the events of a key
 // are numbered in commit order. A counter is at least the time in µs, so an idle one can be deleted.
 import type { SqlDialect } from '../../../platform/engines/index.ts'
-import type { Statement } from '../../../platform/sql/internal.ts'
-import { BY_KEY, mysqlTables, postgresTables } from '../../../platform/sql/internal.ts'
+import type { Statement } from '../../../sql/internal.ts'
+import { BY_KEY, mysqlTables, postgresTables } from '../../../sql/internal.ts'
 
 /** The qualified names of `fenbu_event` and `fenbu_event_key`. */
 interface Tables {

@@ -1,4 +1,4 @@
-import type { Session } from '../../../platform/sql/internal.ts'
+import type { Session } from '../../../sql/internal.ts'
 import { dueRangesSql, dueSql } from '../../log/work-lease.ts'
 import { withinBytes } from '../batch-limit.ts'
 import { converted, OLD_COLUMNS, type OldColumns } from '../old-rows.ts'

@@ -1,12 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import type { Session } from '../../../platform/sql/internal.ts'
-import {
-  BY_KEY,
-  inOwnTransaction,
-  mysqlTables,
-  onPrimary,
-  removeByKeys,
-} from '../../../platform/sql/internal.ts'
+import type { Session } from '../../../sql/internal.ts'
+import { BY_KEY, inOwnTransaction, mysqlTables, onPrimary, removeByKeys } from '../../../sql/internal.ts'
 import { type EventSql, type IndexedTable, idsOf, type QueryFragments, unionOfKeysSql } from './event-sql.ts'
 
 /** Schema, table. A table has at most 64 indexes. */

@@ -1,5 +1,5 @@
-import type { Session } from '../../../platform/sql/internal.ts'
-import { postgresTables, queryByIndex as query } from '../../../platform/sql/internal.ts'
+import type { Session } from '../../../sql/internal.ts'
+import { postgresTables, queryByIndex as query } from '../../../sql/internal.ts'
 import {
   type Change,
   type EventSql,

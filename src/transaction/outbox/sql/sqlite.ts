@@ -1,4 +1,4 @@
-import { sqliteTables } from '../../../platform/sql/internal.ts'
+import { sqliteTables } from '../../../sql/internal.ts'
 import { type EventSql, idsOf, looseKeyScanSql, type QueryFragments, unionOfKeysSql } from './event-sql.ts'
 
 /** `octet_length` needs SQLite 3.43. */

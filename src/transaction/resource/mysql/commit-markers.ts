@@ -1,5 +1,5 @@
-import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { inOwnTransaction, removeBatch } from '../../../platform/sql/internal.ts'
+import type { TableDefinition } from '../../../sql/index.ts'
+import { inOwnTransaction, removeBatch } from '../../../sql/internal.ts'
 import type { MarkerSql } from '../commit-markers.ts'
 import { checkPrimary } from './primary.ts'
 

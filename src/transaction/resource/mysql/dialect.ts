@@ -1,20 +1,20 @@
 import { isFenbuError } from '../../../platform/base/index.ts'
+import { whyUnfit } from '../../../platform/engines/index.ts'
 import {
   classifySqlError,
   idleLimitMs,
   isSqlRefusal,
   mysqlFindings,
   mysqlIdleSeconds,
-  whyUnfit,
-} from '../../../platform/engines/index.ts'
+} from '../../../sql/connection/index.ts'
 import {
   MYSQL_IS_READ_ONLY,
   missingTable,
   rethrowXaRecoverError,
   type TableDefinition,
-} from '../../../platform/sql/index.ts'
-import type { Session } from '../../../platform/sql/internal.ts'
-import { COMMIT, inOwnTransaction, mysqlTables, txError } from '../../../platform/sql/internal.ts'
+} from '../../../sql/index.ts'
+import type { Session } from '../../../sql/internal.ts'
+import { COMMIT, inOwnTransaction, mysqlTables, txError } from '../../../sql/internal.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'
 import type { BranchLimits, Dialect, PreparedBranch } from '../resource-manager.ts'

@@ -1,8 +1,8 @@
 // A prepared branch belongs to its connection until that closes. A named lock shows when another connection may
 // complete it.
 import { createHash } from 'node:crypto'
-import { nodeClock } from '../../../platform/engines/index.ts'
-import type { Session } from '../../../platform/sql/internal.ts'
+import { nodeClock } from '../../../platform/host/index.ts'
+import type { Session } from '../../../sql/internal.ts'
 import type { BranchId } from '../branch-id.ts'
 import { xidOf } from './xid.ts'
 

@@ -1,5 +1,5 @@
-import { MYSQL_IS_READ_ONLY } from '../../../platform/sql/index.ts'
-import type { Session } from '../../../platform/sql/internal.ts'
+import { MYSQL_IS_READ_ONLY } from '../../../sql/index.ts'
+import type { Session } from '../../../sql/internal.ts'
 import { notPrimary } from '../../errors.ts'
 
 /**

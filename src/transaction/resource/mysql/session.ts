@@ -1,6 +1,6 @@
-import { classifySqlError, mysqlRows, mysqlStatement } from '../../../platform/engines/index.ts'
-import { mysqlConnectionProxy } from '../../../platform/orm/internal.ts'
-import { BranchGuard, RELEASED, type Session } from '../../../platform/sql/internal.ts'
+import { mysqlConnectionProxy } from '../../../sql/clients/internal.ts'
+import { classifySqlError, mysqlRows, mysqlStatement } from '../../../sql/connection/index.ts'
+import { BranchGuard, RELEASED, type Session } from '../../../sql/internal.ts'
 import type { MysqlPool } from '../handle.ts'
 
 interface PoolConnection {

@@ -5,9 +5,9 @@ import {
   mysqlConnectionOf,
   releasePgClient,
   unsupported,
-} from '../../../platform/orm/internal.ts'
-import type { Session } from '../../../platform/sql/internal.ts'
-import { inContext, NO_CONTEXT } from '../../../platform/sql/internal.ts'
+} from '../../../sql/clients/internal.ts'
+import type { Session } from '../../../sql/internal.ts'
+import { inContext, NO_CONTEXT } from '../../../sql/internal.ts'
 import { mysqlSession } from '../mysql/session.ts'
 import { type PoolClient, postgresSession } from '../postgres/session.ts'
 

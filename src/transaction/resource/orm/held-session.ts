@@ -1,13 +1,7 @@
 // Sessions on a connection that Kysely or Prisma keeps to itself, so that fenbu can only send statements on it.
 
 import { splitStatements } from '../../../platform/base/index.ts'
-import {
-  classifySqlError,
-  isMysqlNowait,
-  mysqlStatement,
-  type SqlDialect,
-  type SqlErrorKind,
-} from '../../../platform/engines/index.ts'
+import type { SqlDialect } from '../../../platform/engines/index.ts'
 import {
   compiledQuery,
   driverErrorOf,
@@ -16,9 +10,15 @@ import {
   type Query,
   unsupported,
   untilAnswered,
-} from '../../../platform/orm/internal.ts'
-import type { BranchGuard } from '../../../platform/sql/internal.ts'
-import { COMMIT, RELEASED, type Session } from '../../../platform/sql/internal.ts'
+} from '../../../sql/clients/internal.ts'
+import {
+  classifySqlError,
+  isMysqlNowait,
+  mysqlStatement,
+  type SqlErrorKind,
+} from '../../../sql/connection/index.ts'
+import type { BranchGuard } from '../../../sql/internal.ts'
+import { COMMIT, RELEASED, type Session } from '../../../sql/internal.ts'
 import type { KyselyInstance } from '../handle.ts'
 import { mysqlGuard } from '../mysql/session.ts'
 import { postgresGuard } from '../postgres/session.ts'

@@ -1,6 +1,6 @@
-import type { TableDefinition } from '../../../platform/sql/index.ts'
-import { createOnce } from '../../../platform/sql/index.ts'
-import { readCommitted, selectJson } from '../../../platform/sql/internal.ts'
+import type { TableDefinition } from '../../../sql/index.ts'
+import { createOnce } from '../../../sql/index.ts'
+import { readCommitted, selectJson } from '../../../sql/internal.ts'
 import type { MarkerSql } from '../commit-markers.ts'
 import { selectOnPrimary } from './primary.ts'
 

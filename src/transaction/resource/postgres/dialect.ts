@@ -1,13 +1,13 @@
 import { isFenbuError } from '../../../platform/base/index.ts'
+import { whyUnfit } from '../../../platform/engines/index.ts'
 import {
   classifySqlError,
   isSqlRefusal,
   POSTGRES_ON_DISK,
   postgresFindings,
-  whyUnfit,
-} from '../../../platform/engines/index.ts'
-import type { Session, Statement } from '../../../platform/sql/internal.ts'
-import { ENDED, postgresTables, queryAfter, selectJson, txError } from '../../../platform/sql/internal.ts'
+} from '../../../sql/connection/index.ts'
+import type { Session, Statement } from '../../../sql/internal.ts'
+import { ENDED, postgresTables, queryAfter, selectJson, txError } from '../../../sql/internal.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { RowInsert } from '../commit-markers.ts'
 import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } from '../resource-manager.ts'

@@ -1,5 +1,5 @@
-import { idleLimitMs, postgresSetIdleLimit } from '../../../platform/engines/index.ts'
-import { ENDED } from '../../../platform/sql/internal.ts'
+import { idleLimitMs, postgresSetIdleLimit } from '../../../sql/connection/index.ts'
+import { ENDED } from '../../../sql/internal.ts'
 import type { BranchLimits } from '../resource-manager.ts'
 
 /** SQL expression for the role with which `limitsSql` ran. Null once that transaction has ended. */

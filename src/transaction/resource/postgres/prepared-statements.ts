@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { postgresLiteral, postgresStatement } from '../../../platform/engines/index.ts'
+import { postgresLiteral, postgresStatement } from '../../../sql/connection/index.ts'
 
 /** Most statements of each kind that one connection prepares. Each takes memory in the server. */
 const STATEMENTS_MAX = 64

@@ -1,4 +1,4 @@
-import type { Session } from '../../../platform/sql/internal.ts'
+import type { Session } from '../../../sql/internal.ts'
 import { notPrimary } from '../../errors.ts'
 
 /**

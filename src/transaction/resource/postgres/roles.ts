@@ -2,8 +2,8 @@
 // still need the privileges of the branch's own role, which is the one that the connection had at `begin`. That role must also
 // prepare the branch, because PostgreSQL lets only the preparing role or a superuser complete it.
 
-import type { Session, Statement } from '../../../platform/sql/internal.ts'
-import { selectJson, txError } from '../../../platform/sql/internal.ts'
+import type { Session, Statement } from '../../../sql/internal.ts'
+import { selectJson, txError } from '../../../sql/internal.ts'
 import { OWN_ROLE } from './limits.ts'
 
 /** SQL condition: the application has switched to another role, and has not given up the right to switch back. */

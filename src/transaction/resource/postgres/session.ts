@@ -1,7 +1,7 @@
-import { classifySqlError, isSqlRefusal, postgresStatement } from '../../../platform/engines/index.ts'
-import { AS_TEXT, pgClientProxy } from '../../../platform/orm/internal.ts'
-import type { Revocation } from '../../../platform/sql/internal.ts'
-import { BranchGuard, type OnRows, RELEASED, type Session } from '../../../platform/sql/internal.ts'
+import { AS_TEXT, pgClientProxy } from '../../../sql/clients/internal.ts'
+import { classifySqlError, isSqlRefusal, postgresStatement } from '../../../sql/connection/index.ts'
+import type { Revocation } from '../../../sql/internal.ts'
+import { BranchGuard, type OnRows, RELEASED, type Session } from '../../../sql/internal.ts'
 import { PreparedStatements } from './prepared-statements.ts'
 
 interface Result {

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { type BranchMark, type Guard, ignoreRelease } from '../../../platform/orm/internal.ts'
+import { type BranchMark, type Guard, ignoreRelease } from '../../../sql/clients/internal.ts'
 
 export interface CompiledQuery {
   readonly sql: string

@@ -1,6 +1,6 @@
-import { ignoreRelease } from '../../../platform/orm/internal.ts'
-import type { Session } from '../../../platform/sql/internal.ts'
-import { BranchGuard } from '../../../platform/sql/internal.ts'
+import { ignoreRelease } from '../../../sql/clients/internal.ts'
+import type { Session } from '../../../sql/internal.ts'
+import { BranchGuard } from '../../../sql/internal.ts'
 import type { SqliteClient } from '../sqlite/sqlite-file.ts'
 
 /** The guard and proxy of an SQLite session. One transaction writes at a time, so each is serializable. */

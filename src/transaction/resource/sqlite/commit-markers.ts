@@ -1,4 +1,4 @@
-import type { TableDefinition } from '../../../platform/sql/index.ts'
+import type { TableDefinition } from '../../../sql/index.ts'
 import type { MarkerSql } from '../commit-markers.ts'
 
 /** Most markers that one statement deletes. It blocks the event loop and the file's other writers. */

@@ -1,6 +1,6 @@
 import { shownError } from '../../../platform/base/index.ts'
-import { classifySqlError } from '../../../platform/engines/index.ts'
-import { txError } from '../../../platform/sql/internal.ts'
+import { classifySqlError } from '../../../sql/connection/index.ts'
+import { txError } from '../../../sql/internal.ts'
 
 /** Translates the drivers' errors for a full or failing disk, which differ and do not name the file. */
 export function onDisk<Result>(path: string, action: () => Result): Result {

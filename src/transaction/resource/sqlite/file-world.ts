@@ -1,4 +1,4 @@
-import { nodeClock, nodeTimers } from '../../../platform/engines/index.ts'
+import { nodeClock, nodeTimers } from '../../../platform/host/index.ts'
 import type { TransactionWorld } from '../../world.ts'
 import { Wal } from './wal.ts'
 

@@ -1,4 +1,4 @@
-import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
+import type { SqliteConnection } from '../../../sql/connection/sqlite/index.ts'
 import { exact, quoted, readValues, selectList } from './values.ts'
 
 /** A foreign key, with the query for the values in its child table that have no parent row. */

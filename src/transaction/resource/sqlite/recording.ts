@@ -1,4 +1,4 @@
-import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
+import type { SqliteConnection } from '../../../sql/connection/sqlite/index.ts'
 import type { TableChanges } from './redo-record.ts'
 import { collationOf, rowColumns, type Shape } from './shape.ts'
 import { exact, quoted, readValues, selectList, type Value } from './values.ts'

@@ -1,4 +1,4 @@
-import { txError } from '../../../platform/sql/internal.ts'
+import { txError } from '../../../sql/internal.ts'
 import { collationOf, rowColumns, type Shape } from './shape.ts'
 import { isRawText, placeholder, quoted, type Value } from './values.ts'
 

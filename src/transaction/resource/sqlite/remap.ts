@@ -1,5 +1,5 @@
-import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
-import { txError } from '../../../platform/sql/internal.ts'
+import type { SqliteConnection } from '../../../sql/connection/sqlite/index.ts'
+import { txError } from '../../../sql/internal.ts'
 import { readByRowid } from './recording.ts'
 import {
   deletedColumns,

@@ -3,8 +3,8 @@ import {
   type SqliteConnection,
   type SqliteResult,
   sqliteObstacles,
-} from '../../../platform/engines/sqlite/index.ts'
-import { NOW_MS } from '../../../platform/sql/index.ts'
+} from '../../../sql/connection/sqlite/index.ts'
+import { NOW_MS } from '../../../sql/index.ts'
 import { type ForeignKey, foreignKeysOf } from './foreign-keys.ts'
 import { record } from './recording.ts'
 import { type Shape, shapeOf, TRACKER_PREFIX, trackers, trackTables } from './shape.ts'

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
+import type { SqliteConnection } from '../../../sql/connection/sqlite/index.ts'
 import { quoted } from './values.ts'
 
 /** The description of a table that is needed to record and replay changes of its rows. Part of the redo record. */

@@ -1,4 +1,4 @@
-import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
+import type { SqliteConnection } from '../../../sql/connection/sqlite/index.ts'
 import type { TableChanges } from './redo-record.ts'
 import type { Schema } from './schema.ts'
 import type { Shape } from './shape.ts'

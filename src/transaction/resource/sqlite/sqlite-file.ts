@@ -1,14 +1,14 @@
 import { type AsyncClosable, shownError } from '../../../platform/base/index.ts'
-import { classifySqlError } from '../../../platform/engines/index.ts'
+import type { ClientObserver, CurrentCheck } from '../../../sql/clients/internal.ts'
+import { classifySqlError } from '../../../sql/connection/index.ts'
 import {
   type SqliteConnection,
   type SqliteDriver,
   type SqliteResult,
   sqliteObstacles,
   sqliteOf,
-} from '../../../platform/engines/sqlite/index.ts'
-import type { ClientObserver, CurrentCheck } from '../../../platform/orm/internal.ts'
-import { txError } from '../../../platform/sql/internal.ts'
+} from '../../../sql/connection/sqlite/index.ts'
+import { txError } from '../../../sql/internal.ts'
 import { Busy, FileParticipant, type PreparedStore } from '../../core/index.ts'
 import { toPromise, toWaiter } from '../../waiters.ts'
 import { onDisk } from './disk.ts'

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import type { SqliteConnection } from '../../../platform/engines/sqlite/index.ts'
+import type { SqliteConnection } from '../../../sql/connection/sqlite/index.ts'
 
 /**
  * An SQLite value in a form that neither a driver nor JSON alters. A number is a REAL. A string starts with its type: `i` an

@@ -1,5 +1,5 @@
-import type { SqliteConnection, SqliteResult } from '../../../platform/engines/sqlite/index.ts'
-import { txError } from '../../../platform/sql/internal.ts'
+import type { SqliteConnection, SqliteResult } from '../../../sql/connection/sqlite/index.ts'
+import { txError } from '../../../sql/internal.ts'
 import { Busy, type FileWriter } from '../../core/index.ts'
 import { onDisk } from './disk.ts'
 import { danglingValues, type ForeignKey, hasNewValue } from './foreign-keys.ts'

@@ -1,4 +1,4 @@
-import { openClient } from '../../../platform/orm/clients.mjs'
+import { openClient } from '../../../sql/clients/clients.mjs'
 import { defer, given } from '../../cell.js'
 import { BY_URL } from '../clients.js'
 import { onEngines, TIMEOUT_MS, warningOf } from '../scenario.js'

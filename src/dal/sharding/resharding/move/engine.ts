@@ -1,5 +1,5 @@
 import { shownError } from '../../../../platform/base/index.ts'
-import { lacksPrivilege } from '../../../../platform/sql/index.ts'
+import { lacksPrivilege } from '../../../../sql/index.ts'
 import { statementOf } from '../../../compile/template.ts'
 import { type ColumnInfo, dalError, type RawValue } from '../../../core/index.ts'
 import type { Session } from '../../../engines/session.ts'

@@ -1,7 +1,8 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { sleep } from '../../../../platform/base/index.ts'
-import { mysqlGrants, mysqlPrivilegesIn, nodeTimers } from '../../../../platform/engines/index.ts'
-import { rethrowXaRecoverError } from '../../../../platform/sql/index.ts'
+import { nodeTimers } from '../../../../platform/host/index.ts'
+import { mysqlGrants, mysqlPrivilegesIn } from '../../../../sql/connection/index.ts'
+import { rethrowXaRecoverError } from '../../../../sql/index.ts'
 import { statementOf } from '../../../compile/template.ts'
 import { quoted, type Session } from '../../../engines/session.ts'
 import {

@@ -1,5 +1,5 @@
 import { errorMessage } from '../../../../platform/base/index.ts'
-import { lacksPrivilege } from '../../../../platform/sql/index.ts'
+import { lacksPrivilege } from '../../../../sql/index.ts'
 import { quoted } from '../../../engines/session.ts'
 import { withSql } from '../../layout/findings.ts'
 import {

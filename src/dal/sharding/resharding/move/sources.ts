@@ -1,5 +1,5 @@
 import { isFenbuError, sleep } from '../../../../platform/base/index.ts'
-import { nodeTimers } from '../../../../platform/engines/index.ts'
+import { nodeTimers } from '../../../../platform/host/index.ts'
 import { actualName, type ColumnInfo, type Flavor, type Shard } from '../../../core/index.ts'
 import type { BaseEngine } from '../../../engines/engine.ts'
 import { quoted, type Session } from '../../../engines/session.ts'

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { sqliteOf } from '../../../../../src/platform/engines/sqlite/index.ts'
+import { sqliteOf } from '../../../../../src/sql/connection/sqlite/index.ts'
 import type { EngineTable } from '../suite.ts'
 
 const NO_SERVER = 'It has no server.'
