@@ -1,4 +1,5 @@
 export { FenbuError, isFenbuError, type Outcome } from '../platform/base/index.ts'
+export type { CodecName } from '../platform/bytes/codec/index.ts'
 export type { Certificates } from '../platform/host/index.ts'
 export {
   type HistogramSample,
@@ -42,7 +43,6 @@ export {
   type AnyErrorDefinition,
   type AnyServiceDefinition,
   type CallbackDefinition,
-  type CodecName,
   callback,
   DefinedError,
   type DefinedErrorOptions,

@@ -22,5 +22,4 @@ export {
   STEP_KEY,
   type StepCallCheck,
 } from './step-calls.ts'
-export { codecNamed, UNTAGGED_MESSAGEPACK } from './transport/codecs.ts'
 export { destroyNodeStream, iteratorOf } from './transport/stream-kinds.ts'

@@ -12,7 +12,7 @@ import {
 } from '../platform/base/index.ts'
 import { ByteWriter } from '../platform/bytes/index.ts'
 import { nestAnswerOf } from '../platform/frameworks/index.ts'
-import { codecNamed } from '../rpc/internal.ts'
+import { codecNamed } from '../platform/host/codecs/index.ts'
 import { driverErrorOf } from '../sql/clients/internal.ts'
 import { bytesOf, type Defect, type Encoded, type StoredError, workflowError } from './core/index.ts'
 import { restoredOf } from './driver-results.ts'

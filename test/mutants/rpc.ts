@@ -294,7 +294,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'key __proto__ taken',
-    file: 'src/rpc/core/codec/messagepack-decoder.ts',
+    file: 'src/platform/bytes/codec/messagepack-decoder.ts',
     find: "if (key === '__proto__') throw invalid('a key __proto__')",
     replace: '',
     why: 'A peer could change the prototype of what a handler gets.',
@@ -329,7 +329,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'bytes of a message point into the receive buffer',
-    file: 'src/rpc/core/codec/messagepack-decoder.ts',
+    file: 'src/platform/bytes/codec/messagepack-decoder.ts',
     find: 'return new Uint8Array(this.#bytes.subarray(at, at + length))',
     replace: 'return this.#bytes.slice(at, at + length)',
     why: 'Bytes of a Buffer would change under the handler as soon as more arrives.',
@@ -665,7 +665,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'keys that were chosen to collide taken',
-    file: 'src/rpc/core/codec/colliding-keys.ts',
+    file: 'src/platform/bytes/codec/colliding-keys.ts',
     find: 'if (count <= HARMLESS_KEYS) return false',
     replace: 'if (count > 0) return false',
     why: 'A Set of 150 KB would keep a server busy for seconds.',
@@ -674,7 +674,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'objects of a message without a bound',
-    file: 'src/rpc/core/codec/messagepack-decoder.ts',
+    file: 'src/platform/bytes/codec/messagepack-decoder.ts',
     find: 'this.#objectsLeft -= cost',
     replace: 'this.#objectsLeft -= 0 * cost',
     why: 'One frame of empty lists would keep a server busy for seconds.',

@@ -3,8 +3,8 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { isFenbuError } from '../../src/platform/base/index.ts'
 import { ByteWriter } from '../../src/platform/bytes/index.ts'
+import { codecNamed } from '../../src/platform/host/codecs/index.ts'
 import { decodeCompressed, decodeError, encodeCompressed } from '../../src/rpc/core/index.ts'
-import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 
 const codec = codecNamed('messagepack')
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../src/platform/bytes/index.ts'
+import { codecNamed } from '../../src/platform/host/codecs/index.ts'
 import {
   CALLBACK_BYTES_MAX,
   CALLBACKS_PER_CALL_MAX,
@@ -7,7 +8,6 @@ import {
   FRAMES,
   type FrameFields,
 } from '../../src/rpc/core/index.ts'
-import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 import { type FakeConnection, fakeServer } from './fake-server.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 import { RawClient } from './raw-client.ts'

@@ -2,7 +2,7 @@ import { decode as decodeTheirs, encode as encodeTheirs } from '@msgpack/msgpack
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isFenbuError } from '../../src/platform/base/index.ts'
-import type { CodecName } from '../../src/rpc/core/index.ts'
+import type { CodecName } from '../../src/platform/bytes/codec/index.ts'
 import { decode, encode } from './coded.ts'
 
 /** What JSON and any MessagePack library mean alike: without negative zeros, and without the key that is refused. */

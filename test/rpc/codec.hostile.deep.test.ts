@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import type { CodecName } from '../../src/platform/bytes/codec/index.ts'
 import { ByteWriter } from '../../src/platform/bytes/index.ts'
-import type { CodecName } from '../../src/rpc/core/index.ts'
-import { codecNamed } from '../../src/rpc/transport/codecs.ts'
+import { codecNamed } from '../../src/platform/host/codecs/index.ts'
 
 const MIB = 1024 * 1024
 /** What every process may send: the longest frame by default. */

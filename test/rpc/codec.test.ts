@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
-import type { CodecName } from '../../src/rpc/core/index.ts'
+import type { CodecName } from '../../src/platform/bytes/codec/index.ts'
 import { decode, encode } from './coded.ts'
 
 function there(name: CodecName, value: unknown): unknown {

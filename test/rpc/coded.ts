@@ -1,6 +1,6 @@
+import type { CodecName } from '../../src/platform/bytes/codec/index.ts'
 import { ByteWriter } from '../../src/platform/bytes/index.ts'
-import type { CodecName } from '../../src/rpc/core/index.ts'
-import { codecNamed } from '../../src/rpc/transport/codecs.ts'
+import { codecNamed } from '../../src/platform/host/codecs/index.ts'
 
 export function encode(name: CodecName, value: unknown): Uint8Array {
   const writer = new ByteWriter()

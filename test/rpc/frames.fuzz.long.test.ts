@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isFenbuError } from '../../src/platform/base/index.ts'
+import { messagePackCodec } from '../../src/platform/bytes/codec/index.ts'
 import { ByteWriter } from '../../src/platform/bytes/index.ts'
 import {
   type AnyFrame,
@@ -16,7 +17,6 @@ import {
   frameCallId,
   frameLength,
   frameType,
-  messagePackCodec,
   resultFlags,
   resultHandlerMicros,
   resultValueStart,

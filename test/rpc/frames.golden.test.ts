@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { inflateRawSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../src/platform/bytes/index.ts'
+import { codecNamed } from '../../src/platform/host/codecs/index.ts'
 import {
   decodeCompressed,
   decodeFrame,
@@ -13,7 +14,6 @@ import {
   type FrameSpec,
   PREFACE,
 } from '../../src/rpc/core/index.ts'
-import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 
 type Golden = { readonly [Name in FrameName]: Omit<Frame<Name>, 'name'> }
 

@@ -1,6 +1,6 @@
 // Freezes inside an inbox handler for longer than its idle limit, and then handles the message again.
 import { AttemptTimer } from '../../dist/platform/base/internal.js'
-import { nodeClock, nodeTimers } from '../../dist/platform/engines/index.js'
+import { nodeClock, nodeTimers } from '../../dist/platform/host/index.js'
 import { openInbox } from '../../dist/transaction/index.js'
 import { load, openClient } from './clients/clients.mjs'
 

@@ -1,6 +1,6 @@
 // Values keep their members, or are refused.
 import { expect, it, vi } from 'vitest'
-import { codecNamed } from '../../src/rpc/internal.ts'
+import { codecNamed } from '../../src/platform/host/codecs/index.ts'
 import { decode, encode } from '../../src/workflow/values.ts'
 import { HOUR_MS, open, runOnce } from './setup.ts'
 

@@ -1,5 +1,5 @@
 import type { FenbuError } from '../../platform/base/index.ts'
-import { DEPTH_MAX, objectsMax } from '../../rpc/core/index.ts'
+import { DEPTH_MAX, objectsMax } from '../../platform/bytes/codec/index.ts'
 import { dubboError } from '../errors.ts'
 import { type HessianNode, type HessianValue, node } from './value.ts'
 

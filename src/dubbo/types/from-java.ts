@@ -1,5 +1,5 @@
 import { isFenbuError } from '../../platform/base/index.ts'
-import { DEPTH_MAX, keysCollide } from '../../rpc/core/index.ts'
+import { DEPTH_MAX, keysCollide } from '../../platform/bytes/codec/index.ts'
 import { CAUSES_MAX, dubboError, JAVA_NAME, JavaException } from '../errors.ts'
 import { fieldOf, type HessianNode, type HessianValue, isNode } from '../hessian/value.ts'
 import { withJavaClass } from './java-object.ts'

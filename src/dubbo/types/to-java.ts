@@ -1,5 +1,5 @@
 import { builtInTypeOf, opaqueTypeOf, quoting, shown } from '../../platform/base/index.ts'
-import { DEPTH_MAX } from '../../rpc/core/index.ts'
+import { DEPTH_MAX } from '../../platform/bytes/codec/index.ts'
 import { dubboError } from '../errors.ts'
 import { type HessianNode, type HessianValue, node, objectNode } from '../hessian/value.ts'
 import { javaClassOf } from './java-object.ts'

@@ -21,12 +21,12 @@ import {
   wholeNumberOption,
   withoutUndefined,
 } from '../../platform/base/index.ts'
+import type { CodecName } from '../../platform/bytes/codec/index.ts'
 import { checkClientTls, type TlsOptions } from '../../platform/host/index.ts'
 import { UserHook } from '../../platform/telemetry/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import {
   type AnyErrorDefinition,
-  type CodecName,
   encodeMetadata,
   IDEMPOTENCY_KEY,
   type Metadata,

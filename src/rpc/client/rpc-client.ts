@@ -13,14 +13,16 @@ import {
   TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../platform/base/index.ts'
+import { type Codec, unencodableIn } from '../../platform/bytes/codec/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
+import { codecNamed } from '../../platform/host/codecs/index.ts'
 import { type Certificates, MemoryBudget, renewedTls } from '../../platform/host/index.ts'
 import { type MetricSource, UserHook } from '../../platform/telemetry/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import { ambientCall } from '../call-context.ts'
 import {
   type AnyServiceDefinition,
-  type Codec,
+  codecIds,
   DEFINITIONS_MAX,
   featuresWithout,
   IDEMPOTENCY_KEY,
@@ -35,13 +37,11 @@ import {
   type ServiceDefinition,
   type ServiceOf,
   TAG_KEY,
-  unencodableIn,
 } from '../core/index.ts'
 import { DeadlineTimer } from '../deadline-timer.ts'
 import { boundedKey } from '../policy/limit-key.ts'
 import { countStepCall, POSITION_KEY, stepCallCheckOf } from '../step-calls.ts'
 import { type ConsumerSpan, type ConsumerSpans, consumerSpans } from '../telemetry/index.ts'
-import { codecIds, codecNamed } from '../transport/codecs.ts'
 import { READ_AHEAD_BYTES } from '../transport/multiplexer.ts'
 import { destroyStreamsIn, watchStreamsIn } from '../transport/stream-kinds.ts'
 import { nodeRpcWorld, type RpcWorld } from '../world.ts'

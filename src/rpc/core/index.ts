@@ -29,12 +29,6 @@ export {
 } from './calls/method-statistics.ts'
 export { type CallSummary, RecentCalls } from './calls/recent-calls.ts'
 export { type AdmitResult, ServerCalls } from './calls/server-calls.ts'
-export { type Codec, DEPTH_MAX, objectsMax } from './codec/codec.ts'
-export { keysCollide } from './codec/colliding-keys.ts'
-export type { HostTypes } from './codec/host-types.ts'
-export { fromJson, jsonCodec, toJson } from './codec/json.ts'
-export { messagePackCodec } from './codec/messagepack.ts'
-export { unencodableIn } from './codec/plain-value.ts'
 export { declarationOf, declaredOutcome, declareOutcome } from './errors/declared-outcome.ts'
 export { RPC_ERRORS, type RpcErrorCode, rpcError } from './errors/errors.ts'
 export { asExecuted } from './errors/executed-error.ts'
@@ -156,7 +150,7 @@ export {
   type Agreement,
   agree,
   CODEC_IDS,
-  type CodecName,
+  codecIds,
   FEATURE_BITS,
   FEATURES,
   featuresWithout,

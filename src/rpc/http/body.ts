@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { unzipSync } from 'node:zlib'
-import { fromJson, rpcError } from '../core/index.ts'
+import { fromJson } from '../../platform/bytes/codec/index.ts'
+import { rpcError } from '../core/index.ts'
 import type { BodyBudget } from './body-budget.ts'
 import { senderOf } from './json.ts'
 import { requestInvalid } from './request-invalid.ts'

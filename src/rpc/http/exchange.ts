@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { FenbuError } from '../../platform/base/index.ts'
-import { type RemoteFailure, rpcError, toJson } from '../core/index.ts'
+import { toJson } from '../../platform/bytes/codec/index.ts'
+import { type RemoteFailure, rpcError } from '../core/index.ts'
 import type { AnswerStream, Backend, CallAnswer, CallHead, OpenedCall } from './backend.ts'
 import { argumentsOf, readBody } from './body.ts'
 import type { BodyBudget } from './body-budget.ts'

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { EXACT_INTEGERS_HEADER, type JsonSender, type JsonText } from '../../platform/base/index.ts'
-import { type RemoteFailure, toJson, withoutDetails } from '../core/index.ts'
+import { toJson } from '../../platform/bytes/codec/index.ts'
+import { type RemoteFailure, withoutDetails } from '../core/index.ts'
 
 const JAVASCRIPT_AGENT = /^(?:mozilla|node|undici|axios|got|deno|bun)\b/i
 

@@ -1,7 +1,8 @@
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import type { Timer, Timers } from '../../platform/base/index.ts'
+import { toJson } from '../../platform/bytes/codec/index.ts'
 import type { BudgetShare } from '../../platform/host/index.ts'
-import { type RemoteFailure, rpcError, toJson } from '../core/index.ts'
+import { type RemoteFailure, rpcError } from '../core/index.ts'
 import { jsonFailure } from './json.ts'
 import type { ResponseLimits } from './response-limits.ts'
 

@@ -8,6 +8,7 @@ import {
 import { type MetricSource, Metrics } from '../../platform/telemetry/index.ts'
 import {
   type AnyServiceDefinition,
+  codecIds,
   DEFINITIONS_MAX,
   type FeatureName,
   featuresWithout,
@@ -18,7 +19,6 @@ import {
   ServiceTable,
 } from '../core/index.ts'
 import { type Backend, HttpEndpoint, type HttpOptions, type ProcessHealth } from '../http/index.ts'
-import { codecIds } from '../transport/codecs.ts'
 import type { ResolvedCompressionOptions } from '../transport/compression-options.ts'
 import { type MemoryUsage, totalUsage } from '../transport/memory-usage.ts'
 import { rpcProtocol } from '../transport/protocol.ts'

@@ -1,10 +1,10 @@
 import { FenbuError, type Timer, type Timers } from '../../platform/base/index.ts'
+import type { Codec } from '../../platform/bytes/codec/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
 import type { Connection, MemoryBudget } from '../../platform/host/index.ts'
 import {
   type Agreement,
   Bodies,
-  type Codec,
   type CompressedBody,
   connectionWindowBytes,
   decodeCompressed,

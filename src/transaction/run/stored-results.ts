@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { invalidOption, shownError } from '../../platform/base/index.ts'
 import { ByteWriter } from '../../platform/bytes/index.ts'
-import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../rpc/internal.ts'
+import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../platform/host/codecs/index.ts'
 
 const RESULT_BYTES_MAX = 1024 * 1024
 const CODEC = codecNamed('messagepack')

@@ -12,7 +12,7 @@ const BOUNDS = {
   'rpc/client/discovery/instance.js': { METHODS_REMEMBERED_MAX: 10 },
   'rpc/client/discovery/targets.js': { INVOKED_TARGETS_MAX: 10 },
   'rpc/client/policies.js': { METHODS_REMEMBERED_MAX: 10 },
-  'rpc/core/codec/text.js': { CACHE_ENTRIES: 8 },
+  'platform/bytes/codec/text.js': { CACHE_ENTRIES: 8 },
   'rpc/core/services/definitions.js': { DEFINITIONS_MAX: 10 },
   'rpc/telemetry/called-methods.js': { METHODS_MAX: 10 },
   'server/data-sets/core/cp/history.js': { HISTORY_BYTES_MAX: 4_096 },

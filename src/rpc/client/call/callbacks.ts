@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { AsyncContext } from '../../../platform/async-context/index.ts'
 import { FenbuError, subscribed } from '../../../platform/base/index.ts'
+import type { Codec } from '../../../platform/bytes/codec/index.ts'
 import type { Connection } from '../../../platform/host/index.ts'
 import { describedWithStack, warn } from '../../../platform/telemetry/index.ts'
 import {
   CALLBACKS_PER_CALL_MAX,
   CALLBACKS_PER_CONNECTION_MAX,
-  type Codec,
   encodeCallbackBody,
   encodeFrame,
   FRAMES,

@@ -1,6 +1,7 @@
+import type { Codec } from '../../../platform/bytes/codec/index.ts'
 import type { MemoryBudget } from '../../../platform/host/index.ts'
 import type { Registry } from '../../../registry/index.ts'
-import type { Codec, Hello } from '../../core/index.ts'
+import type { Hello } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
 import type { ResolvedClientOptions } from '../options.ts'
 import type { ForeignProtocol } from './foreign-protocol.ts'

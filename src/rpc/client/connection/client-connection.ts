@@ -1,12 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { FenbuError } from '../../../platform/base/index.ts'
+import type { Codec } from '../../../platform/bytes/codec/index.ts'
+import { codecNamed } from '../../../platform/host/codecs/index.ts'
 import type { Connection, ConnectionHandler, MemoryBudget } from '../../../platform/host/index.ts'
 import {
   type Agreement,
   type AnyFrame,
   CANCEL_REASON,
   ClientCalls,
-  type Codec,
   checkPreface,
   decodeError,
   decodeFrame,
@@ -24,7 +25,6 @@ import {
   permittedFrame,
   rpcError,
 } from '../../core/index.ts'
-import { codecNamed } from '../../transport/codecs.ts'
 import type { ResolvedCompressionOptions } from '../../transport/compression-options.ts'
 import { type MemoryUsage, NO_USAGE } from '../../transport/memory-usage.ts'
 import { Multiplexer, type MultiplexerOptions } from '../../transport/multiplexer.ts'

@@ -1,7 +1,7 @@
+import type { Codec } from '../../../platform/bytes/codec/index.ts'
 import {
   agreedFlags,
   asExecuted,
-  type Codec,
   FRAMES,
   type Frame,
   frameCallId,

@@ -1,5 +1,5 @@
+import type { Codec } from '../../../platform/bytes/codec/index.ts'
 import { ByteWriter } from '../../../platform/bytes/index.ts'
-import type { Codec } from '../codec/codec.ts'
 import { rpcError } from '../errors/errors.ts'
 import {
   decodeError,

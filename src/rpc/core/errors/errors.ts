@@ -4,6 +4,7 @@ import {
   errorFactory,
   type FenbuError,
 } from '../../../platform/base/index.ts'
+import { CODEC_FAILURES } from '../../../platform/bytes/codec/shared.ts'
 
 export type RpcErrorCode =
   | 'RPC_PREFACE_INVALID'
@@ -168,16 +169,7 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
     meaning: 'The service has no remote method of that name.',
     remedy: 'Check the name; a class instance exposes only what provide() lists in methods.',
   },
-  RPC_BODY_INVALID: {
-    outcome: 'not-executed',
-    meaning: 'Arguments or a result cannot be decoded.',
-    remedy: 'Check the sender: it is faulty or malicious, or the value is nested deeper than 64 levels.',
-  },
-  RPC_VALUE_UNENCODABLE: {
-    outcome: 'not-executed',
-    meaning: 'A value cannot be serialized, such as a nested function, a promise or a cycle.',
-    remedy: 'Pass plain data: objects, arrays, strings, numbers, bigint, Date, Map, Set, Uint8Array.',
-  },
+  ...CODEC_FAILURES,
   RPC_INPUT_INVALID: {
     outcome: 'not-executed',
     meaning: 'The arguments do not match the schemas of the method, which did not run.',

@@ -5,8 +5,8 @@ import {
   recogniseAcrossCopies,
 } from '../../../platform/base/index.ts'
 import { isPublicError } from '../../../platform/base/internal.ts'
+import type { Codec } from '../../../platform/bytes/codec/index.ts'
 import type { ByteWriter } from '../../../platform/bytes/index.ts'
-import type { Codec } from '../codec/codec.ts'
 import { beginFrame, endFrame } from '../wire/frame-codec.ts'
 import { FRAMES, type FrameFields } from '../wire/frames.ts'
 import { rpcError } from './errors.ts'

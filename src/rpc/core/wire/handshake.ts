@@ -1,3 +1,4 @@
+import type { CodecName } from '../../../platform/bytes/codec/index.ts'
 import { rpcError } from '../errors/errors.ts'
 import type { FeatureName, FrameFields } from './frames.ts'
 
@@ -24,8 +25,12 @@ export function featuresWithout(off: readonly FeatureName[]): number {
   return off.reduce((left, name) => left & ~FEATURE_BITS[name], FEATURES)
 }
 
-export const CODEC_IDS = { messagepack: 1, json: 2 } as const
-export type CodecName = keyof typeof CODEC_IDS
+export const CODEC_IDS: Readonly<Record<CodecName, number>> = { messagepack: 1, json: 2 }
+
+/** The `codecs` field of HELLO. */
+export function codecIds(names: readonly CodecName[]): Uint8Array {
+  return Uint8Array.from(names, (name) => CODEC_IDS[name])
+}
 
 export type Hello = FrameFields<'HELLO'>
 

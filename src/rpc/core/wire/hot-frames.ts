@@ -1,6 +1,6 @@
 import type { FenbuError } from '../../../platform/base/index.ts'
+import type { Codec } from '../../../platform/bytes/codec/index.ts'
 import type { ByteWriter } from '../../../platform/bytes/index.ts'
-import type { Codec } from '../codec/codec.ts'
 import { rpcError } from '../errors/errors.ts'
 import { beginFrame, encodeFrame, endFrame, HEADER_BYTES } from './frame-codec.ts'
 import { FRAMES } from './frames.ts'

@@ -1,4 +1,5 @@
 import type { FenbuError } from '../../../platform/base/index.ts'
+import type { Codec } from '../../../platform/bytes/codec/index.ts'
 import type { Connection } from '../../../platform/host/index.ts'
 import type { DependentCall } from '../../call-context.ts'
 import {
@@ -6,7 +7,6 @@ import {
   asExecuted,
   CALLBACKS_PER_CALL_MAX,
   CALLBACKS_PER_CONNECTION_MAX,
-  type Codec,
   encodeCallbackBody,
   encodeFrame,
   FRAMES,

@@ -1,7 +1,7 @@
 import type { FenbuError } from '../../../platform/base/index.ts'
+import { type Codec, unencodableIn } from '../../../platform/bytes/codec/index.ts'
 import type { Connection } from '../../../platform/host/index.ts'
 import {
-  type Codec,
   encodeError,
   encodeResult,
   encodeResultHead,
@@ -9,7 +9,6 @@ import {
   type RemoteFailure,
   resultValueStart,
   rpcError,
-  unencodableIn,
   withoutDetails,
 } from '../../core/index.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'

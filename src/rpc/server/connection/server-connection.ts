@@ -1,4 +1,5 @@
 import type { FenbuError } from '../../../platform/base/index.ts'
+import { codecNamed } from '../../../platform/host/codecs/index.ts'
 import type { Connection, ConnectionHandler } from '../../../platform/host/index.ts'
 import {
   type Agreement,
@@ -20,7 +21,6 @@ import {
   permittedFrame,
   rpcError,
 } from '../../core/index.ts'
-import { codecNamed } from '../../transport/codecs.ts'
 import { type MemoryUsage, NO_USAGE } from '../../transport/memory-usage.ts'
 import { Multiplexer } from '../../transport/multiplexer.ts'
 import { Authenticator, certifiedPrincipal } from '../auth/authentication.ts'

@@ -15,9 +15,10 @@
 // the place of the caller's answer, and adds the digest of the call's metadata. An answer without one matches any metadata.
 
 import { createHash } from 'node:crypto'
+import type { Codec } from '../../../platform/bytes/codec/index.ts'
 import { ByteWriter } from '../../../platform/bytes/index.ts'
-import { type Codec, declareOutcome, RemoteError, type RemoteFailure } from '../../core/index.ts'
-import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../transport/codecs.ts'
+import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../../platform/host/codecs/index.ts'
+import { declareOutcome, RemoteError, type RemoteFailure } from '../../core/index.ts'
 
 /** The result or error of a handler, or of the whole interceptor chain. */
 export type Answer =

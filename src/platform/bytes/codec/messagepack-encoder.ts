@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../../platform/bytes/index.ts'
+import type { ByteWriter } from '../byte-writer.ts'
 import { DEPTH_MAX, HEAVY_OBJECT_COST, OBJECT_COST, objectsMax, tooManyObjects } from './codec.ts'
 import type { HostTypes } from './host-types.ts'
 import { BIGINT_BYTES_MAX, EXTENSION, UINT32 } from './messagepack-format.ts'

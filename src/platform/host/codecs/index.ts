@@ -1,5 +1,11 @@
-import { CODEC_IDS, jsonCodec, messagePackCodec } from '../core/codec/index.ts'
-import type { Codec, CodecName, HostTypes } from '../core/index.ts'
+// The codecs of values, with Node's `Date` and `Buffer`. A module imports this file only if it encodes values.
+import {
+  type Codec,
+  type CodecName,
+  type HostTypes,
+  jsonCodec,
+  messagePackCodec,
+} from '../../bytes/codec/index.ts'
 
 const NODE_TYPES: HostTypes = {
   toMs: (value) => (value instanceof Date ? value.getTime() : undefined),
@@ -20,9 +26,4 @@ export const UNTAGGED_MESSAGEPACK: Codec = messagePackCodec({ ...NODE_TYPES, tag
 
 export function codecNamed(name: CodecName): Codec {
   return CODECS[name]
-}
-
-/** The `codecs` field of HELLO. */
-export function codecIds(names: readonly CodecName[]): Uint8Array {
-  return Uint8Array.from(names, (name) => CODEC_IDS[name])
 }

@@ -1,7 +1,7 @@
-import type { FenbuError } from '../../../platform/base/index.ts'
-import { rpcError } from '../errors/errors.ts'
+import type { FenbuError } from '../../base/index.ts'
 import { DEPTH_MAX, HEAVY_OBJECT_COST, OBJECT_COST, objectsMax, tooManyObjects } from './codec.ts'
 import { keysCollide } from './colliding-keys.ts'
+import { codecError } from './errors.ts'
 import type { HostTypes } from './host-types.ts'
 import { BIGINT_BYTES_MAX, EXTENSION, UINT32 } from './messagepack-format.ts'
 import { readText, TextCache } from './text.ts'
@@ -285,5 +285,5 @@ function timeOf(seconds: number, nanoseconds: number): number {
 }
 
 function invalid(what: string): FenbuError {
-  return rpcError('RPC_BODY_INVALID', `MessagePack: ${what}`)
+  return codecError('RPC_BODY_INVALID', `MessagePack: ${what}`)
 }

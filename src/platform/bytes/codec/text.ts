@@ -1,4 +1,4 @@
-import { rpcError } from '../errors/errors.ts'
+import { codecError } from './errors.ts'
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
@@ -14,7 +14,7 @@ export function readText(bytes: Uint8Array, at: number, length: number): string 
   try {
     return decoder.decode(bytes.subarray(at, at + length))
   } catch (cause) {
-    throw rpcError('RPC_BODY_INVALID', 'text that is not UTF-8', { cause })
+    throw codecError('RPC_BODY_INVALID', 'text that is not UTF-8', { cause })
   }
 }
 

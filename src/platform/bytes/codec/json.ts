@@ -7,10 +7,10 @@ import {
   opaqueTypeOf,
   parseExactJson,
   stringifyExactJson,
-} from '../../../platform/base/index.ts'
-import type { ByteWriter } from '../../../platform/bytes/index.ts'
-import { rpcError } from '../errors/errors.ts'
+} from '../../base/index.ts'
+import type { ByteWriter } from '../byte-writer.ts'
 import { type Codec, DEPTH_MAX, objectsMax, tooManyObjects } from './codec.ts'
+import { codecError } from './errors.ts'
 import { functionInside } from './plain-value.ts'
 import { readText } from './text.ts'
 
@@ -68,7 +68,7 @@ function refuseLossyObject(original: object, converted: unknown): void {
 }
 
 function notInJson(why: string): FenbuError {
-  return rpcError(
+  return codecError(
     'RPC_VALUE_UNENCODABLE',
     `not as JSON: ${why}; pass texts, numbers, booleans, null, arrays and objects, or use the binary protocol with MessagePack`,
   )
@@ -119,5 +119,5 @@ function sizeProblem(text: string): string | undefined {
 const QUOTE = 0x22
 
 function invalid(what: string): FenbuError {
-  return rpcError('RPC_BODY_INVALID', `JSON: ${what}`)
+  return codecError('RPC_BODY_INVALID', `JSON: ${what}`)
 }

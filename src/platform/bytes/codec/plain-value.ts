@@ -1,5 +1,5 @@
-import { builtInTypeOf, type FenbuError, isFenbuError, opaqueTypeOf } from '../../../platform/base/index.ts'
-import { rpcError } from '../errors/errors.ts'
+import { builtInTypeOf, type FenbuError, isFenbuError, opaqueTypeOf } from '../../base/index.ts'
+import { codecError } from './errors.ts'
 
 /** Types that the codec carries. One that reaches `plainRecord` was made in another realm, such as a `vm` context. */
 const CARRIED_TYPES: readonly string[] = ['Date', 'Map', 'Set']
@@ -24,7 +24,7 @@ export function refuseOpaque(value: object): void {
 }
 
 export function unencodable(why: string): FenbuError {
-  return rpcError(
+  return codecError(
     'RPC_VALUE_UNENCODABLE',
     `${why}; pass plain data: objects, arrays, strings, numbers, bigint, Date, Map, Set, Uint8Array, Buffer`,
   )
@@ -33,12 +33,12 @@ export function unencodable(why: string): FenbuError {
 /** Adds the name of the value to an `RPC_VALUE_UNENCODABLE` error. Returns other errors unchanged. */
 export function unencodableIn(what: string, error: unknown): unknown {
   if (!isFenbuError(error, 'RPC_VALUE_UNENCODABLE')) return error
-  return rpcError(error.code, `${what} cannot be sent: ${error.message}`, { cause: error.cause })
+  return codecError(error.code, `${what} cannot be sent: ${error.message}`, { cause: error.cause })
 }
 
 /** The error for a function that reaches a codec. Top-level function arguments are removed before encoding. */
 export function functionInside(): FenbuError {
-  return rpcError(
+  return codecError(
     'RPC_VALUE_UNENCODABLE',
     'a function can be sent only as a top-level argument, not inside another value or as a result; pass it as a separate argument',
   )

@@ -1,5 +1,6 @@
-import type { ByteWriter } from '../../../platform/bytes/index.ts'
-import type { CodecName } from '../wire/handshake.ts'
+import type { ByteWriter } from '../byte-writer.ts'
+
+export type CodecName = 'messagepack' | 'json'
 
 /** Maximum nesting depth, for encoding and decoding. */
 export const DEPTH_MAX = 64

@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../../platform/bytes/index.ts'
+import type { ByteWriter } from '../byte-writer.ts'
 import type { Codec } from './codec.ts'
 import type { HostTypes } from './host-types.ts'
 import { MessagePackDecoder } from './messagepack-decoder.ts'
