@@ -1,6 +1,6 @@
 import type { AsyncLocalStorage } from 'node:async_hooks'
 import type { AsyncContext } from '../platform/async-context/index.ts'
-import { incomingCalls } from '../platform/async-context/internal.ts'
+import { incomingCalls, runningCall as runningIncomingCall } from '../platform/async-context/internal.ts'
 import type { Metadata } from './core/index.ts'
 import { rpcError } from './core/shared.ts'
 import type { ProviderSpan } from './telemetry/index.ts'
@@ -69,10 +69,7 @@ export function ambientCall(): AmbientCall | undefined {
 }
 
 /** The call whose handler is running. Undefined outside handlers, and in work that continues after its handler has returned. */
-export function runningCall(): CurrentCall | undefined {
-  const call = ambientCall()
-  return call?.ended === false ? call.view : undefined
-}
+export const runningCall = runningIncomingCall as () => CurrentCall | undefined
 
 /** Runs `action` with no current call, and so without its deadline. Other stores of the async context remain. */
 export function outsideCalls<Result>(action: () => Result): Result {

@@ -14,12 +14,4 @@ export { rpcError, STATISTICS_SERVICE } from './core/shared.ts'
 export { withCertificates } from './provider-tls.ts'
 export type { RecentStatistics } from './server/built-in/statistics.ts'
 export { allValues } from './server/schema/observable-stream.ts'
-export {
-  type CountedCall,
-  checkCallsOfStep,
-  countStepCallsWith,
-  POSITION_KEY,
-  STEP_KEY,
-  type StepCallCheck,
-} from './step-calls.ts'
 export { destroyNodeStream, iteratorOf } from './transport/stream-kinds.ts'

@@ -13,6 +13,7 @@ import {
   withTimeout,
 } from '../platform/base/index.ts'
 import { valueFor } from '../platform/frameworks/index.ts'
+import { runningStep, signalOf } from '../platform/step/index.ts'
 import { type MetricSource, warnOfDrainTimeout } from '../platform/telemetry/index.ts'
 import { renewed } from '../protocols/atomic-commit/index.ts'
 import type { Client } from '../rpc/index.ts'
@@ -42,16 +43,10 @@ import { awaitTransactions, refuseBypass, transactionToJoin } from './run/propag
 import { Runner, SETTLE_MS } from './run/runner.ts'
 import type { Transaction } from './run/transaction.ts'
 import { Barrier } from './saga/barrier.ts'
+import { type IdempotentContext, subscriptionOf } from './saga/delivery.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from './saga/guard.ts'
 import { Pivots } from './saga/pivot.ts'
-import { runningStep } from './saga/running-step.ts'
-import {
-  type IdempotentContext,
-  type Step,
-  type StepFunctions,
-  signalOf,
-  subscriptionOf,
-} from './saga/step.ts'
+import type { Step, StepFunctions } from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
 import { markGuarded } from './saga/unstarted-actions.ts'
 import { stuckWorkTask } from './stuck-work-logger.ts'

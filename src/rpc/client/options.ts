@@ -23,6 +23,7 @@ import {
 } from '../../platform/base/index.ts'
 import type { CodecName } from '../../platform/bytes/codec/index.ts'
 import { checkClientTls, type TlsOptions } from '../../platform/host/index.ts'
+import { ignoredMembers } from '../../platform/step/shared.ts'
 import { UserHook } from '../../platform/telemetry/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import {
@@ -39,7 +40,6 @@ import {
 } from '../core/index.ts'
 import type { LocalServer } from '../in-process.ts'
 import { type Interceptor, interceptorsOption } from '../interceptor-chain.ts'
-import { STEP_KEY } from '../step-calls.ts'
 import {
   type CompressionOptions,
   type ResolvedCompressionOptions,
@@ -537,9 +537,6 @@ function stickyOption(where: string, given: boolean): Sticky | undefined {
   return booleanOption(where, 'sticky', given, false) ? { instanceId: undefined } : undefined
 }
 
-/** The argument of a workflow's step also serves as the options of a call, which ignores its other members. */
 function checkNames(where: string, options: CallOptions, known: readonly string[]): void {
-  const isOfStep =
-    options?.metadata?.[STEP_KEY] !== undefined || Object.hasOwn(Object(options), 'lastProgress')
-  checkKnownOptions(where, options, isOfStep ? [...known, 'progress', 'lastProgress', 'toJSON'] : known)
+  checkKnownOptions(where, options, [...known, ...ignoredMembers(options)])
 }

@@ -3,7 +3,7 @@ import type { RuleSource } from '../../governance/index.ts'
 import type { RoutedCall, RuleBook } from '../../governance/internal.ts'
 import { isShortened, processPauses } from '../../governance/internal.ts'
 import { AsyncContext } from '../../platform/async-context/index.ts'
-import { HOLDERS_KEY, outgoingHolders } from '../../platform/async-context/internal.ts'
+import { outgoingMetadata } from '../../platform/async-context/internal.ts'
 import {
   checkKnownOptions,
   copyOf,
@@ -40,7 +40,6 @@ import {
 } from '../core/index.ts'
 import { DeadlineTimer } from '../deadline-timer.ts'
 import { boundedKey } from '../policy/limit-key.ts'
-import { countStepCall, POSITION_KEY, stepCallCheckOf } from '../step-calls.ts'
 import { type ConsumerSpan, type ConsumerSpans, consumerSpans } from '../telemetry/index.ts'
 import { READ_AHEAD_BYTES } from '../transport/multiplexer.ts'
 import { destroyStreamsIn, watchStreamsIn } from '../transport/stream-kinds.ts'
@@ -358,22 +357,25 @@ class CallingClient implements RpcClient {
     // Encoding can throw, so it comes before the start of the span, which would otherwise never be ended.
     const encoded = encodedAhead?.() ?? this.#encode(target, method, callbacks?.wireArgs ?? values)
     let own = encodeSent(callMetadata(options, inherited, choices.priority))
-    stepCallCheckOf(own.metadata)?.(`${target.service}.${method}`, encoded)
-    const counted = countStepCall(own.metadata, target, method, encoded)
-    if (counted)
-      own = encodeSent({
-        metadata: { ...own.metadata, [POSITION_KEY]: counted.position },
-        metadataBytes: undefined,
-      })
+    const isFenbuProvider = this.#world.foreign === undefined
+    const { group, service } = target
+    const added = outgoingMetadata({
+      group,
+      service,
+      method,
+      args: encoded,
+      metadata: own.metadata,
+      parent,
+      isFenbuProvider,
+    })
+    if (added?.required)
+      own = encodeSent({ metadata: { ...own.metadata, ...added.required }, metadataBytes: undefined })
     const span = this.#startSpan(target, method, own.metadata)
 
-    // fenbu adds metadata of its own. Providers of other protocols get only the trace: they have no use for the rest, and the
-    // key may identify a user.
-    const isFenbuProvider = this.#world.foreign === undefined
+    // Providers of other protocols do not get the key: they have no use for it, and it may identify a user.
     let carried = span?.carried
     if (isFenbuProvider && options.key !== '') carried = { ...carried, [LIMIT_KEY]: boundedKey(options.key) }
-    const holders = isFenbuProvider ? outgoingHolders(parent) : undefined
-    if (holders !== undefined) carried = { ...carried, [HOLDERS_KEY]: holders }
+    if (added?.hints) carried = { ...carried, ...added.hints }
     const { metadata, metadataBytes } = encodeSent(own, carried)
 
     // The response arrives in the async context of the connection, but the application's code must run in the caller's.
@@ -383,9 +385,9 @@ class CallingClient implements RpcClient {
       policy.fallback !== undefined ||
       CallTraceRecorder.hasReceiver(this.#listener, span)
     const context = needsContext ? AsyncContext.current() : NO_CONTEXT
-    const rejectCall = counted
+    const rejectCall = added?.failed
       ? (error: unknown): void => {
-          counted.failed()
+          added.failed?.()
           reject(error)
         }
       : reject

@@ -5,6 +5,7 @@ import {
   checkKnownOptions,
   invalidOption,
 } from '../../platform/base/index.ts'
+import { type RunningStep, runningStep, signalOf } from '../../platform/step/index.ts'
 import { TaskLog } from '../../platform/telemetry/index.ts'
 import type { AnyTransactionOf, TransactionOf } from '../../sql/clients/internal.ts'
 import type { WorkLimits } from '../../sql/internal.ts'
@@ -18,9 +19,8 @@ import {
   txError,
 } from '../../sql/internal.ts'
 import { Barrier } from '../saga/barrier.ts'
+import { type IdempotentContext, subscriptionOf } from '../saga/delivery.ts'
 import { limitsOf, oncePerDatabase, retryKeyOf } from '../saga/guard.ts'
-import { runningStep } from '../saga/running-step.ts'
-import { type IdempotentContext, type RunningStep, signalOf, subscriptionOf } from '../saga/step.ts'
 import { markGuarded } from '../saga/unstarted-actions.ts'
 import { NODE_WORLD } from '../world.ts'
 import { type KeyedRequest, KeyedRequests } from './keyed-requests.ts'

@@ -1,6 +1,6 @@
 import type { AsyncContext } from '../../platform/async-context/index.ts'
+import type { RunningStep } from '../../platform/step/index.ts'
 import type { Context } from '../../sql/internal.ts'
-import type { RunningStep } from '../saga/step.ts'
 import type { AmbientTransaction } from './transaction.ts'
 
 /** The ambient transaction and saga step of the running code. */

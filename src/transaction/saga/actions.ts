@@ -1,5 +1,5 @@
-import { runStep } from './running-step.ts'
-import type { Attempt, StepCall } from './step.ts'
+import type { Attempt, StepCall } from '../../platform/step/index.ts'
+import { runStep } from '../../platform/step/index.ts'
 
 /**
  * The actions running in this process. A compensation waits for its action, which without a barrier could take effect

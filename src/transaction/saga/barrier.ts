@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { sentBodyOf } from '../../mq/shared.ts'
 import { invalidOption, type TaskReporter, type TaskWorld } from '../../platform/base/index.ts'
+import type { Origin, RunningStep } from '../../platform/step/index.ts'
 import { writeResultOf } from '../../sql/clients/internal.ts'
 import type { LocalSession, Session, TableDatabase } from '../../sql/internal.ts'
 import { KEY_BYTES_MAX, txError } from '../../sql/internal.ts'
@@ -8,7 +9,6 @@ import { messageOpsOf, messageVerdict, type StepOperation, wasSentAs } from '../
 import type { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import { calledTwice, passesBarrier } from './guard.ts'
-import type { Origin, RunningStep } from './step.ts'
 
 /** The key is the transaction or message id, the step number or consumer name, and the operation. See `Origin` for the others. */
 export const BARRIER_TABLE: TableColumns & { readonly retentionMs: number } = {

@@ -1,7 +1,7 @@
+import { type RunningStep, signalOf } from '../../platform/step/index.ts'
 import type { TableDatabase, WorkLimits } from '../../sql/internal.ts'
 import { txError } from '../../sql/internal.ts'
 import { barrierOpsOf, barrierVerdict, type StepOperation } from '../core/index.ts'
-import { type RunningStep, signalOf } from './step.ts'
 import { noteStart } from './unstarted-actions.ts'
 
 /**

@@ -1,5 +1,6 @@
 import type { AsyncContext } from '../../platform/async-context/index.ts'
 import { shownError } from '../../platform/base/index.ts'
+import type { Attempt } from '../../platform/step/index.ts'
 import type { Revocation } from '../../sql/internal.ts'
 import { currentContext, txError } from '../../sql/internal.ts'
 import type { Decision, SagaStep } from '../core/index.ts'
@@ -10,7 +11,7 @@ import type { TransactionContext } from '../run/context.ts'
 import { jsonOf } from '../run/json.ts'
 import type { Actions } from './actions.ts'
 import { type Pivot, PivotAgent, type Pivots } from './pivot.ts'
-import type { Attempt, Step } from './step.ts'
+import type { Step } from './step.ts'
 
 /** The steps of one transaction while its function runs. */
 export class StepCalls {

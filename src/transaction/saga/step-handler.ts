@@ -1,9 +1,9 @@
 import { sentBodyOf } from '../../mq/shared.ts'
 import { isFenbuError } from '../../platform/base/index.ts'
+import { runStep, signalOf, stepIn } from '../../platform/step/index.ts'
 import { txError } from '../../sql/internal.ts'
 import { digestOf } from './barrier.ts'
-import { runStep, stepIn } from './running-step.ts'
-import { signalOf, subscriptionOf } from './step.ts'
+import { subscriptionOf } from './delivery.ts'
 
 /**
  * Turns a guarded function into a handler for messages that a step has sent with `{ headers: call.metadata }`. Such

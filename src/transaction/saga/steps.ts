@@ -12,6 +12,7 @@ import {
   withTimeout,
 } from '../../platform/base/index.ts'
 import { isSameObject } from '../../platform/frameworks/index.ts'
+import { runStep } from '../../platform/step/index.ts'
 import { outsideCalls } from '../../rpc/internal.ts'
 import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
 import {
@@ -28,7 +29,6 @@ import type { ResourceManager } from '../resource/resource-manager.ts'
 import type { TransactionWorld } from '../world.ts'
 import { Actions } from './actions.ts'
 import type { Pivots } from './pivot.ts'
-import { runStep } from './running-step.ts'
 import { sagaResource } from './saga-resource.ts'
 import { type AnyStep, type Step, type StepFunctions, subscribingFunctions } from './step.ts'
 import type { StepCalls } from './step-calls.ts'

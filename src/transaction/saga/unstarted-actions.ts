@@ -2,9 +2,11 @@
 // connection for about as long as a short action does, so at twice its capacity a pool would do nothing else.
 // It is needless if the action is itself a guarded function and never reached its barrier, because nothing
 // can then take effect later. Any other action may have sent a call that is still in progress.
+
+import type { RunningStep } from '../../platform/step/index.ts'
+import { runningStep } from '../../platform/step/index.ts'
 import { txError } from '../../sql/internal.ts'
-import { runningStep } from './running-step.ts'
-import type { RunningStep, StepFunctions } from './step.ts'
+import type { StepFunctions } from './step.ts'
 
 /** Bounds the entries whose cancel another process has run. Without its entry, a cancel runs as usual. */
 const UNSTARTED_MAX = 100_000

@@ -1,8 +1,8 @@
 import { isFenbuError, LinkedSignal } from '../../platform/base/index.ts'
 import { AttemptTimer } from '../../platform/base/internal.ts'
 import { nodeClock, nodeTimers } from '../../platform/host/index.ts'
+import { checkCallsOfStep, STEP_KEY } from '../../platform/step/index.ts'
 import { guardListeners, log, loggable } from '../../platform/telemetry/index.ts'
-import { checkCallsOfStep, STEP_KEY } from '../../rpc/internal.ts'
 import {
   type Attempt,
   type Call,

@@ -1,6 +1,6 @@
 import { subscribed, withTimeout } from '../../platform/base/index.ts'
 import { nodeUnrefTimers } from '../../platform/host/index.ts'
-import { runStep } from '../../transaction/saga/shared.ts'
+import { runStep } from '../../platform/step/index.ts'
 import type { Call } from '../core/index.ts'
 import type { FlowCall } from '../flow.ts'
 

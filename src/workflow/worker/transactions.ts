@@ -1,3 +1,5 @@
+import type { StepContext } from '../../platform/step/index.ts'
+import type { Context } from '../../sql/internal.ts'
 import {
   BypassCheck,
   currentContext,
@@ -7,11 +9,10 @@ import {
   isOutsideTransaction,
   txError,
 } from '../../sql/internal.ts'
-import type { TransactionContext } from '../../transaction/saga/shared.ts'
 import { type Run, type Write, workflowError } from '../core/index.ts'
 import type { RunStore } from '../store/run-store.ts'
 
-interface FlowContext extends TransactionContext {
+interface FlowContext extends Context, Pick<StepContext, 'step'> {
   /** The `flow.transaction` that has called this code. Its `isWorking` ends with it, unlike the async context. */
   readonly flowTransaction?: { readonly isWorking: boolean }
 }

@@ -3,6 +3,7 @@ import { Kysely } from 'kysely'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { dialect as dalDialect } from '../../../src/dal/index.ts'
 import { connect as connectLocks } from '../../../src/lock/index.ts'
+import { runStep } from '../../../src/platform/step/index.ts'
 import {
   connect,
   openInbox,
@@ -10,7 +11,6 @@ import {
   openSqlite,
   outsideTransaction,
 } from '../../../src/transaction/index.ts'
-import { runStep } from '../../../src/transaction/saga/running-step.ts'
 import { openWorkflows } from '../../../src/workflow/index.ts'
 import { closing, expectFailure, openDatabase, openShop, recordingTopic } from './databases.ts'
 

@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import mysql from 'mysql2/promise'
 import { expect, it } from 'vitest'
+import { runStep } from '../../../src/platform/step/index.ts'
 import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
-import { runStep } from '../../../src/transaction/saga/running-step.ts'
 import {
   closing,
   DUPLICATE_KEY,

@@ -1,6 +1,6 @@
 // Wraps a driver, and recognises the writes of the workload by their SQL, so that the product needs no hook for faults.
 import { ownerWriteOf, parentWriteOf } from '../../../sim/models/workflow/write-kinds.ts'
-import { runningStep } from '../../../src/transaction/saga/running-step.ts'
+import { runningStep } from '../../../src/platform/step/index.ts'
 import type { Database } from './databases.ts'
 
 export interface Point {

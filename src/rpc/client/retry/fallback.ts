@@ -1,5 +1,5 @@
 import { LAST_GOOD_DEFAULTS, LastGoodAnswers } from '../../../governance/internal.ts'
-import { HOLDERS_KEY } from '../../../platform/async-context/internal.ts'
+import { HINT_KEYS } from '../../../platform/async-context/internal.ts'
 import { copyUnlessFrozen } from '../../../platform/base/index.ts'
 import { PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
 import type { SentMetadata } from '../call/sent-metadata.ts'
@@ -68,7 +68,7 @@ function keyOf({ method, key, routed, own, args }: FallbackRequest): string {
 const PER_CALL_KEYS: readonly string[] = [
   'traceparent',
   'tracestate',
-  HOLDERS_KEY,
+  ...HINT_KEYS,
   PRIORITY_KEY,
   STREAM_TIMEOUT_KEY,
 ]
