@@ -44,6 +44,7 @@ export {
   isOutsideTransaction,
 } from './local/bypass-check.ts'
 export { HandlerTransactions } from './local/handler-transactions.ts'
+export { checkNotHeld } from './local/held-file.ts'
 export { LOCAL_OPTIONS, LocalDatabase, type LocalOptions } from './local/local-database.ts'
 export { withAdvice } from './local/local-queries.ts'
 export { reaching } from './local/reaching.ts'
@@ -66,8 +67,12 @@ export {
   rowsLeftBehind,
   type StoringModule,
 } from './schema/schemas.ts'
+export { createSweep } from './schema/sweep.ts'
 export { locateTables, tableIn } from './schema/table-names.ts'
 export type { LocalSession, OnRows, Session } from './session.ts'
+export { stuckWorkTask } from './stuck-work-logger.ts'
 export { type SessionDialect, type TableDatabase, withSession } from './table-database.ts'
 export { CLOSE_GRACE_MS, closeTask, IN_PROBLEM_LIST, PollDelay, RUN_TIMEOUT_MS } from './tasks.ts'
+export { AHEAD_MS_MAX, dueRangesSql, dueSql, isDue, workLeaseMsOf } from './work-lease.ts'
+export { NODE_WORLD, type TransactionWorld } from './world.ts'
 export { WritableCheck } from './writable-check.ts'

@@ -1,4 +1,5 @@
 import { existsSync, realpathSync } from 'node:fs'
+import { outboxPrivileges, outboxTables } from '../outbox/internal.ts'
 import { invalidOption, isFenbuError, shownError, sleep } from '../platform/base/index.ts'
 import { classifySqlError } from '../sql/connection/index.ts'
 import { sqlitePathOf } from '../sql/connection/sqlite/index.ts'
@@ -7,6 +8,7 @@ import {
   checkNoRowsLeftBehind,
   checkSchemaOption,
   checkTables,
+  NODE_WORLD,
   txError,
   withSession,
 } from '../sql/internal.ts'
@@ -19,7 +21,6 @@ import {
   resolveTransactionsOptions,
   type TransactionsOptions,
 } from './options.ts'
-import { outboxPrivileges, outboxTables } from './outbox/tables.ts'
 import { isPostgres, resourceManagersOf } from './resource/databases.ts'
 import { withCheckedPrepare } from './resource/mysql/checked-prepare.ts'
 import { checkCanPrepare, preparedIn } from './resource/operations.ts'
@@ -28,7 +29,6 @@ import { SqliteDialect } from './resource/sqlite/dialect.ts'
 import { NODE_FILE_WORLD } from './resource/sqlite/file-world.ts'
 import { groupOf, withMembers } from './run/database-group.ts'
 import { Transactions } from './transactions.ts'
-import { NODE_WORLD } from './world.ts'
 
 /** Poll interval while waiting for the recovery of an SQLite file, in ms. */
 const POLL_MS = 20

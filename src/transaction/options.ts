@@ -1,4 +1,15 @@
 import type { CoordinationClient } from '../coordination/shared.ts'
+import { checkKey } from '../inbox/internal.ts'
+import type { OutboxDestination } from '../outbox/index.ts'
+import {
+  checkTopicNames,
+  RELAY_OPTIONS,
+  type RoutedTopic,
+  resolveMaxEventBytes,
+  resolveRelayOptions,
+  resolveTopics,
+  routeTopics,
+} from '../outbox/internal.ts'
 import {
   booleanOption,
   checkKnownOptions,
@@ -10,13 +21,8 @@ import {
 import { isSameObject } from '../platform/frameworks/index.ts'
 import type { PostgresClient } from '../sql/connection/index.ts'
 import { checkLog } from './log/clients.ts'
-import { type RoutedTopic, routeTopics } from './outbox/destination.ts'
-import { checkTopicNames, resolveMaxEventBytes } from './outbox/event-check.ts'
-import { type OutboxDestination, resolveTopics } from './outbox/queue-topic.ts'
-import { RELAY_OPTIONS, resolveRelayOptions } from './outbox/relay-options.ts'
 import type { DatabaseHandle, MysqlClient } from './resource/handle.ts'
 import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
-import { checkKey } from './run/stored-results.ts'
 
 /** Options of `connect`. Times are in milliseconds. */
 export interface TransactionsOptions {

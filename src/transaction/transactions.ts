@@ -1,4 +1,15 @@
+import type { IdempotentContext } from '../inbox/index.ts'
+import {
+  Barrier,
+  type ExpiringTable,
+  limitsOf,
+  markGuarded,
+  oncePerDatabase,
+  retryKeyOf,
+  subscriptionOf,
+} from '../inbox/internal.ts'
 import { trackSubscriptions } from '../mq/shared.ts'
+import { outboxMetrics, problemMetric, TableRelay } from '../outbox/internal.ts'
 import { currentScopes } from '../platform/async-context/internal.ts'
 import {
   type AsyncClosable,
@@ -17,22 +28,27 @@ import { runningStep, signalOf } from '../platform/step/index.ts'
 import { type MetricSource, warnOfDrainTimeout } from '../platform/telemetry/index.ts'
 import { renewed } from '../protocols/atomic-commit/index.ts'
 import type { Client } from '../rpc/index.ts'
-import type { WorkLimits } from '../sql/internal.ts'
-import { AbandonedAttempts, isSerializationFailure, locateTables, txError } from '../sql/internal.ts'
+import {
+  AbandonedAttempts,
+  isSerializationFailure,
+  locateTables,
+  stuckWorkTask,
+  type TransactionWorld,
+  txError,
+  type WorkLimits,
+} from '../sql/internal.ts'
 import { OverdueWork, type WatchedLog } from './coordinator/overdue-work.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { TxAborted } from './errors.ts'
 import type { DecisionLog } from './log/decision-log.ts'
-import { InDoubtBranches, outboxMetrics, problemMetric } from './metrics.ts'
+import { InDoubtBranches } from './metrics.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
-import { TableRelay } from './outbox/table-relay.ts'
 import { type ParticipantMethods, type ParticipantOf, participantOf } from './remote/participant.ts'
 import type { Participant } from './remote/protocol.ts'
 import { RemoteBranches, type RemoteBranchHost } from './remote/remote-branches.ts'
 import { type ParticipatingService, RemoteService } from './remote/remote-service.ts'
 import { SubordinateTransaction } from './remote/subordinate-transaction.ts'
 import type { Branch } from './resource/branch.ts'
-import type { ExpiringTable } from './resource/expiring-table.ts'
 import type { DatabaseHandle } from './resource/handle.ts'
 import { openMarkers } from './resource/operations.ts'
 import type { ResourceManager } from './resource/resource-manager.ts'
@@ -42,15 +58,9 @@ import { OpenTransaction } from './run/open-transaction.ts'
 import { awaitTransactions, refuseBypass, transactionToJoin } from './run/propagation.ts'
 import { Runner, SETTLE_MS } from './run/runner.ts'
 import type { Transaction } from './run/transaction.ts'
-import { Barrier } from './saga/barrier.ts'
-import { type IdempotentContext, subscriptionOf } from './saga/delivery.ts'
-import { limitsOf, oncePerDatabase, retryKeyOf } from './saga/guard.ts'
 import { Pivots } from './saga/pivot.ts'
 import type { Step, StepFunctions } from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
-import { markGuarded } from './saga/unstarted-actions.ts'
-import { stuckWorkTask } from './stuck-work-logger.ts'
-import type { TransactionWorld } from './world.ts'
 
 /** Poll interval for outbox events that other processes have left, in ms. */
 const POLL_MS = 1_000

@@ -1,6 +1,6 @@
 import type { OutputOf, StandardSchema } from '../platform/base/index.ts'
+import type { StepCall } from '../platform/step/index.ts'
 import type { TransactionOf } from '../sql/clients/internal.ts'
-import type { StepCall } from '../transaction/index.ts'
 import type { SignalSchemas, WorkflowContract } from './contract.ts'
 import type { ChildOutcome } from './status.ts'
 

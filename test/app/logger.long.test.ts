@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, useLogger } from '../../src/index.ts'
 import { log } from '../../src/platform/telemetry/index.ts'
+import { stuckWorkLogger } from '../../src/sql/stuck-work-logger.ts'
 import { startServer } from '../../src/testing/index.ts'
-import { stuckWorkLogger } from '../../src/transaction/stuck-work-logger.ts'
 
 function recorder() {
   const records = []

@@ -456,7 +456,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'outbox publishes an event before the earlier ones of its key',
-    file: 'src/transaction/outbox/sql/key-queries.ts',
+    file: 'src/outbox/store/key-queries.ts',
     find: 'head.seq limit 1',
     replace: 'head.seq desc limit 1',
     why: 'Consumers would see the events of a key in the wrong order.',

@@ -92,7 +92,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated event is deleted that the broker has not confirmed',
-    file: `${CORE}/relay.ts`,
+    file: 'src/outbox/core/relay.ts',
     find: 'this.#host.remove(confirmed, removed)',
     replace: 'this.#host.remove([...confirmed, ...failed], removed)',
     why: 'An order would never be shipped.',
@@ -100,7 +100,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated events wait for ever after a failure',
-    file: `${CORE}/relay.ts`,
+    file: 'src/outbox/core/relay.ts',
     find: '        ended(error)\n',
     replace: '',
     why: 'One busy moment of the database would stop all events.',
@@ -108,7 +108,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated late publish is taken for confirmed',
-    file: `${CORE}/relay.ts`,
+    file: 'src/outbox/core/relay.ts',
     find: '    publishes.resume?.()',
     replace: 'this.#confirmed.push(...publishes.pending); publishes.resume?.()',
     why: 'An event that the broker is slow to refuse would be lost.',
@@ -116,7 +116,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated late publish is repeated while it is pending',
-    file: `${CORE}/relay.ts`,
+    file: 'src/outbox/core/relay.ts',
     find: 'this.#withoutKnown(events), (error)',
     replace: 'events, (error)',
     why: 'A slow broker would get each event once for every work lease.',
@@ -124,7 +124,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated late publishes are not bounded',
-    file: `${CORE}/relay.ts`,
+    file: 'src/outbox/core/relay.ts',
     find: 'leaseDue(this.#saturatedTopics(), leased)',
     replace: 'leaseDue([], leased)',
     why: 'The whole backlog of a topic that does not answer would be loaded into memory.',
@@ -132,7 +132,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated message is handled twice',
-    file: `${CORE}/inbox.ts`,
+    file: 'src/inbox/core/inbox.ts',
     find: "return 'skip'",
     replace: "return 'do'",
     why: 'An order would be shipped twice.',
@@ -140,7 +140,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated message under a used id is taken for a copy',
-    file: `${CORE}/inbox.ts`,
+    file: 'src/inbox/core/inbox.ts',
     find: "'do' : 'reused'",
     replace: "'do' : 'skip'",
     why: 'It would be dropped without any error.',
@@ -148,7 +148,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated step is confirmed twice',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: 'return added.includes(operation) ?',
     replace: "return operation === 'confirm' || added.includes(operation) ?",
     why: 'What was reserved once would be taken twice.',
@@ -164,7 +164,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated recovery takes its own fence for a commit',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: "!ops.includes('cancel')",
     replace: 'true',
     why: 'The steps of an order that was never committed would stay.',
@@ -188,7 +188,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated barrier confirms a step without its action',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: "'skip' : 'forgotten'",
     replace: "'skip' : 'skip'",
     why: 'A reservation would never be taken without any error.',
@@ -196,7 +196,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated barrier refuses a cancel that comes first',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: "'skip' : 'forgotten'",
     replace: "'forgotten' : 'forgotten'",
     why: 'The transaction would never end, and its action could still come.',
@@ -204,7 +204,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated barrier skips every end',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: "? 'do' : 'skip'",
     replace: "? 'skip' : 'skip'",
     why: 'Nothing would be given back.',
@@ -212,7 +212,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated barrier calls an action done that was compensated',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: "? 'too late' :",
     replace: "? 'skip' :",
     why: 'Its caller would go on as if it had the goods.',
@@ -220,7 +220,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated barrier records a message by its digest alone',
-    file: `${CORE}/inbox.ts`,
+    file: 'src/inbox/core/inbox.ts',
     find: '[HANDLED, digest]',
     replace: '[digest]',
     why: 'Every new message would be refused.',

@@ -37,11 +37,11 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'idle outbox does not poll the old table',
-    file: 'src/transaction/outbox/table-relay.ts',
+    file: 'src/outbox/relay/table-relay.ts',
     find: 'if (hasDue) this.#moveAtMs = 0',
     replace: 'this.#moveAtMs = Number.POSITIVE_INFINITY',
     why: 'An event that a process of an earlier release has left would never be published.',
-    tests: ['test/transaction/idle-outbox.test.ts'],
+    tests: ['test/outbox/idle-outbox.test.ts'],
     title: 'within one interval',
   },
   {
@@ -356,7 +356,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'step is done after it was cancelled',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: "operation === 'action' ? ['action'] : ['action', operation]",
     replace: '[operation]',
     why: 'A call that was held up on its way would take stock for an order that is long cancelled.',
@@ -364,7 +364,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'step is compensated that was never done',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: "operation === 'cancel' ? 'skip' : 'forgotten'",
     replace: "operation === 'cancel' ? 'do' : 'forgotten'",
     why: 'Stock would grow by pieces that were never taken.',
@@ -372,7 +372,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'step is compensated twice',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: "return added.includes(operation) ? 'do' : 'skip'",
     replace: "return 'do'",
     why: 'A refund would be paid again each time its answer is lost.',
@@ -380,7 +380,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'step is done twice',
-    file: `${CORE}/barrier.ts`,
+    file: 'src/inbox/core/barrier.ts',
     find: "return hasActed ? 'too late' : 'do'",
     replace: "return 'do'",
     why: 'A call that arrives again would charge again.',
@@ -513,7 +513,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'partially committed message passes for handled',
-    file: 'src/transaction/saga/barrier.ts',
+    file: 'src/inbox/barrier.ts',
     find: 'if (marksAtOnce && added.length === inserted.length) throw',
     replace: 'if (false) throw',
     why: 'Half of its work would be missing without any error.',
@@ -522,7 +522,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'partially committed cancel passes for done',
-    file: 'src/transaction/saga/barrier.ts',
+    file: 'src/inbox/barrier.ts',
     find: 'if (op === operation) await',
     replace: 'if (false) await',
     why: 'Half of a refund would be missing.',
@@ -532,7 +532,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'partially committed action is compensated as a whole',
-    file: 'src/transaction/saga/barrier.ts',
+    file: 'src/inbox/barrier.ts',
     find: '[UNFINISHED])).length === 0',
     replace: '[UNFINISHED])).length < 0',
     why: 'More would be given back than was taken.',
@@ -542,16 +542,16 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'failing event is retried without backoff',
-    file: 'src/transaction/outbox/failed-events.ts',
+    file: 'src/outbox/relay/failed-events.ts',
     find: 'longestMs, attempts, jitter',
     replace: 'longestMs, 0, jitter',
     why: 'Events without a subscriber would be sent twice a second for ever.',
-    tests: ['test/transaction/failed-events.test.ts'],
+    tests: ['test/outbox/failed-events.test.ts'],
     title: 'backs off up to a minute',
   },
   {
     id: 'outbox takes a successor of another destination',
-    file: 'src/transaction/outbox/key-search.ts',
+    file: 'src/outbox/relay/key-search.ts',
     find: 'return isSelected && spareBytes >= 0',
     replace: 'return spareBytes >= 0',
     why: 'The event would be flagged as a duplicate, although no relay has published it.',
@@ -560,7 +560,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'outbox does not count the lease of a successor',
-    file: 'src/transaction/outbox/sql/key-queries.ts',
+    file: 'src/outbox/store/key-queries.ts',
     find: 'assignments: COUNT_LEASE,',
     replace: "assignments: 'leases = 1',",
     why: 'A consumer would get an event twice, and neither copy would be flagged.',
@@ -569,19 +569,19 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'outbox does not flag an event at its second lease',
-    file: 'src/transaction/outbox/stored-event.ts',
+    file: 'src/outbox/store/stored-event.ts',
     find: "row.leases === '1'",
     replace: "row.leases <= '2'",
     why: 'A consumer would get an event twice, and neither copy would be flagged.',
-    tests: ['test/transaction/relay-handover.long.test.ts'],
+    tests: ['test/outbox/relay-handover.long.test.ts'],
     title: 'returns its leases after 1 s',
   },
   {
     id: 'outbox keeps an event whose check has failed',
-    file: 'src/transaction/local/event-writer.ts',
+    file: 'src/outbox/writing/event-writer.ts',
     find: 'this.#delete(session, events)',
     replace: 'this.#delete(session, [])',
     why: 'A caller that catches the error and commits would publish an invalid event.',
-    tests: ['test/transaction/event-check.long.test.ts'],
+    tests: ['test/outbox/event-check.long.test.ts'],
   },
 ]

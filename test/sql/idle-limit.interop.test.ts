@@ -14,10 +14,10 @@ import { connect, openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { openWorkflows } from '../../src/workflow/index.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { emittedWarnings } from '../mq/emitted-warnings.ts'
+import { insertEvent, insertEvents } from '../outbox/event-rows.ts'
+import { virtualWorld } from '../outbox/virtual-outbox.ts'
 import { openDeliveries } from '../transaction/changed-schemas.ts'
-import { insertEvent, insertEvents } from '../transaction/event-rows.ts'
 import { openPgPool } from '../transaction/pools.ts'
-import { virtualWorld } from '../transaction/virtual-outbox.ts'
 import { latch } from '../workflow/setup.ts'
 import {
   closing,

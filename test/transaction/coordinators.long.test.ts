@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { forgetDatabase } from '../../src/transaction/coordinator/in-doubt.ts'
 import { openSqlite, type Transactions } from '../../src/transaction/index.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
-import { insertEvents } from './event-rows.ts'
+import { insertEvents } from '../outbox/event-rows.ts'
 import { type FileBank, move, openFileBank } from './file-bank.ts'
 import { gate } from './manual-timeout.ts'
 

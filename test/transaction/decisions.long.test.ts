@@ -2,11 +2,11 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import type { CoordinationClient } from '../../src/coordination/index.ts'
 import type { WriteId } from '../../src/protocols/consensus/index.ts'
 import { coordinationError } from '../../src/protocols/zookeeper/index.ts'
+import { NODE_WORLD } from '../../src/sql/world.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
 import { DecisionWriter } from '../../src/transaction/coordinator/decision-writer.ts'
 import { listInDoubt, openSqlite } from '../../src/transaction/index.ts'
 import { HOLDERS, SAGAS } from '../../src/transaction/log/zookeeper/log-tree.ts'
-import { NODE_WORLD } from '../../src/transaction/world.ts'
 import {
   clockPasses,
   commitOf,

@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
 import type { Session } from '../../src/sql/session.ts'
+import { NODE_WORLD } from '../../src/sql/world.ts'
 import { markRepaired } from '../../src/transaction/coordinator/in-doubt.ts'
 import { listInDoubt, type Transaction, type TransactionsOptions } from '../../src/transaction/index.ts'
 import { openDecisionLog } from '../../src/transaction/log/open.ts'
@@ -8,7 +9,6 @@ import { databasesOf } from '../../src/transaction/resource/databases.ts'
 import type { Dialect, ResourceManager } from '../../src/transaction/resource/resource-manager.ts'
 import { SETTLE_MS } from '../../src/transaction/run/runner.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
-import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { read } from './services-contract.ts'
 
 type Targets = Pick<TransactionsOptions, 'log' | 'databases'>

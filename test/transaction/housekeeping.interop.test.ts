@@ -2,11 +2,11 @@
 
 import Libsql from 'libsql'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { INBOX_TABLES } from '../../src/inbox/tables.ts'
 import { withSession } from '../../src/sql/table-database.ts'
 import { openSqlite } from '../../src/transaction/index.ts'
 import { PostgresDecisionLog } from '../../src/transaction/log/postgres/decision-log.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
-import { INBOX_TABLES } from '../../src/transaction/resource/definitions.ts'
 import { closing, openDatabase } from '../sql/clients/databases.ts'
 import { openMysqlPool, openPgPool } from './pools.ts'
 

@@ -3,9 +3,9 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { repeatsInDeepRun } from '../effort.ts'
+import { openVirtualOutbox } from '../outbox/virtual-outbox.ts'
 import { closing, openShop, recordingTopic } from '../sql/clients/databases.ts'
 import { gate } from './manual-timeout.ts'
-import { openVirtualOutbox } from './virtual-outbox.ts'
 
 const on = (...names) => names.flatMap((name) => ['postgres', 'mysql', 'sqlite'].map((each) => [name, each]))
 

@@ -1,8 +1,8 @@
 import { onTestFinished } from 'vitest'
+import { NODE_WORLD } from '../../src/sql/world.ts'
 import { resolveTransactionsOptions, type TransactionsOptions } from '../../src/transaction/options.ts'
 import { databasesOf } from '../../src/transaction/resource/databases.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
-import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { SimpleDecisions } from './simple-decisions.ts'
 
 const TIMES = { timeoutMs: 600_000, lockTimeoutMs: 600_000, commitTimeoutMs: 600_000, leaseMs: 60_000_000 }

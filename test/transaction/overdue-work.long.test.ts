@@ -9,8 +9,8 @@ import { remoteBranchName } from '../../src/transaction/remote/protocol.ts'
 import { Branch } from '../../src/transaction/resource/branch.ts'
 import { databasesOf } from '../../src/transaction/resource/databases.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
+import { samplesOf } from '../outbox/virtual-outbox.ts'
 import { Disk, FileProcess } from './virtual-machine.ts'
-import { samplesOf } from './virtual-outbox.ts'
 
 const TIMES = { timeoutMs: 3_000, lockTimeoutMs: 300, commitTimeoutMs: 1_000, leaseMs: 1_000 }
 /** Longer than the expiry of a lease, the time limit of the report and two checks together. */

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { currentCall, type ServiceOptions } from '../../src/rpc/index.ts'
 import { withSession } from '../../src/sql/table-database.ts'
+import { NODE_WORLD } from '../../src/sql/world.ts'
 import { endRemoteBranch } from '../../src/transaction/coordinator/in-doubt.ts'
 import {
   connect,
@@ -15,7 +16,6 @@ import { remoteBranchName } from '../../src/transaction/remote/protocol.ts'
 import { databaseOf, databasesOf } from '../../src/transaction/resource/databases.ts'
 import { SETTLE_MS } from '../../src/transaction/run/runner.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
-import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
 import { add, type FileBank, openFileBank } from './file-bank.ts'
 

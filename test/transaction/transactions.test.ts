@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { CoordinatorRecord } from '../../src/protocols/atomic-commit/index.ts'
+import { NODE_WORLD, type TransactionWorld } from '../../src/sql/world.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
-import { NODE_WORLD, type TransactionWorld } from '../../src/transaction/world.ts'
 import { SimpleDatabase } from './simple-database.ts'
 import { SimpleDecisions } from './simple-decisions.ts'
 

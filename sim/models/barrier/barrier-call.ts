@@ -1,4 +1,4 @@
-import type { StepOperation } from '../../../src/transaction/core/index.ts'
+import type { StepOperation } from '../../../src/inbox/core/index.ts'
 
 /** An operation of a step, or the digest of one of two messages. */
 export type BarrierOp = StepOperation | 'message' | 'other message'

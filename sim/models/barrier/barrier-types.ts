@@ -1,4 +1,4 @@
-import type { MessageVerdict, Verdict } from '../../../src/transaction/core/index.ts'
+import type { MessageVerdict, Verdict } from '../../../src/inbox/core/index.ts'
 import type { ModelTypes } from '../../simulator/index.ts'
 import type { BarrierCall, BarrierUnit } from './barrier-call.ts'
 import type { BarrierTable } from './barrier-table.ts'

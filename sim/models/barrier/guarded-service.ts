@@ -1,9 +1,4 @@
-import {
-  barrierOpsOf,
-  barrierVerdict,
-  messageOpsOf,
-  messageVerdict,
-} from '../../../src/transaction/core/index.ts'
+import { barrierOpsOf, barrierVerdict, messageOpsOf, messageVerdict } from '../../../src/inbox/core/index.ts'
 import { between, chance, type Host, type RandomSource, type Run } from '../../simulator/index.ts'
 import type { BarrierCall } from './barrier-call.ts'
 import { type BarrierTable, rowOf } from './barrier-table.ts'

@@ -1,5 +1,6 @@
+import { Relay, type RelayHost } from '../../../src/outbox/core/index.ts'
 import type { Timer } from '../../../src/platform/base/index.ts'
-import { andThen, Relay, type RelayHost, type Waiter } from '../../../src/transaction/core/index.ts'
+import { andThen, type Waiter } from '../../../src/platform/base/index.ts'
 import { BROKER } from './files-types.ts'
 import type { Lifetime } from './lifetime.ts'
 import type { OpenFile } from './open-file.ts'

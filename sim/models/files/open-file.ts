@@ -1,3 +1,4 @@
+import type { Waiter } from '../../../src/platform/base/index.ts'
 import { assert } from '../../../src/platform/base/index.ts'
 import {
   Busy,
@@ -6,7 +7,6 @@ import {
   type FileWriter,
   GroupSync,
   type PreparedStore,
-  type Waiter,
 } from '../../../src/transaction/core/index.ts'
 import type { Contents } from './files-disk.ts'
 import type { Lifetime } from './lifetime.ts'

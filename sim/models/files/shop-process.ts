@@ -1,4 +1,4 @@
-import { messageOpsOf, messageVerdict } from '../../../src/transaction/core/index.ts'
+import { messageOpsOf, messageVerdict } from '../../../src/inbox/core/index.ts'
 import { FileCoordinator } from './file-coordinator.ts'
 import { FileOutbox } from './file-outbox.ts'
 import { FILES } from './files-disk.ts'

@@ -1,4 +1,5 @@
-import { type Decision, PIVOT_NUMBER, type StepOperation } from '../../../src/transaction/core/index.ts'
+import type { StepOperation } from '../../../src/inbox/core/index.ts'
+import { type Decision, PIVOT_NUMBER } from '../../../src/transaction/core/index.ts'
 import type { StepCall, StepUnit } from './saga-units.ts'
 
 interface Step {

@@ -1,9 +1,5 @@
-import {
-  barrierOpsOf,
-  barrierVerdict,
-  PIVOT_NUMBER,
-  pivotHasCommitted,
-} from '../../../src/transaction/core/index.ts'
+import { barrierOpsOf, barrierVerdict, pivotHasCommitted } from '../../../src/inbox/core/index.ts'
+import { PIVOT_NUMBER } from '../../../src/transaction/core/index.ts'
 import type { Host } from '../../simulator/index.ts'
 import type { SagaDisk } from './saga-disk.ts'
 import type { CallStep, ResolvePivot, SagaTypes } from './saga-types.ts'

@@ -1,4 +1,5 @@
-import { type Decision, isPivot, type StepOperation } from '../../../src/transaction/core/index.ts'
+import type { StepOperation } from '../../../src/inbox/core/index.ts'
+import { type Decision, isPivot } from '../../../src/transaction/core/index.ts'
 import type { ModelDisk } from '../../simulator/index.ts'
 import { SagaLedger } from './saga-ledger.ts'
 import type { LogResult, LogUnit, StepUnit } from './saga-units.ts'

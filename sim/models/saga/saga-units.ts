@@ -1,4 +1,5 @@
-import type { Decision, Saga, SagaStep, StepOperation } from '../../../src/transaction/core/index.ts'
+import type { StepOperation } from '../../../src/inbox/core/index.ts'
+import type { Decision, Saga, SagaStep } from '../../../src/transaction/core/index.ts'
 
 export type LogRequest =
   | { readonly type: 'add'; readonly gid: string; readonly steps: readonly SagaStep[] }

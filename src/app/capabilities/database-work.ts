@@ -73,7 +73,7 @@ export class DatabaseWork {
   ): Promise<Outbox<Client>> {
     if (this.#areRelaysClosed) throw closed(where)
     checkOptionGroup(where, 'options', options)
-    const { openNamedOutbox } = await import('../../transaction/internal.ts')
+    const { openNamedOutbox } = await import('../../outbox/internal.ts')
     const service = options.service ?? this.#defaults.name
     const handle = await openNamedOutbox(where, client, { ...this.#withDefaults(options), service })
     await this.#add(where, { type: 'outbox', client, schema: options.schema, handle })
@@ -87,7 +87,7 @@ export class DatabaseWork {
   ): Promise<Inbox<Client>> {
     if (this.#areRelaysClosed) throw closed(where)
     checkOptionGroup(where, 'options', options)
-    const { openNamedInbox } = await import('../../transaction/internal.ts')
+    const { openNamedInbox } = await import('../../inbox/internal.ts')
     const handle = await openNamedInbox(where, client, this.#withDefaults(options))
     await this.#add(where, { type: 'inbox', client, schema: options.schema, handle })
     return handle

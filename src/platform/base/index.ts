@@ -121,6 +121,7 @@ export {
   withoutCredentials,
 } from './url.ts'
 export { deadlineOf, isLate, type TimeLimit, WaitQueue } from './wait-queue.ts'
+export { andThen, toPromise, toWaiter, type Waiter } from './waiter.ts'
 export type { Clock } from './world/clock.ts'
 export type { Files, FolderLock, OpenFile } from './world/files.ts'
 export type { ByteStream, StreamEvent } from './world/network.ts'

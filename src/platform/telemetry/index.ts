@@ -1,4 +1,5 @@
 export { describedWithStack } from './error-detail.ts'
+export { gauge, type Sample } from './gauge.ts'
 export { guardListeners } from './guarded-signal.ts'
 export {
   isLogging,

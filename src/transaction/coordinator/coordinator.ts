@@ -1,4 +1,5 @@
 import { runDetached } from '../../platform/async-context/index.ts'
+import type { Waiter } from '../../platform/base/index.ts'
 import { abortable, assert, BackgroundTask, type Timer, withTimeout } from '../../platform/base/index.ts'
 import {
   type CommitWrite,
@@ -16,13 +17,12 @@ import {
   type Vote,
 } from '../../protocols/atomic-commit/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../protocols/consensus/index.ts'
+import type { TransactionWorld } from '../../sql/internal.ts'
 import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
-import type { Waiter } from '../core/index.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'
 import { Branch } from '../resource/branch.ts'
 import type { LastAgent } from '../resource/last-agent.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import type { TransactionWorld } from '../world.ts'
 import { DecisionWriter } from './decision-writer.ts'
 import { LastAgentWriter } from './last-agent-writer.ts'
 import { MarkerTracker, type Progress } from './marker-tracker.ts'

@@ -1,8 +1,8 @@
 import { isFenbuError, sleep } from '../../platform/base/index.ts'
 import type { CommitWrite, CoordinatorRecord, TransactionId } from '../../protocols/atomic-commit/index.ts'
 import type { WriteId } from '../../protocols/consensus/index.ts'
+import type { TransactionWorld } from '../../sql/internal.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'
-import type { TransactionWorld } from '../world.ts'
 
 const RETRY_MS = 200
 /** Most decisions in one write: a replicated log accepts at most 1 MB at a time. */

@@ -2,7 +2,7 @@
 
 import { describeError, sleep } from '../../platform/base/index.ts'
 import { parseTransactionId, type TransactionId } from '../../protocols/atomic-commit/index.ts'
-import { txError, withSession } from '../../sql/internal.ts'
+import { NODE_WORLD, txError, withSession } from '../../sql/internal.ts'
 import { isPivot, SAGA_AGE_MS_MAX } from '../core/index.ts'
 import type { CoordinatorInfo, DecisionLogView } from '../log/decision-log.ts'
 import { viewDecisionLog } from '../log/open.ts'
@@ -15,7 +15,6 @@ import { preparedIn } from '../resource/operations.ts'
 import type { HeldLocks, ResourceManager } from '../resource/resource-manager.ts'
 import { withMembers } from '../run/database-group.ts'
 import { databaseNameOf, isPivotDatabase, peekPivot } from '../saga/pivot-rows.ts'
-import { NODE_WORLD } from '../world.ts'
 import { checkIdentities, identitiesOf, identitiesOnReplacedServer, LOG, missingNames } from './identities.ts'
 
 /**

@@ -1,8 +1,8 @@
 import { sleep, withTimeout } from '../../platform/base/index.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
+import type { TransactionWorld } from '../../sql/internal.ts'
 import type { Branch } from '../resource/branch.ts'
 import type { AgentOutcome, LastAgent } from '../resource/last-agent.ts'
-import type { TransactionWorld } from '../world.ts'
 
 const RETRY_MS = 200
 

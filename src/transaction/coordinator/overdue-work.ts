@@ -1,11 +1,10 @@
 import { abortable, BackgroundTask } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
-import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
+import type { TransactionWorld } from '../../sql/internal.ts'
+import { IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError, workLeaseMsOf } from '../../sql/internal.ts'
 import type { CoordinatorInfo, DecisionLog, DecisionLogView } from '../log/decision-log.ts'
 import { pendingSteps } from '../log/saga-log.ts'
-import { workLeaseMsOf } from '../log/work-lease.ts'
 import type { InDoubtBranches } from '../metrics.ts'
-import type { TransactionWorld } from '../world.ts'
 
 /** Shortest interval of the check, in ms. */
 const CHECK_MS_MIN = 2_500

@@ -8,13 +8,13 @@ import {
   shownError,
 } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
+import type { TransactionWorld } from '../../sql/internal.ts'
 import { CLOSE_GRACE_MS, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
 import { heuristicRollback } from '../errors.ts'
 import type { CoordinatorLease, DecisionLog } from '../log/decision-log.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { preparedIn } from '../resource/operations.ts'
 import type { PreparedBranch, ResourceManager } from '../resource/resource-manager.ts'
-import type { TransactionWorld } from '../world.ts'
 import { withConnectionLimit } from './connection-limit.ts'
 import { type CoordinatorOptions, TransactionCoordinator } from './coordinator.ts'
 

@@ -1,6 +1,6 @@
+import { andThen, type Waiter } from '../../platform/base/index.ts'
 import type { Busy, FileHost } from './file-host.ts'
 import type { FileParticipant } from './file-participant.ts'
-import { andThen, type Waiter } from './waiter.ts'
 
 /**
  * The branch of one transaction in a file. `prepare` and `commit` throw if nothing was written, and reject if the write

@@ -1,5 +1,4 @@
-import type { Clock, Timers } from '../../platform/base/index.ts'
-import type { Waiter } from './waiter.ts'
+import type { Clock, Timers, Waiter } from '../../platform/base/index.ts'
 
 /** Returned instead of a result when another writer or a prepared branch blocks the file. Nothing was changed. */
 export class Busy {

@@ -1,6 +1,5 @@
-import { Semaphore } from '../../platform/base/index.ts'
+import { andThen, Semaphore, type Waiter } from '../../platform/base/index.ts'
 import { Busy, type FileHost, type PreparedStore } from './file-host.ts'
-import { andThen, type Waiter } from './waiter.ts'
 
 /**
  * An SQLite file as a participant in two-phase commit: orders the writers of one process, and completes prepared

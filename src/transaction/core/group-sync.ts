@@ -1,4 +1,4 @@
-import type { Waiter } from './waiter.ts'
+import type { Waiter } from '../../platform/base/index.ts'
 
 /** Group commit: one sync of a file runs at a time, and serves all callers that asked before it began. */
 export class GroupSync {

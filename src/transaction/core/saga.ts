@@ -1,9 +1,6 @@
 /** The outcome of a transaction for its steps. `cancel` is the compensation of a saga, or the cancel phase of TCC. */
 export type Decision = 'confirm' | 'cancel'
 
-/** An operation of a step. `action` is the forward action of a saga, or the try phase of TCC. */
-export type StepOperation = 'action' | Decision
-
 /** A logged saga or TCC step: work that commits locally before its global transaction is decided. */
 export interface SagaStep {
   /** Position in the order in which the steps began, from 1. */

@@ -1,8 +1,8 @@
 import { nodeTimers } from '../../platform/host/index.ts'
+import { AHEAD_MS_MAX, workLeaseMsOf } from '../../sql/internal.ts'
 import type { Decision, Saga, SagaStep } from '../core/index.ts'
 import type { SagaLog, WaitingSaga } from './saga-log.ts'
 import { BY_INDEX, type SagaEntry, type SagaTable } from './saga-table.ts'
-import { AHEAD_MS_MAX, workLeaseMsOf } from './work-lease.ts'
 import { WriteBatcher } from './write-batcher.ts'
 
 interface Row {

@@ -1,4 +1,4 @@
-import type { Waiter } from '../core/index.ts'
+import type { Waiter } from '../../platform/base/index.ts'
 
 /** Most items in one statement. */
 const ITEMS_MAX = 200

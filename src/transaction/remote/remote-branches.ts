@@ -1,3 +1,4 @@
+import { ExpiringTable, type TableColumns } from '../../inbox/internal.ts'
 import {
   boundedWait,
   isFenbuError,
@@ -8,6 +9,7 @@ import {
 } from '../../platform/base/index.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
+import type { TransactionWorld } from '../../sql/internal.ts'
 import {
   ConnectionHolder,
   isConflict,
@@ -18,12 +20,10 @@ import {
 import { TxAborted } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'
-import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import { checkCanPrepare, preparedIn } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import type { OpenTransaction } from '../run/open-transaction.ts'
 import { awaitTransactions, enclose } from '../run/propagation.ts'
-import type { TransactionWorld } from '../world.ts'
 import { type BranchOutcome, callerOf } from './protocol.ts'
 
 /** Rows are kept for longer than a `Settlement` retries. */

@@ -1,12 +1,17 @@
+import {
+  decodeResult,
+  digestOfRequest,
+  ExpiringTable,
+  encodeResult,
+  type TableColumns,
+} from '../../inbox/internal.ts'
 import type { Clock } from '../../platform/base/index.ts'
+import type { TransactionWorld } from '../../sql/internal.ts'
 import { isConflict, txError } from '../../sql/internal.ts'
 import { TxAborted, TxOutcomeUnknown } from '../errors.ts'
 import type { Branch } from '../resource/branch.ts'
-import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import type { TransactionWorld } from '../world.ts'
 import type { OpenTransaction } from './open-transaction.ts'
-import { decodeResult, digestOfRequest, encodeResult } from './stored-results.ts'
 
 export const KEY_TABLE: TableColumns = {
   name: 'fenbu_key',

@@ -1,10 +1,14 @@
 import { setMaxListeners } from 'node:events'
+import type { OutboxDestination, PublishOptions } from '../../outbox/index.ts'
+import type { RoutedTopic } from '../../outbox/internal.ts'
+import { asTopic, checkEvent, insertsOf, withStoreAdvice } from '../../outbox/internal.ts'
 import type { HandlerScope } from '../../platform/async-context/internal.ts'
 import { asOwnWork } from '../../platform/async-context/internal.ts'
 import { invalidOption, isFenbuError, shownError, withReloadAdvice } from '../../platform/base/index.ts'
 import { isSameObject, valueFor } from '../../platform/frameworks/index.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import {
+  checkNotHeld,
   ISOLATION_LEVELS,
   isConflict,
   noteOtherDatabases,
@@ -13,11 +17,6 @@ import {
 } from '../../sql/internal.ts'
 import type { TransactionCoordinator } from '../coordinator/coordinator.ts'
 import { TxAborted } from '../errors.ts'
-import type { RoutedTopic } from '../outbox/destination.ts'
-import { checkEvent, type PublishOptions } from '../outbox/event-check.ts'
-import { insertsOf } from '../outbox/event-inserts.ts'
-import { asTopic, type OutboxDestination } from '../outbox/queue-topic.ts'
-import { withStoreAdvice } from '../outbox/store-advice.ts'
 import { Branch, type Work } from '../resource/branch.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
 import type { LastAgent } from '../resource/last-agent.ts'
@@ -27,7 +26,7 @@ import type { Step } from '../saga/step.ts'
 import type { Steps } from '../saga/steps.ts'
 import { type DatabaseGroup, groupOf } from './database-group.ts'
 import { poolWaitOf } from './pool-wait.ts'
-import { checkNotBesideHandler, checkNotHeld, groupClientOf } from './propagation.ts'
+import { checkNotBesideHandler, groupClientOf } from './propagation.ts'
 import type { AmbientTransaction, Transaction } from './transaction.ts'
 import { viewOf } from './transaction-view.ts'
 

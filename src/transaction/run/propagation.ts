@@ -5,7 +5,7 @@ import type { HandlerScope } from '../../platform/async-context/internal.ts'
 import { assert, checkFunction } from '../../platform/base/index.ts'
 import { warnOfUnfinishedWork } from '../../platform/telemetry/index.ts'
 import { type ClientObserver, isKysely, kyselyOrm } from '../../sql/clients/internal.ts'
-import type { CheckedClient, TableDatabase } from '../../sql/internal.ts'
+import type { CheckedClient } from '../../sql/internal.ts'
 import { BypassCheck, currentContext, holderOf, inContext, txError } from '../../sql/internal.ts'
 import type { DatabaseHandle } from '../resource/handle.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
@@ -65,17 +65,6 @@ export async function awaitTransactions(running: Iterable<Promise<unknown>>): Pr
     warnOfUnfinishedWork(
       `${own.gid} called close() or flush(), and was rolled back before its function returned`,
     )
-}
-
-/**
- * Fails with `TX_NESTED` instead of deadlocking if an enclosing transaction holds the write lock of this SQLite file.
- */
-export function checkNotHeld({ name, file }: TableDatabase): void {
-  const { enclosing }: TransactionContext = currentContext()
-  const holder = file && enclosing?.find((transaction) => transaction.holds(file))
-  if (!holder) return
-  const text = `${name} is an SQLite file that the enclosing transaction ${holder.gid} holds: do this before that transaction uses the file, use its tx, or use a file that holds neither its changes nor its key`
-  throw txError('TX_NESTED', text)
 }
 
 /** Fails with `TX_NESTED` if one of the handlers that have called `run` holds a transaction of the observer's client. */

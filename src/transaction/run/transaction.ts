@@ -1,6 +1,5 @@
+import type { OutboxDestination, PublishOptions } from '../../outbox/index.ts'
 import type { ConnectionHolder } from '../../sql/internal.ts'
-import type { PublishOptions } from '../outbox/event-check.ts'
-import type { OutboxDestination } from '../outbox/queue-topic.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
 import type { Step } from '../saga/step.ts'
 

@@ -1,9 +1,10 @@
 // The stored form of a pivot: its entry in the saga log, and its barrier rows.
 
 import { randomUUID } from 'node:crypto'
+import { pivotHasCommitted } from '../../inbox/core/index.ts'
 import type { Session } from '../../sql/internal.ts'
 import { txError, withSession } from '../../sql/internal.ts'
-import { PIVOT_NUMBER, pivotHasCommitted, type SagaStep } from '../core/index.ts'
+import { PIVOT_NUMBER, type SagaStep } from '../core/index.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 
 /** `fenbu_barrier`, with or without a schema. */

@@ -1,9 +1,10 @@
+import { BARRIER_TABLE, type Barrier } from '../../inbox/internal.ts'
 import { abortable, BackgroundTask, shownError, withTimeout } from '../../platform/base/index.ts'
 import { commandHint } from '../../platform/base/internal.ts'
 import { log } from '../../platform/telemetry/index.ts'
 import type { TransactionId } from '../../protocols/atomic-commit/index.ts'
 import { classifySqlError } from '../../sql/connection/index.ts'
-import type { Session } from '../../sql/internal.ts'
+import type { Session, TransactionWorld } from '../../sql/internal.ts'
 import {
   closeTask,
   inContext,
@@ -18,8 +19,6 @@ import type { Branch } from '../resource/branch.ts'
 import type { BranchId } from '../resource/branch-id.ts'
 import type { AgentOutcome, LastAgent } from '../resource/last-agent.ts'
 import type { BranchChanges, ResourceManager } from '../resource/resource-manager.ts'
-import type { TransactionWorld } from '../world.ts'
-import { BARRIER_TABLE, type Barrier } from './barrier.ts'
 import { fencePivot, isPivotDatabase, peekPivot, pivotNameOf, pivotStepOf } from './pivot-rows.ts'
 
 /** Runs `work` in a new transaction that has only a branch in the database. */

@@ -14,6 +14,7 @@ import {
 import { isSameObject } from '../../platform/frameworks/index.ts'
 import { runStep } from '../../platform/step/index.ts'
 import { outsideCalls } from '../../rpc/internal.ts'
+import type { TransactionWorld } from '../../sql/internal.ts'
 import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS, txError } from '../../sql/internal.ts'
 import {
   type Decision,
@@ -26,7 +27,6 @@ import {
 } from '../core/index.ts'
 import type { SagaLog } from '../log/saga-log.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import type { TransactionWorld } from '../world.ts'
 import { Actions } from './actions.ts'
 import type { Pivots } from './pivot.ts'
 import { sagaResource } from './saga-resource.ts'

@@ -3,36 +3,20 @@
 // It is needless if the action is itself a guarded function and never reached its barrier, because nothing
 // can then take effect later. Any other action may have sent a call that is still in progress.
 
+import { isGuarded, withdraw } from '../../inbox/internal.ts'
 import type { RunningStep } from '../../platform/step/index.ts'
 import { runningStep } from '../../platform/step/index.ts'
-import { txError } from '../../sql/internal.ts'
 import type { StepFunctions } from './step.ts'
 
 /** Bounds the entries whose cancel another process has run. Without its entry, a cancel runs as usual. */
 const UNSTARTED_MAX = 100_000
-
-const guardedFunctions = new WeakSet<object>()
-const states = new WeakMap<RunningStep, 'started' | 'withdrawn'>()
-
-/** Marks a function that has no effect before it calls `noteStart`. */
-export function markGuarded<Guarded extends object>(guarded: Guarded): Guarded {
-  guardedFunctions.add(guarded)
-  return guarded
-}
-
-/** Called before the first barrier row of a step is written. Fails if its cancel may have been skipped. */
-export function noteStart(step: RunningStep): void {
-  if (states.get(step) === 'withdrawn')
-    throw txError('TX_STEP_OVER', `step ${step.number} of ${step.gid} had failed before it got a connection`)
-  states.set(step, 'started')
-}
 
 /** Returns `watched`, the wrappers of `given`, with a cancel that is skipped after an unstarted action. */
 export function skippingEmptyCancels<Input, Result>(
   given: StepFunctions<Input, Result>,
   watched: StepFunctions<Input, Result>,
 ): StepFunctions<Input, Result> {
-  const areGuarded = (): boolean => guardedFunctions.has(given.action) && guardedFunctions.has(given.cancel)
+  const areGuarded = (): boolean => isGuarded(given.action) && isGuarded(given.cancel)
   if (!areGuarded()) return watched
 
   const unstarted = new Set<string>()
@@ -43,8 +27,7 @@ export function skippingEmptyCancels<Input, Result>(
         return await watched.action(input, call)
       } catch (error) {
         const step = runningStep()
-        if (step && !states.has(step) && areGuarded()) {
-          states.set(step, 'withdrawn')
+        if (step && areGuarded() && withdraw(step)) {
           if (unstarted.size >= UNSTARTED_MAX) unstarted.clear()
           unstarted.add(keyOf(step))
         }

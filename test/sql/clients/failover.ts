@@ -1,7 +1,7 @@
 // A failover is simulated by making the open connections of a pool read-only. New connections can write.
 import { expect, vi } from 'vitest'
 import { connect, openInbox, openOutbox } from '../../../src/transaction/index.ts'
-import { insertEvent } from '../../transaction/event-rows.ts'
+import { insertEvent } from '../../outbox/event-rows.ts'
 import { closing, openDatabase, openShop, recordingTopic } from './databases.ts'
 
 const CONNECTIONS = 3

@@ -10,9 +10,9 @@ import { recover } from '../../../src/tools/inspect/transactions/index.ts'
 import { connect, listInDoubt, openOutbox } from '../../../src/transaction/index.ts'
 import { freePort } from '../../free-port.ts'
 import { sharedMariaDb, sharedPostgres, sharedRabbitMq } from '../../interop/shared-engines.ts'
+import { insertEvents } from '../../outbox/event-rows.ts'
 import { startRelay } from '../../platform/engines/relay.ts'
 import { closing } from '../../sql/clients/databases.ts'
-import { insertEvents } from '../../transaction/event-rows.ts'
 import { startConsole } from './client.ts'
 
 function poolOf(url) {

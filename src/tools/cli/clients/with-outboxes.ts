@@ -1,4 +1,4 @@
-import type { WaitingEvents } from '../../../transaction/internal.ts'
+import type { WaitingEvents } from '../../../outbox/internal.ts'
 import { type OutboxDatabase, openOutboxDatabase } from '../../inspect/transactions/index.ts'
 import type { TlsFlags } from '../input/tls.ts'
 import { checkSchemaFlag, targetOf, withEngineCode } from './database-targets.ts'

@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import type { WaitingEvent } from '../../../transaction/internal.ts'
+import type { WaitingEvent } from '../../../outbox/internal.ts'
 import { retryEvents } from '../../inspect/transactions/index.ts'
 import type { NamedOutbox } from '../clients/with-outboxes.ts'
 import { cliError } from '../errors.ts'
@@ -134,7 +134,7 @@ async function retry(all: readonly Selection[], ids: readonly string[]): Promise
 
 async function redirect(ids: readonly string[], flags: Flags & { readonly to: string }): Promise<void> {
   checkNamed('redirect', ids, flags)
-  const { parseDestination } = await import('../../../transaction/internal.ts')
+  const { parseDestination } = await import('../../../outbox/internal.ts')
   const destination = parseDestination('fenbu outbox redirect', '--to', flags.to)
   await withSelections(ids, flags, async (all) => {
     checkFound(all, ids)

@@ -22,8 +22,8 @@ interface Flags extends TlsFlags {
 
 /** The modules that keep SQL tables, by their name in `--for`. */
 const MODULES: Readonly<Record<string, () => Promise<ModuleTables>>> = {
-  outbox: async () => (await import('../../../transaction/internal.ts')).OUTBOX_TABLES,
-  inbox: async () => (await import('../../../transaction/internal.ts')).INBOX_TABLES,
+  outbox: async () => (await import('../../../outbox/internal.ts')).OUTBOX_TABLES,
+  inbox: async () => (await import('../../../inbox/internal.ts')).INBOX_TABLES,
   transaction: async () => (await import('../../../transaction/internal.ts')).TRANSACTION_TABLES,
   log: async () => (await import('../../../transaction/internal.ts')).LOG_TABLES,
   lock: async () => (await import('../../../lock/internal.ts')).LOCK_TABLES,

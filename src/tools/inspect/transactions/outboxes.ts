@@ -1,5 +1,5 @@
+import type { WaitingEvent, WaitingEvents } from '../../../outbox/internal.ts'
 import type { TableDatabase } from '../../../sql/internal.ts'
-import type { WaitingEvent, WaitingEvents } from '../../../transaction/internal.ts'
 import type { OutboxEvent, OutboxList, ProblemCause } from '../types.ts'
 import { LOOKAHEAD, shortText, shownValue } from '../values.ts'
 import { BUSY_MS, type DatabaseTarget, hasTable, openDatabase } from './targets.ts'
@@ -30,7 +30,7 @@ export async function openOutboxDatabase(
   schema: string | undefined,
   statementMs?: number,
 ): Promise<OutboxDatabase> {
-  const { WaitingEvents } = await import('../../../transaction/internal.ts')
+  const { WaitingEvents } = await import('../../../outbox/internal.ts')
   const { database, close } = await (dialect === 'sqlite'
     ? openFile(name, url)
     : openPool(name, url, statementMs))

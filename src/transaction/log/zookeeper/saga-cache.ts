@@ -1,4 +1,4 @@
-import { isDue } from '../work-lease.ts'
+import { isDue } from '../../../sql/internal.ts'
 
 /** The last known state of a saga. Times are by the servers' clock. */
 export interface SagaSummary {

@@ -1,8 +1,7 @@
 import { unlessCode } from '../../../platform/base/index.ts'
-import { txError } from '../../../sql/internal.ts'
+import { txError, workLeaseMsOf } from '../../../sql/internal.ts'
 import type { Decision, Saga, SagaStep } from '../../core/index.ts'
 import type { SagaLog, WaitingSaga } from '../saga-log.ts'
-import { workLeaseMsOf } from '../work-lease.ts'
 import { CAS_FAILED, encoded, inBatches, type JsonNode, type LogTree, ROUNDS_MAX, SAGAS } from './log-tree.ts'
 import { isFree, SagaCache, type SagaSummary } from './saga-cache.ts'
 

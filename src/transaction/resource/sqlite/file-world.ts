@@ -1,5 +1,5 @@
 import { nodeClock, nodeTimers } from '../../../platform/host/index.ts'
-import type { TransactionWorld } from '../../world.ts'
+import type { TransactionWorld } from '../../../sql/internal.ts'
 import { Wal } from './wal.ts'
 
 /** The environment of an SQLite file, which simulations replace. Its timers keep the process alive. */

@@ -1,9 +1,8 @@
-import { TIMER_MS_MAX } from '../../../platform/base/index.ts'
+import { TIMER_MS_MAX, toPromise } from '../../../platform/base/index.ts'
 import type { SqliteResult } from '../../../sql/connection/sqlite/index.ts'
 import type { Session } from '../../../sql/internal.ts'
 import { txError } from '../../../sql/internal.ts'
 import { FileBranch } from '../../core/index.ts'
-import { toPromise } from '../../waiters.ts'
 import { sqliteProxy } from '../proxy/sqlite-client.ts'
 import type { SqliteClient, SqliteFile } from './sqlite-file.ts'
 

@@ -1,4 +1,4 @@
-import { type AsyncClosable, shownError } from '../../../platform/base/index.ts'
+import { type AsyncClosable, shownError, toPromise, toWaiter } from '../../../platform/base/index.ts'
 import type { ClientObserver, CurrentCheck } from '../../../sql/clients/internal.ts'
 import { classifySqlError } from '../../../sql/connection/index.ts'
 import {
@@ -10,7 +10,6 @@ import {
 } from '../../../sql/connection/sqlite/index.ts'
 import { txError } from '../../../sql/internal.ts'
 import { Busy, FileParticipant, type PreparedStore } from '../../core/index.ts'
-import { toPromise, toWaiter } from '../../waiters.ts'
 import { onDisk } from './disk.ts'
 import { type FileWorld, NODE_FILE_WORLD } from './file-world.ts'
 import { redo } from './redo.ts'

@@ -1,8 +1,7 @@
 import { realpathSync, statSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
-import { shownError } from '../../../platform/base/index.ts'
+import { shownError, toPromise, toWaiter } from '../../../platform/base/index.ts'
 import { GroupSync } from '../../core/index.ts'
-import { toPromise, toWaiter } from '../../waiters.ts'
 import { fileFailed } from './disk.ts'
 
 /**
