@@ -5,8 +5,9 @@ import { describe, expect, it } from 'vitest'
 
 /** The groups that each group may import, besides itself. */
 const MAY_IMPORT = {
-  tools: ['application', 'server', 'platform', 'protocols'],
-  application: ['platform', 'protocols'],
+  tools: ['application', 'server', 'sql', 'platform', 'protocols'],
+  application: ['sql', 'platform', 'protocols'],
+  sql: ['platform'],
   server: ['platform', 'protocols'],
   platform: [],
   protocols: [],
@@ -33,7 +34,7 @@ const SHARED_FILES = [
   'src/tools/inspect/types.ts',
 ]
 
-/** The packages that a module may import. Only `platform/engines` imports others, the drivers, and does so dynamically. */
+/** The packages that a module may import. Only `platform/engines` and `sql` import others, the drivers, and do so dynamically. */
 const PACKAGES = {
   'tools/cli': ['commander', 'string-width'],
   'platform/config': ['@exodus/bytes/encoding-lite.js', 'jsonc-parser'],
@@ -61,6 +62,8 @@ const OWN_IMPORTS = IMPORTS.filter(({ target }) => target.startsWith('.')).map((
   const path = join(dirname(found.file), found.target)
   return { ...found, path, from: moduleOf(found.file), to: moduleOf(path) }
 })
+const IMPORTS_BY_FILE = new Map(SOURCES.map((file) => [file, []]))
+for (const found of OWN_IMPORTS) IMPORTS_BY_FILE.get(found.file).push(found)
 const BETWEEN_MODULES = OWN_IMPORTS.filter(({ from, to }) => from !== to)
 
 const shown = (imports) => imports.map(({ file, target }) => `${file} imports ${target}`)
@@ -91,7 +94,8 @@ describe('imports', () => {
 
   it('name only the packages of their module', () => {
     const isListed = ({ file, target, isDynamic }) =>
-      PACKAGES[moduleOf(file)]?.includes(target) || (isDynamic && moduleOf(file) === 'platform/engines')
+      PACKAGES[moduleOf(file)]?.includes(target) ||
+      (isDynamic && /^src\/(?:platform\/engines|sql\/connection)\//.test(file))
     const packages = IMPORTS.filter(({ target }) => !/^(?:\.|node:)/.test(target))
     expect(shown(packages.filter((found) => !isListed(found)))).toEqual([])
   })
@@ -113,11 +117,25 @@ describe('imports', () => {
     for (const module of new Set(SOURCES.map(moduleOf))) visit(module, [])
   })
 
-  it('of workflows load only the steps of sagas from transactions', () => {
-    const loaded = BETWEEN_MODULES.filter(
-      ({ from, to, isType }) => from === 'workflow' && to === 'transaction' && !isType,
-    )
-    expect(new Set(loaded.map(({ path }) => path))).toEqual(new Set(['src/transaction/saga/shared.ts']))
+  it.each([
+    ['outbox', ['transaction', 'protocols/atomic-commit', 'rpc']],
+    ['inbox', ['transaction', 'protocols/atomic-commit', 'rpc']],
+    ['workflow', ['transaction', 'rpc']],
+  ])('of %s reach nothing of %j, not even a type', (module, others) => {
+    const reached = new Set(SOURCES.filter((file) => moduleOf(file) === module))
+    expect(reached.size).toBeGreaterThan(0)
+    for (const file of reached) for (const { path } of IMPORTS_BY_FILE.get(file) ?? []) reached.add(path)
+    expect([...reached].filter((file) => others.includes(moduleOf(file)))).toEqual([])
+  })
+
+  it('of RPC name nothing of sagas or pools, which add their metadata through one hook', () => {
+    const others = ['transaction', 'inbox', 'workflow', 'sql', 'platform/step']
+    const found = BETWEEN_MODULES.filter(({ from, to }) => from === 'rpc' && others.includes(to))
+    // The argument of a step is accepted as the options of a call.
+    expect(shown(found)).toEqual(['src/rpc/client/options.ts imports ../../platform/step/shared.ts'])
+
+    const naming = /HOLDERS_KEY|outgoingHolders|STEP_KEY|POSITION_KEY|fenbu-(?:holders|step)/
+    expect(filesBelow('src/rpc', '.ts').filter((file) => naming.test(readFileSync(file, 'utf8')))).toEqual([])
   })
 
   it('of the examples use the package as its users do', () => {
@@ -161,6 +179,11 @@ describe('every module', () => {
 
   it.each(directories)('%s says what it is', (directory) => {
     expect(readFileSync(`${directory}/README.md`, 'utf8').split('\n')[0]).toBe(`# ${basename(directory)}`)
+  })
+
+  it.each(['outbox', 'inbox', 'sql'])('%s has tests and a guide of its own name', (name) => {
+    expect(filesBelow(`test/${name}`, '.test.ts')).not.toEqual([])
+    expect([`docs/guide/${name}.md`, `docs/guide/${name}/index.md`].some(existsSync)).toBe(true)
   })
 })
 

@@ -23,10 +23,12 @@ const SIMULATIONS = {
     'zab-datagrams': LONG,
   },
   coordination: { tree: LONG },
+  inbox: { barrier: LONG },
   kv: { 'data-cp': SEEDS, 'data-ap': SEEDS },
   mq: { mq: LONG },
+  outbox: { outbox: LONG },
   sim: { register: SEEDS },
-  transaction: { saga: LONG, tcc: LONG, barrier: LONG, sqlite: LONG, outbox: LONG },
+  transaction: { saga: LONG, tcc: LONG, sqlite: LONG },
   workflow: { workflow: LONG },
 }
 /** Arguments of `npm run explore` for each protocol, by area. */
@@ -45,10 +47,12 @@ const MODELS = {
   'atomic-commit': ['atomic-commit', 'shared-log'],
   consensus: ['raft', 'zab', 'multi-paxos', 'paxos'],
   coordination: ['tree'],
+  inbox: ['barrier'],
   kv: ['data-sets'],
   mq: ['mq'],
+  outbox: ['files'],
   sim: ['register'],
-  transaction: ['saga', 'barrier', 'files'],
+  transaction: ['saga', 'files'],
   workflow: ['workflow'],
 }
 /** The inputs that an area's tests enumerate, pack or reach by a computed path. */

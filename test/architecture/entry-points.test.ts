@@ -8,7 +8,7 @@ import { type Modules, modulesOf } from '../loaded-modules.ts'
 const MODULES_MAX = {
   fenbu: 550,
   'fenbu/coordination': 200,
-  'fenbu/dal': 330,
+  'fenbu/dal': 340,
   'fenbu/dal/shards': 280,
   'fenbu/dubbo': 550,
   'fenbu/governance': 170,
@@ -16,7 +16,7 @@ const MODULES_MAX = {
   'fenbu/kv': 135,
   'fenbu/lock': 220,
   'fenbu/mq': 205,
-  'fenbu/nestjs': 590,
+  'fenbu/nestjs': 605,
   'fenbu/nestjs/microservices': 225,
   'fenbu/registry': 140,
   'fenbu/rpc': 440,

@@ -88,10 +88,11 @@ const PLATFORM_TIMERS = {
 /** They give the tasks of one module their common settings. */
 const TASK_FACTORIES = ['src/registry/registry-task.ts']
 
-const SQL_ERRORS = 'sql/connection/sql-errors.ts'
+/** The engines diagnose a refused login in the same way for all kinds of servers. */
+const SQL_ERRORS = ['sql/connection/sql-errors.ts', 'platform/engines/sql-logins.ts']
 /** The modules that reach an SQL database. */
 const SQL_MODULES =
-  /^(app|dal|id|lock|nestjs|session|transaction|workflow|tools\/cli|platform\/(engines|orm|sql))\//
+  /^(app|dal|id|inbox|lock|nestjs|outbox|session|sql|transaction|workflow|tools\/cli|platform\/engines)\//
 /** Numbers in those modules that only look like error numbers. */
 const OTHER_NUMBERS = {
   // Type OIDs.
@@ -183,12 +184,12 @@ describe('the source', () => {
     expect(findings((file) => file.platformTimers())).toEqual(exactly(Object.values(PLATFORM_TIMERS).flat()))
   })
 
-  it('has the error codes and numbers of SQL databases in one file', () => {
-    expect(findings((file) => file.sqlErrorCodes())).toEqual(exactly([SQL_ERRORS]))
+  it('has the error codes and numbers of SQL databases only in their two files', () => {
+    expect(findings((file) => file.sqlErrorCodes())).toEqual(exactly(SQL_ERRORS))
     const numbers = Object.entries(findings((file) => file.sqlErrorNumbers()))
     expect(Object.fromEntries(numbers.filter(([file]) => SQL_MODULES.test(file)))).toEqual({
       ...OTHER_NUMBERS,
-      ...exactly([SQL_ERRORS]),
+      ...exactly(SQL_ERRORS),
     })
   })
 

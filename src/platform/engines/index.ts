@@ -2,6 +2,8 @@
 
 export { accessProblemOf, gaveNoAnswer, loginRefusalOf } from './access-problem.ts'
 export { httpAccessReason, recordedAccessReason, withAccessReason } from './access-reason.ts'
+/** @internal */
+export { driverFailure } from './driver.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole, SqlDialect } from './engine.ts'
 export { engineUrl, invalidEngineUrl } from './engine-url.ts'
 export { closedError, ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'

@@ -1,5 +1,5 @@
 // Loads the SQL drivers, by the rules of `platform/engines/driver.ts`.
-import { driverFailure } from '../../platform/engines/shared.ts'
+import { driverFailure } from '../../platform/engines/index.ts'
 
 export async function loadPg(): Promise<typeof import('pg').default> {
   try {
