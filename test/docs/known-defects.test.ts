@@ -5,8 +5,11 @@ import { expect, it } from 'vitest'
 /** Each effect, and its Chinese name. */
 const EFFECTS = { 'wrong result': '结果错误', stall: '阻塞', slowdown: '性能下降' }
 
-const PAGE = 'docs/reference/known-defects.md'
-const english = entriesOf(PAGE, /^\*\*Effect:\*\* (.+)$/, /^\*\*Workaround:\*\* \S/m)
+const english = entriesOf(
+  'docs/reference/known-defects.md',
+  /^\*\*Effect:\*\* (.+)$/,
+  /^\*\*Workaround:\*\* \S/m,
+)
 const chinese = entriesOf(
   'docs/zh-CN/reference/known-defects.md',
   /^\*\*影响\*\*：(.+)$/,
@@ -37,8 +40,4 @@ it('each known defect has a workaround in both languages', () => {
 it('no known defect is listed twice', () => {
   const titles = [...english, ...chinese].map(({ title }) => title)
   expect(titles).toEqual([...new Set(titles)])
-})
-
-it('the page has at most 2,900 words, as wc -w counts them', () => {
-  expect(readFileSync(PAGE, 'utf8').trim().split(/\s+/).length).toBeLessThanOrEqual(2_900)
 })

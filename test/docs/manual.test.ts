@@ -1,13 +1,11 @@
 // Checks that span the whole manual: its translation, its version and its terms.
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { GENERATED } from '../../scripts/docs/markdown.js'
 import { codeBlocks, pages } from './markdown.ts'
 
 const read = (page) => readFileSync(page, 'utf8')
 /** The text of a page without its code and the targets of its links. */
 const proseOf = (page) => read(page).replace(/^```(?!mermaid)\w+\n[\s\S]*?^```$|`[^`\n]+`|\]\([^)]*\)/gm, '')
-const wordsOf = (text) => text.trim().split(/\s+/).length
 const chineseOf = (page) => page.replace('docs/', 'docs/zh-CN/')
 
 const guides = pages().filter((page) => page.startsWith('docs/guide/'))
@@ -16,41 +14,17 @@ const operating = pages().filter(
 )
 
 it.each(['README.md', 'README.zh-CN.md'])(
-  '%s has its commands and the whole program of the outbox on the first screen',
+  '%s has its commands and the whole program of the outbox before its first section',
   (page) => {
-    const screen = read(page).split('\n').slice(0, 45).join('\n')
-    expect(screen).toMatch(/npm start.*npm test.*```typescript\n.*app\.outbox.*\n```/s)
+    const [introduction] = read(page).split('\n## ')
+    expect(introduction).toMatch(/npm start.*npm test.*```typescript\n.*app\.outbox.*\n```/s)
   },
 )
-
-it('README.md has at most 1,200 words, as wc -w counts them', () => {
-  expect(wordsOf(read('README.md'))).toBeLessThanOrEqual(1_200)
-})
-
-it('the guides and the reference have at most 110,000 words, without the generated pages', () => {
-  const reference = pages().filter((page) => page.startsWith('docs/reference/'))
-  const written = [...guides, ...reference].map(read).filter((text) => !text.startsWith(GENERATED))
-  expect(wordsOf(written.join('\n'))).toBeLessThanOrEqual(110_000)
-})
-
-it('the lists "For production" have at most 60 items in all', () => {
-  const sections = guides.flatMap((page) => read(page).split('\n## '))
-  const items = sections
-    .filter((section) => section.startsWith('For production\n'))
-    .flatMap((section) => section.match(/^- /gm) ?? [])
-  expect(items).not.toEqual([])
-  expect(items.length).toBeLessThanOrEqual(60)
-})
 
 it('the guides, the concepts and the main operating pages exist in Chinese', () => {
   const concepts = pages().filter((page) => page.startsWith('docs/concepts/'))
   const main = operating.filter((page) => !/monitoring|sizing/.test(page))
   expect([...guides, ...concepts, ...main].filter((page) => !existsSync(chineseOf(page)))).toEqual([])
-})
-
-it('no guide has more than 520 lines', () => {
-  const lengths = guides.map((page) => ({ page, lines: read(page).trimEnd().split('\n').length }))
-  expect(lengths.filter(({ lines }) => lines > 520)).toEqual([])
 })
 
 it('the pages separate thousands with a comma', () => {

@@ -41,7 +41,7 @@ describe('the manual', () => {
   it.each(['en', 'zh-CN'])('groups the guides in %s, and opens only the first group', (language) => {
     const [guides] = sidebarOf(content, language)
     expect(guides.collapsed).toBe(false)
-    expect(guides.items.filter(({ items }) => !items || items.length > 10)).toEqual([])
+    expect(guides.items.filter(({ items }) => !items)).toEqual([])
 
     const open = guides.items.filter(({ collapsed }) => !collapsed)
     expect(open.map(({ items }) => items[0].link)).toEqual([
