@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { anchorsOf, linkedFiles, links, pages } from './markdown.ts'
 
@@ -43,7 +44,16 @@ it('every page of the manual is reachable from its index', () => {
   expect(manual.filter((page) => !reached.has(page))).toEqual([])
 })
 
-it('ARCHITECTURE.md names only paths that exist', () => {
-  const paths = readFileSync('ARCHITECTURE.md', 'utf8').match(/(?<=`)(src|test|docs|scripts)\/[^`]+/g)!
-  expect(paths.filter((path) => !existsSync(path))).toEqual([])
+/** A path in backticks, unless it is a pattern. */
+const PATH = /(?<=`)(src|sim|test|docs|scripts|bench|examples|web)\/[^`\s*]*(?=`)/g
+const IN_THE_READERS_PROJECT = ['src/main.ts']
+
+it("the pages name only paths that exist, from the repository's root or from their own folder", () => {
+  const missing = pages().flatMap((page) =>
+    (readFileSync(page, 'utf8').match(PATH) ?? [])
+      .filter((path) => !IN_THE_READERS_PROJECT.includes(path))
+      .filter((path) => !existsSync(path) && !existsSync(join(dirname(page), path)))
+      .map((path) => `${page}: ${path}`),
+  )
+  expect(missing).toEqual([])
 })
