@@ -183,7 +183,7 @@ describe('every module', () => {
 
   it.each(['outbox', 'inbox', 'sql'])('%s has tests and a guide of its own name', (name) => {
     expect(filesBelow(`test/${name}`, '.test.ts')).not.toEqual([])
-    expect([`docs/guide/${name}.md`, `docs/guide/${name}/index.md`].some(existsSync)).toBe(true)
+    expect(readdirSync('docs/guide').map((page) => page.split(/[-.]/)[0])).toContain(name)
   })
 })
 

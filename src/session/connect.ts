@@ -4,7 +4,7 @@ import { checkTakesTls, openBackend, type SessionsTarget } from './backends/open
 import { resolveSessionsOptions, type SessionData, type SessionsOptions } from './options.ts'
 import { unavailable } from './records/records.ts'
 import { Sessions } from './sessions.ts'
-import type { LegacyStore } from './take-over/take-over.ts'
+import type { LegacyStore } from './takeover/take-over.ts'
 
 /** No session has this key or id. Reading it checks the connection, the credentials and the table. */
 const PROBE = 'fenbu-probe'
@@ -33,7 +33,7 @@ export async function connect<Data extends object = SessionData>(
   let legacy: LegacyStore | undefined
   try {
     if (resolved.takeOver) {
-      const { LegacyStore } = await import('./take-over/take-over.ts')
+      const { LegacyStore } = await import('./takeover/take-over.ts')
       legacy = await LegacyStore.open(resolved.takeOver, target, resolved)
       await legacy.probe(PROBE)
     }

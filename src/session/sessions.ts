@@ -25,7 +25,7 @@ import {
   Session,
   type WithRepository,
 } from './session.ts'
-import type { LegacyStore } from './take-over/take-over.ts'
+import type { LegacyStore } from './takeover/take-over.ts'
 
 /** A live session of a user. Its id is not stored, so it cannot be listed. */
 export interface SessionInfo<Data extends object = SessionData> {

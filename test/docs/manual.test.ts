@@ -43,7 +43,7 @@ it('only the guide to pools has a program that declares a reserve', () => {
   const declaring = guides
     .flatMap((page) => codeBlocks(page))
     .filter(({ code }) => code.includes('declarePoolReserve'))
-  expect(declaring.map(({ page }) => page).filter((page) => !page.endsWith('/pools.md'))).toEqual([])
+  expect(declaring.map(({ page }) => page).filter((page) => !page.endsWith('/sql-pools.md'))).toEqual([])
   expect(declaring).not.toEqual([])
 })
 

@@ -101,7 +101,7 @@ it.each([true, false])(
 )
 
 it('the programs of the guide for kafkajs, NestJS and BullMQ compile and print the documented output despite faults', async () => {
-  const programs = codeBlocks('docs/guide/transaction/kafka.md').flatMap(({ language, code }, at, blocks) =>
+  const programs = codeBlocks('docs/guide/outbox-kafka.md').flatMap(({ language, code }, at, blocks) =>
     language === 'typescript' && blocks[at + 1]?.language === 'text'
       ? { name: `guide-${at}`, code, output: `${blocks[at + 1].code}\n` }
       : [],

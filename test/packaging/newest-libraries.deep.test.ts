@@ -37,7 +37,7 @@ const SUITES = [
   ['platform/engines/sentinel.interop', '.'],
   ['platform/async-context/user-code.long', '.'],
   ['nestjs/conventions.long', '.'],
-  ['transaction/kafka-topic', 'suppresses tracing'],
+  ['outbox/kafka-topic', 'suppresses tracing'],
   ['workflow/leases.interop', 'fills the pool|through the hooks'],
   ['session/frameworks.interop', '^(express|(with )?@fastify/session 11\\.2)'],
 ]

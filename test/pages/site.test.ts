@@ -158,8 +158,8 @@ describe('the weight of a section in the search', () => {
   }))
 
   it.each([
-    ['outbox', 'guide/transaction/outbox.md'],
-    ['outbox', 'zh-CN/guide/transaction/outbox.md'],
+    ['outbox', 'guide/outbox.md'],
+    ['outbox', 'zh-CN/guide/outbox.md'],
     ['transactions', 'guide/transaction/index.md'],
     ['sagas', 'guide/transaction/saga-tcc.md'],
     ['RPC', 'guide/rpc.md'],

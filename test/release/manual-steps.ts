@@ -9,7 +9,7 @@ interface Step {
   readonly to: string
 }
 
-const KAFKA = 'docs/guide/transaction/kafka.md'
+const KAFKA = 'docs/guide/outbox-kafka.md'
 const SESSIONS = 'docs/guide/session.md'
 
 function withNamespace(from: string, to: string): Step {

@@ -84,9 +84,7 @@ describe('declarePoolReserve', () => {
   it('works as the guide shows', async () => {
     const pool = await pgPool()
     await pool.query('create table orders (sku text); create table attempts (sku text)')
-    const { code } = codeBlocks('docs/guide/transaction/pools.md').find(
-      ({ language }) => language === 'typescript',
-    )
+    const { code } = codeBlocks('docs/guide/sql-pools.md').find(({ language }) => language === 'typescript')
     const program = code
       .replace('process.env.DATABASE_URL!', JSON.stringify(pool.options.connectionString))
       .replaceAll(': string', '')

@@ -1,5 +1,4 @@
-import { engineUrl, invalidEngineUrl } from '../../platform/engines/index.ts'
-import { driverFailure } from '../../platform/engines/shared.ts'
+import { driverFailure, engineUrl, invalidEngineUrl } from '../../platform/engines/index.ts'
 
 /** The packages that Kysely's driver for SQL Server needs, and a factory of connections to one database. */
 export interface MssqlPackages {

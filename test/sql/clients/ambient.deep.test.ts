@@ -10,7 +10,7 @@ const load = createRequire(new URL('../../interop/package.json', import.meta.url
 
 /** The function `deliver` of the code block that contains `text`. */
 function deliverOf(text: string, scope: object) {
-  const block = codeBlocks('docs/guide/transaction/orm.md').find(({ code }) => code.includes(text))!
+  const block = codeBlocks('docs/guide/sql-orm.md').find(({ code }) => code.includes(text))!
   const { code } = load('esbuild').transformSync(block.code, { loader: 'ts', format: 'cjs' })
   return new Function('require', ...Object.keys(scope), `${code}; return deliver`)(
     load,

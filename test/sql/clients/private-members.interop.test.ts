@@ -89,9 +89,7 @@ it('Prisma is refused at the start if the server cannot prepare its statements',
 })
 
 it.each(['docs', 'docs/zh-CN'])('the ORM guide in %s lists the versions that the tests use', (folder) => {
-  const rows = readFileSync(`${folder}/guide/transaction/orm.md`, 'utf8').matchAll(
-    /^\| `(\S+)` \| ([\d.]+) \|$/gm,
-  )
+  const rows = readFileSync(`${folder}/guide/sql-orm.md`, 'utf8').matchAll(/^\| `(\S+)` \| ([\d.]+) \|$/gm)
   const { dependencies } = load('./package.json')
   const packages = ['@prisma/client', 'drizzle-orm', 'typeorm', 'kysely', 'knex', 'sequelize']
   expect([...rows].map(([, name, version]) => [name, version])).toEqual(

@@ -104,9 +104,7 @@ it('tx.use, the outbox and the inbox have the transaction type of each ORM', asy
 
 it("the guide's transaction over Prisma and Drizzle compiles", async () => {
   await thirdPartyPackage('sequelize')
-  const { code } = codeBlocks('docs/guide/transaction/orm.md').find((block) =>
-    block.code.includes('tx.use('),
-  )!
+  const { code } = codeBlocks('docs/guide/sql-orm.md').find((block) => block.code.includes('tx.use('))!
   const prismaPath = generatePrisma('postgres', 'order', 'model Order {\n sku String @id\n}')
   expectToCompile(`
 import { connect } from '${resolve('dist/transaction/index.js')}'

@@ -9,7 +9,7 @@ import { toolProject } from './shards-tools.ts'
 
 /** The block of the guide that has this command, for another database that has only the outbox. */
 const stepsOf = (command, dialect) =>
-  codeBlocks('docs/guide/transaction/schema.md')
+  codeBlocks('docs/guide/sql-schema.md')
     .find(({ code }) => code.includes(command))
     .code.replace('sql mysql --for outbox,inbox', `sql ${dialect} --for outbox`)
 

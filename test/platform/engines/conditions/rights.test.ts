@@ -6,7 +6,7 @@ import { rightsOf, rightsTable } from './rights.ts'
 /** The file with each module's scripts. */
 const SCRIPTS = {
   sessions: 'session/backends/redis.ts',
-  takeover: 'session/take-over/take-over.ts',
+  takeover: 'session/takeover/take-over.ts',
   locks: 'lock/engines/redis/scripts.ts',
   ids: 'id/stores/redis.ts',
   registry: 'registry/leased/redis-scripts.ts',
