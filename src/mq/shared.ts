@@ -1,4 +1,4 @@
-// The checks of a message, for the outbox and the inbox of `fenbu/transaction`. Loads no part of the connection.
+// The checks of a message, for the outbox and the inbox. Loads no part of the connection.
 export { runningSubscription, trackSubscriptions } from './consuming/running-subscription.ts'
 export {
   KEY_AND_DELAY_OPTIONS,
