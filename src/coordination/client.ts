@@ -75,7 +75,7 @@ export interface CoordinationClient extends OperationMethods {
     options?: CallOptions,
   ): Promise<Reply>
   /**
-   * Returns the product and version of one of the servers, such as `fenbu 0.7.0 (ZooKeeper 3.8.0)` or `ZooKeeper
+   * Returns the product and version of one of the servers, such as `fenbu 0.8.0 (ZooKeeper 3.8.0)` or `ZooKeeper
    * 3.8.0`.
    */
   serverVersion(options?: CallOptions): Promise<string>

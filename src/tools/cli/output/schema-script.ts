@@ -15,7 +15,7 @@ import { cliError } from '../errors.ts'
 export type Modules = ReadonlyMap<string, readonly TableDefinition[]>
 
 /** Oldest first. */
-const RELEASES = ['0.1.0', '0.1.1', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0']
+const RELEASES = ['0.1.0', '0.1.1', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0']
 /** The latest release in which a table without `since` may have been added. */
 const UNDATED = '0.6.0'
 
