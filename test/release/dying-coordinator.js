@@ -26,16 +26,11 @@ function watch(target, method) {
   }
 }
 
-/** True once a relay has leased every event with options, and has failed to publish each that is the first of its key. */
+/** True once a relay has leased every event, and has failed to publish each that is the first of its key. */
 async function haveEventsFailed() {
-  const queries = [
-    `select 1 from fenbu_event where options not like '%"leased"%'`,
-    'select 1 from fenbu_outbox where message_id not in (select message_id from fenbu_outbox_failure)',
-    `select 1 from fenbu_event e where message_id not in (select message_id from fenbu_outbox_failure)
-      and not exists (select 1 from fenbu_event f where f.key_hash = e.key_hash and f.seq < e.seq)`,
-  ]
-  for (const database of [orders, stock])
-    for (const query of queries) if ((await rowsOf(database, query)).length > 0) return false
+  const query = `select 1 from fenbu_event e where leases = 0 or attempts = 0
+    and not exists (select 1 from fenbu_event f where f.key_hash = e.key_hash and f.seq < e.seq)`
+  for (const database of [orders, stock]) if ((await rowsOf(database, query)).length > 0) return false
   return true
 }
 
@@ -60,7 +55,12 @@ for (const database of [orders, stock]) {
   )
 }
 for (const database of [orders, stock]) {
-  const transactions = await connect({ ...options, topics: [topic, orderedTopic], keys: { database } })
+  const transactions = await connect({
+    ...options,
+    service: 'shop',
+    topics: [topic, orderedTopic],
+    keys: { database },
+  })
   await runKeyed(transactions, database, topic, 'first result')
   await handleMessage(transactions, database)
   await transactions.run(async (tx) => {

@@ -37,12 +37,16 @@ export async function newDatabase(url) {
   return url.replace(/[^/]*$/, name)
 }
 
-/** Calls `write` with a new database, or with the URL of a key store. Returns its result, with what it has stored as `dump`. */
+/**
+ * Calls `write` with a new database, or with the URL of a key store. Returns its result, with what it has stored as `dump`.
+ * A writer of live rows takes that dump itself, before it closes its clients.
+ */
 export async function capture(engineUrl, write) {
   const store = KEY_STORES[schemeOf(engineUrl)]
   if (!store) {
     const url = await newDatabase(engineUrl)
-    return { ...(await write(url)), dump: dumpSql(url) }
+    const result = await write(url)
+    return { ...result, dump: result?.dump ?? dumpSql(url) }
   }
 
   const before = await store.read(engineUrl)

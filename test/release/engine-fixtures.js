@@ -3,7 +3,7 @@ import { mock } from 'node:test'
 import { capture, dumpSql, newDatabase, openSql, restore, runSql } from './engine-dump.js'
 import { SESSION_OPTIONS } from './feature-state.js'
 import { importFrom, importModule } from './released-build.js'
-import { checkFence, FAR_FUTURE_MS, INSTANCES, RULE_DOCUMENTS } from './stored-state.js'
+import { checkFence, FAR_FUTURE_MS, INSTANCES, loginLimiter, RULE_DOCUMENTS } from './stored-state.js'
 
 /** A session and its index by user, as the commands that store them again. */
 export async function writeRedis(release, redisUrl) {
@@ -87,6 +87,27 @@ export async function writeLiveRows(release, mysqlUrl) {
   const written = { nowMs: Date.now(), dump: dumpSql(url) }
   await Promise.all([locks.close(), registry.close()])
   return written
+}
+
+/** The entry of a lock, as it is while this process holds it. */
+export async function writeHeldLock(release, engineUrl) {
+  const { connect } = await importFrom(release, 'fenbu/lock')
+  let locks
+  const written = await capture(engineUrl, async (url) => {
+    locks = connect(url, { ttlMs: 600_000 })
+    await locks.lock('held')
+    return { process: `localhost:${process.pid}`, nowMs: Date.now() }
+  })
+  await locks.close()
+  return written
+}
+
+/** Two takes of `loginLimiter` in the store at `limits`. */
+export async function writeLimiter(release, limits) {
+  const app = await (await importFrom(release, 'fenbu')).connect({ limits })
+  for (let count = 0; count < 2; count++) await loginLimiter(app).take('用户-7')
+  await app.close()
+  return { nowMs: Date.now() }
 }
 
 /** The versions 1 and 2 of the rules under the root `released`. */

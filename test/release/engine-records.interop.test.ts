@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectIds } from '../../src/id/index.ts'
+import { connect } from '../../src/index.ts'
 import { connect as connectLocks, SqlFence } from '../../src/lock/index.ts'
 import { NacosEngine, registerInstances, replaceConfig } from '../../src/platform/engines/nacos/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
@@ -7,12 +8,19 @@ import { connect as connectSessions } from '../../src/session/index.ts'
 import { connect as connectTransactions, openSqlite } from '../../src/transaction/index.ts'
 import { startNacosStandIn } from '../nacos/stand-in.ts'
 import { closing, openDatabase } from '../sql/clients/databases.ts'
+import { fenbu } from '../tools/cli/command-line.ts'
 import { openSql, runSql } from './engine-dump.js'
 import { recorded, releasesWith } from './fixture-directory.ts'
-import { dumpsOf, engineWith, expectRules } from './restored-engine.ts'
+import { dumpsOf, engineWith, expectLastPermit, expectRules } from './restored-engine.ts'
 import { checkFence, FAR_FUTURE_MS, INSTANCES } from './stored-state.js'
 
 const timeoutMs = 60_000
+
+/** Moves the times in a text, in milliseconds and in microseconds, from the time of a dump to now. */
+function withTimesMoved(text, dumpMs) {
+  const elapsedMs = Date.now() - dumpMs
+  return text.replace(/\b\d{13}(?=(\d{3})?\b)/g, (ms) => `${Number(ms) + elapsedMs}`)
+}
 
 async function expectInstances(url) {
   await using registry = await openRegistry(url, { cacheFolder: false })
@@ -60,16 +68,28 @@ it.each(releasesWith('mysql-live-rows'))(
     await runSql(url, `update fenbu_registry set expires_ms = ${FAR_FUTURE_MS}`)
     await expectInstances(url)
 
-    // The journal has times in milliseconds and microseconds. This moves them from the time of the dump to now.
     const [{ journal }] = await runSql(url, `select journal from fenbu_lock where queue = 'lock:held'`)
-    const moved = `${journal}`.replace(
-      /\b\d{13}(?=(\d{3})?\b)/g,
-      (ms) => `${Number(ms) + Date.now() - nowMs}`,
-    )
+    const moved = withTimesMoved(`${journal}`, nowMs)
     await runSql(url, `update fenbu_lock set journal = '${moved}', delete_ms = ${FAR_FUTURE_MS}`)
     await using locks = connectLocks(url)
     await locks.ready()
     await expect(locks.lock('held', { timeoutMs: 0 })).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
+  },
+)
+
+it.each(dumpsOf('held-locks'))(
+  'the entry of a lock of %s in %s names its process',
+  async (_, engine, { dump, nowMs, process }) => {
+    const url = await engineWith(engine, JSON.parse(withTimesMoved(JSON.stringify(dump), nowMs)))
+    expect((await fenbu('locks', 'held', '--url', url)).stdout).toContain(process)
+  },
+)
+
+it.each(dumpsOf('limiter'))(
+  'the window of a limiter of %s continues in %s',
+  async (_, engine, { dump, nowMs }) => {
+    const limits = await engineWith(engine, JSON.parse(withTimesMoved(JSON.stringify(dump), nowMs)))
+    await expectLastPermit(await closing(connect({ limits })))
   },
 )
 

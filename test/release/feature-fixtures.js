@@ -99,13 +99,22 @@ async function writeRound(app, round) {
   return (await sessions.create({ userId: 7, round })).id
 }
 
-/** An account, and an exchange of each plugin type. */
+/** An account, an exchange of each plugin type, and a policy and an operator policy for a queue. */
 async function writeBrokerRound(round) {
   const request = (route, body) => manage(MANAGEMENT_PORT, route, body)
   for (const queue of ['due', 'hashed']) await request(`PUT queues/%2F/${queue}`, { durable: true })
   await request(`PUT vhosts/${round}`, {})
   await request(`PUT users/${round}`, { password: 'secret', tags: 'management' })
   await request(`PUT permissions/${round}/${round}`, { configure: '^own', write: '.*', read: '' })
+  await request(`PUT queues/%2F/capped-${round}`, { durable: true })
+  const policy = (definition) => ({
+    pattern: `^capped-${round}$`,
+    'apply-to': 'queues',
+    priority: 2,
+    definition,
+  })
+  await request(`PUT policies/%2F/${round}`, policy({ 'max-length': 5, overflow: 'reject-publish' }))
+  await request(`PUT operator-policies/%2F/${round}`, policy({ 'max-length': 1 }))
   await request(`PUT exchanges/%2F/hash-${round}`, { type: 'x-consistent-hash', durable: true })
   await request(`POST bindings/%2F/e/hash-${round}/q/hashed`, { routing_key: '3' })
   await request(`PUT exchanges/%2F/later-${round}`, {

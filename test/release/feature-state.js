@@ -44,11 +44,17 @@ export async function manage(port, route, body = undefined, login = 'guest:guest
   return text && JSON.parse(text)
 }
 
-/** The broker's accounts and topology, and the number of messages in each partition of the ordered queue. */
+/** The broker's accounts, topology and policies, and the number of messages in each partition of the ordered queue. */
 export async function readBroker(port) {
-  const { users, vhosts, permissions, exchanges, queues, bindings } = await manage(port, 'GET definitions')
+  const { users, vhosts, permissions, exchanges, queues, bindings, policies, parameters } = await manage(
+    port,
+    'GET definitions',
+  )
   const partitions = (await manage(port, 'GET queues'))
     .filter(({ name }) => name.startsWith('steps.part.'))
     .map(({ name, messages }) => ({ name, messages }))
-  return { definitions: { users, vhosts, permissions, exchanges, queues, bindings }, partitions }
+  return {
+    definitions: { users, vhosts, permissions, exchanges, queues, bindings, policies, parameters },
+    partitions,
+  }
 }

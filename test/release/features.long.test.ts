@@ -89,10 +89,12 @@ async function expectBroker(app, port, { definitions, partitions }, expect) {
   // A cluster starts its broker after its members are ready.
   await expect.poll(async () => (await readBroker(port)).partitions).toEqual(partitions)
   for (const [kind, entries] of Object.entries((await readBroker(port)).definitions)) {
-    expect(entries, kind).toHaveLength(definitions[kind].length)
-    for (const entry of definitions[kind])
-      expect(entries, kind).toContainEqual(expect.objectContaining(entry))
+    // The releases before 0.7.0 have no policies.
+    const stored = definitions[kind] ?? []
+    expect(entries, kind).toHaveLength(stored.length)
+    for (const entry of stored) expect(entries, kind).toContainEqual(expect.objectContaining(entry))
   }
+  if (definitions.policies) await expectPolicies(app, expect)
   for (const round of ROUNDS)
     expect(await manage(port, 'GET whoami', undefined, `${round}:secret`)).toMatchObject({ name: round })
 
@@ -118,6 +120,15 @@ async function expectBroker(app, port, { definitions, partitions }, expect) {
       (await manage(port, 'POST queues/%2F/due/get', peek)).map(({ payload }) => payload).sort(),
     )
     .toEqual(ROUNDS.toSorted())
+}
+
+/** The queue of each round has the limit of its operator policy, and the overflow of its policy. */
+async function expectPolicies(app, expect) {
+  for (const round of ROUNDS) {
+    const queue = app.queue(`capped-${round}`, { declare: false })
+    await queue.send('first')
+    await expect(queue.send('second')).rejects.toMatchObject({ code: 'MQ_NOT_TAKEN' })
+  }
 }
 
 /** The first `count` messages of a queue. */

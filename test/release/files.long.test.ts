@@ -10,7 +10,8 @@ import { startServer } from '../../src/server/index.ts'
 import { closing } from '../sql/clients/databases.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { releasesWith, unpack } from './fixture-directory.ts'
-import { expectRules } from './restored-engine.ts'
+import { releasesSince } from './released-build.js'
+import { expectLastPermit, expectRules } from './restored-engine.ts'
 import { COMMIT_RECORDS, keyedReplies } from './stored-state.js'
 
 function setClock(nowMs) {
@@ -29,6 +30,32 @@ it.each(releasesWith('key-log'))(
       'SHOP_SOLD_OUT: released',
       { error: 'SHOP_SOLD_OUT' },
     ])
+  },
+)
+
+it.each(releasesSince('f7a939bc'))(
+  'the RPC key log of %s refuses a repeat with other metadata',
+  async (release) => {
+    const { directory, expected } = await unpack(release, 'key-log', onTestFinished)
+    setClock(expected.nowMs)
+    const replies = await keyedReplies({ ...rpc, openRegistry }, join(directory, 'keys'), 'current', 'west')
+    expect(replies).toEqual(Array(4).fill(expect.stringContaining('RPC_KEY_REUSED')))
+  },
+)
+
+it.each(releasesWith('first-writes'))(
+  "a server's log of %s keeps the first version of its CP data sets, and the window of a limiter",
+  async (release) => {
+    const { directory, expected } = await unpack(release, 'first-writes', onTestFinished)
+    setClock(expected.nowMs)
+    const { url } = await closing(startServer({ port: 0, data: join(directory, 'data') }))
+    const app = await closing(connect(url, { registry: { cacheFolder: false } }))
+
+    const balances = app.kv('balances', { consistency: 'cp' })
+    expect(expected.version).toBeGreaterThan(2 ** 32)
+    expect(await balances.get('键盘')).toMatchObject({ value: { left: 3 }, version: expected.version })
+    expect((await balances.put('鼠标', 1)).version).toBe(expected.version + 1)
+    await expectLastPermit(app)
   },
 )
 

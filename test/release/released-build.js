@@ -7,7 +7,16 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 
 /** The commit of each release, oldest first. Each has a directory in `fixtures`. */
-export const RELEASES = ['0733f47', 'cb9c403', 'ee3025e4', 'd5e4cd65', '89c729c9', '1cdbe3aa', 'bc1d774e']
+export const RELEASES = [
+  '0733f47',
+  'cb9c403',
+  'ee3025e4',
+  'd5e4cd65',
+  '89c729c9',
+  '1cdbe3aa',
+  'bc1d774e',
+  'f7a939bc',
+]
 
 /** The only release that must run beside the current code. */
 export const LATEST_RELEASE = RELEASES.at(-1)

@@ -5,7 +5,7 @@ import { sharedConsul, sharedEtcd } from '../interop/shared-engines.ts'
 import { openDatabase } from '../sql/clients/databases.ts'
 import { restore } from './engine-dump.js'
 import { recorded, releasesWith } from './fixture-directory.ts'
-import { RULE_DOCUMENTS } from './stored-state.js'
+import { loginLimiter, RULE_DOCUMENTS } from './stored-state.js'
 
 const KEY_STORES = {
   etcd: sharedEtcd,
@@ -35,4 +35,11 @@ export async function expectRules(url) {
   expect(await store.versions()).toEqual([1, 2])
   const records = [await store.read(1), await store.get()]
   expect(records.map(({ book }) => book.document)).toEqual(RULE_DOCUMENTS)
+}
+
+/** The application's store has the window of `loginLimiter`. */
+export async function expectLastPermit(app) {
+  const logins = loginLimiter(app)
+  expect(await logins.take('用户-7')).toMatchObject({ allowed: true, remaining: 0 })
+  expect(await logins.take('用户-7')).toMatchObject({ allowed: false })
 }

@@ -1,21 +1,12 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
 import { defineAlbum } from '../workflow/fixtures/album.mjs'
-import { codeOf, HOUR_MS, MINUTE_MS, open } from '../workflow/setup.ts'
-import { openSql } from './engine-dump.js'
+import { codeOf, HOUR_MS, MINUTE_MS } from '../workflow/setup.ts'
 import { releasesSince } from './released-build.js'
-import { dumpsOf, engineWith } from './restored-engine.ts'
-import { FAR_FUTURE_MS, orderWorkflow, SYNC_LIMITS } from './stored-state.js'
+import { dumpsOf } from './restored-engine.ts'
+import { workflowsWith } from './restored-workflows.ts'
+import { orderWorkflow, SYNC_LIMITS } from './stored-state.js'
 
 const since = (first) => dumpsOf('runs').filter(([release]) => releasesSince(first).includes(release))
-
-/** Workflows on the restored table, at the time at which it was written. */
-async function workflowsWith(engine, dump) {
-  const { client, close } = openSql(await engineWith(engine, dump))
-  onTestFinished(close)
-  const workflows = await open(client)
-  await workflows.advance(FAR_FUTURE_MS - Date.now())
-  return workflows
-}
 
 it.each(dumpsOf('runs'))(
   'the runs that %s has stored in %s continue, and repeat no step',

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Kysely } from 'kysely'
+import { Kysely, Migrator } from 'kysely'
 import { dumpSql, newDatabase } from './engine-dump.js'
 import { commandOf, importFrom } from './released-build.js'
 import { accountsIn, eventsUntil, IDS, insertUuids, migrateHalf, TABLES } from './shard-journal.js'
@@ -31,22 +31,60 @@ export async function writeShardChanges(release, engineUrl, scratch) {
 export async function writeShardGuards(release, engineUrl, scratch) {
   const guarded = await newSources(engineUrl, 2)
   await createAccounts(release, { ds0: guarded.ds0 })
-  assert.equal(runCommand(release, scratch, accountsIn(guarded), ['rebalance', '--guard']).status, 0)
+  assert.equal(runCommand(release, scratch, accountsIn(guarded), ['rebalance']).status, 0)
 
-  const extended = await newSources(engineUrl, 2)
-  await withDb(release, eventsUntil(extended, 2022), async (db) => {
+  const extended = await createEvents(release, engineUrl)
+  const program = `const { extend } = await import('./dist/dal/internal.js')
+    const onProgress = ({ done, total }) => done === total && process.kill(process.pid, 'SIGKILL')
+    await extend(${JSON.stringify(eventsUntil(extended, 2024))}, { onProgress })`
+  runUntilKilled(release, program)
+  return { guards: dumpsOf(guarded), extension: dumpsOf(extended) }
+}
+
+/** The sources of a migration that has failed after a delete, and of an extension to 2024 that was killed before it opened its periods. */
+export async function writeShardInterruptions(release, engineUrl) {
+  const migrated = await newSources(engineUrl, 2)
+  await createAccounts(release, migrated)
+  await withDb(release, accountsIn(migrated), async (db) => {
+    async function up(on) {
+      await on.deleteFrom('accounts').where('id', '=', 0).execute()
+      throw new Error('the last step')
+    }
+    const provider = { getMigrations: async () => ({ first: { up } }) }
+    assert.equal((await new Migrator({ db, provider }).migrateToLatest()).error.message, 'the last step')
+  })
+
+  const extended = await createEvents(release, engineUrl)
+  const program = `const { extend } = await import('./dist/dal/internal.js')
+    const { dialect } = await import('fenbu/dal')
+    const { Kysely } = await import('kysely')
+    const last = new Kysely({ dialect: dialect(${JSON.stringify(extended.ds1)}) })
+    const isClosed = async () =>
+      String(Object.values(await last.selectFrom('fenbu_layout').selectAll().executeTakeFirst())).includes('closedFrom')
+    extend(${JSON.stringify(eventsUntil(extended, 2024))}).then(() => process.exit())
+    while (!(await isClosed())) await new Promise((resolve) => setTimeout(resolve, 10))
+    process.kill(process.pid, 'SIGKILL')`
+  runUntilKilled(release, program)
+  return { migration: dumpsOf(migrated), extension: dumpsOf(extended) }
+}
+
+/** New sources with the periods until 2022, and one row. */
+async function createEvents(release, engineUrl) {
+  const sources = await newSources(engineUrl, 2)
+  await withDb(release, eventsUntil(sources, 2022), async (db) => {
     await db.schema.createTable('events').addColumn('at', 'date').execute()
     await db
       .insertInto('events')
       .values({ at: new Date('2021-05-01Z') })
       .execute()
   })
-  const program = `const { extend } = await import('./dist/dal/internal.js')
-    const onProgress = ({ done, total }) => done === total && process.kill(process.pid, 'SIGKILL')
-    await extend(${JSON.stringify(eventsUntil(extended, 2024))}, { onProgress })`
-  const { signal } = spawnSync(process.execPath, ['--input-type=module', '--eval', program], { cwd: release })
-  assert.equal(signal, 'SIGKILL')
-  return { guards: dumpsOf(guarded), extension: dumpsOf(extended) }
+  return sources
+}
+
+function runUntilKilled(release, program) {
+  const options = { cwd: release, encoding: 'utf8' }
+  const { signal, stderr } = spawnSync(process.execPath, ['--input-type=module', '--eval', program], options)
+  assert.equal(signal, 'SIGKILL', stderr)
 }
 
 async function newSources(engineUrl, count) {

@@ -1,3 +1,4 @@
+import { Migrator } from 'kysely'
 import { describe, expect, it } from 'vitest'
 import { abortRebalance, extend, rebalance, unguard, verify } from '../../src/dal/internal.ts'
 import { databases, failure } from '../dal/databases.ts'
@@ -52,7 +53,7 @@ describe.each(['sqlite', 'postgres', 'mariadb'])('the shards that a release has 
     expect((await tablesIn(third)).includes('accounts_0')).toBe(action === 'finish')
   })
 
-  // SQLite accepts a foreign key to a column that does not exist, and has no insert guards.
+  // SQLite accepts a foreign key to a column that does not exist, and has neither insert guards nor extensions.
   if (engine === 'sqlite') return
 
   // The foreign key of `events` names a column of `kinds` that was renamed afterwards.
@@ -113,6 +114,36 @@ describe.each(['sqlite', 'postgres', 'mariadb'])('the shards that a release has 
         .insertInto('events')
         .values({ at: new Date('2022-05-01Z') })
         .execute()
+      expect(await db.selectFrom('events').selectAll().execute()).toHaveLength(2)
+    },
+  )
+
+  it.each(releasesWith('shard-interruptions'))(
+    'refuse to repeat a migration of %s that has changed data, until an operator confirms it',
+    async (release) => {
+      const sources = await restored(release, 'shard-interruptions', 'migration')
+      await using db = made.sharded(accountsIn(sources))
+      const provider = { getMigrations: async () => ({ first: { async up() {} } }) }
+      const rerun = async () => (await new Migrator({ db, provider }).migrateToLatest()).error
+      expect(await rerun()).toMatchObject({ code: 'DAL_MIGRATION_INTERRUPTED' })
+      expect(await accountIds(db)).toEqual(IDS.slice(1))
+
+      await using first = made.plain(sources.ds0)
+      await first.deleteFrom('fenbu_step').where('step', '=', 'migration/data').execute()
+      expect(await rerun()).toBeUndefined()
+    },
+  )
+
+  it.each(releasesWith('shard-interruptions'))(
+    'keep the new periods of an extension of %s closed until it is finished',
+    async (release) => {
+      const options = eventsUntil(await restored(release, 'shard-interruptions', 'extension'), 2024)
+      await using db = made.sharded(options)
+      const insert = db.insertInto('events').values({ at: new Date('2023-05-01Z') })
+      expect((await failure(insert)).message).toContain('fenbu dal extend is still adding')
+
+      await extend(options)
+      await insert.execute()
       expect(await db.selectFrom('events').selectAll().execute()).toHaveLength(2)
     },
   )

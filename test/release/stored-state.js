@@ -113,6 +113,33 @@ export function eventDestinations(app) {
   }
 }
 
+/**
+ * The ways into an inbox, each of which runs `work` once. Their argument goes into the part that tells a duplicate from other work
+ * with the same id: the subscription, the message of a step, the position of an RPC call in its step, and the request of a key.
+ */
+export async function inboxCalls({ connect, openInbox, stepHandler }, { client, transaction }, work) {
+  const inbox = await openInbox(client)
+  const app = await connect('embedded:')
+  await app.provide('stock', { take: inbox.guarded(async () => void (await work())) })
+  const stock = app.service('stock', { timeoutMs: 60_000 })
+  const step = (number) => ({ 'fenbu-step': `action ${number} c/1/1` })
+
+  const calls = {
+    message: (subscription) =>
+      inbox.idempotent('books', work)({ sku: '键盘' }, { messageId: 'message-1', subscription }),
+    stepMessage: (sku) => stepHandler(inbox.guarded(work))({ sku }, { headers: step(1) }),
+    stepCall: (position) => stock.with({ metadata: { ...step(2), 'fenbu-step-call': position } }).take(),
+    request: (sku) =>
+      transaction((tx) => inbox.keyed(tx, { scope: '用户-7', key: 'request-1', request: { sku } }, work)),
+  }
+  return { calls, close: () => app.close().then(() => inbox.close()) }
+}
+
+/** The stored limiter. One permit of the key `用户-7` is left. */
+export function loginLimiter(app) {
+  return app.limiter('login', { permits: 3, windowMs: 86_400_000 })
+}
+
 /** The workflow of the stored runs without children. A step returns `version`, which shows who has executed it. */
 export function orderWorkflow(version) {
   return async (flow, item) => {
@@ -127,7 +154,7 @@ export function orderWorkflow(version) {
 export const SYNC_LIMITS = { perKey: { key: (account) => account, limit: 1 }, perSecond: 0.001 }
 
 /** Provides a service on the key log in `folder`, and returns its replies to four calls with idempotency keys. */
-export async function keyedReplies({ openRegistry, ...rpc }, folder, version) {
+export async function keyedReplies({ openRegistry, ...rpc }, folder, version, tenant = 'east') {
   const SoldOut = rpc.defineError('SHOP_SOLD_OUT', { outcome: 'executed' })
   const envelope = async ({ args }, next) => {
     if (args[0] === 'plain') return await next()
@@ -150,7 +177,7 @@ export async function keyedReplies({ openRegistry, ...rpc }, folder, version) {
     for (const form of ['plain', 'wrapped'])
       replies.push(
         await client
-          .invoke('shop', method, [form], { idempotencyKey: form })
+          .invoke('shop', method, [form], { idempotencyKey: form, metadata: { tenant } })
           .catch((error) => `${error.code}: ${error.message}`),
       )
 

@@ -4,6 +4,7 @@ import { readBroker } from './feature-state.js'
 const TOPICS = {
   plain: {},
   keyed: { exchange: 'by-key', exchangeType: 'direct', routingKey: '订单' },
+  'with:colon': { exchange: 'by-key', exchangeType: 'direct', routingKey: '发票' },
   matched: { exchange: 'by-headers', exchangeType: 'headers', routingHeaders: { kind: 'report', pages: 2 } },
 }
 

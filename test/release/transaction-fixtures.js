@@ -1,13 +1,15 @@
-// Lets a release write outbox events and the outcomes of remote branches. Part of write-fixtures.js.
+// Lets a release write outbox events, the rows of an inbox, and the outcomes of remote branches. Part of write-fixtures.js.
+import assert from 'node:assert/strict'
+import { mock } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { context, propagation, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { W3CTraceContextPropagator } from '@opentelemetry/core'
 import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base'
 import { openClient } from '../sql/clients/clients.mjs'
-import { openSql, runSql } from './engine-dump.js'
+import { dumpSql, openSql, runSql } from './engine-dump.js'
 import { importFrom, importModule } from './released-build.js'
-import { eventDestinations } from './stored-state.js'
+import { eventDestinations, inboxCalls } from './stored-state.js'
 
 /** Leaves waiting events of each form. Each event is a text that names its form. */
 export async function writeEvents(release, url) {
@@ -16,25 +18,23 @@ export async function writeEvents(release, url) {
   propagation.setGlobalPropagator(new W3CTraceContextPropagator())
   const { openOutbox } = await importFrom(release, 'fenbu/transaction')
   const { client, transaction, close } = openClient('driver', url)
-
-  // A relay leases these and fails to publish them.
-  const down = { name: 'placed', publish: () => Promise.reject(new Error('the broker is down')) }
-  const orderedDown = { ...down, name: 'steps', ordered: true }
-  const failing = await openOutbox(client, { topics: [down, orderedDown] })
-  await transaction(async (tx) => {
-    await failing.publish(tx, down, 'failed')
-    for (const event of ['failed step', 'leased step'])
-      await failing.publish(tx, orderedDown, event, { key: '订单-1' })
-  })
-  while ((await runSql(url, 'select 1 from fenbu_outbox_failure')).length < 2) await sleep(10)
-  await failing.close()
-
-  // A closed outbox still stores events.
   const app = await (await importFrom(release, 'fenbu')).connect('embedded:')
   const destinations = eventDestinations(app)
   const { placed, steps, routed, jobs, orderedJobs } = destinations
-  const outbox = await openOutbox(client, { topics: Object.values(destinations) })
-  await outbox.close()
+
+  // A relay leases these and fails to publish them.
+  for (const topic of [placed, steps])
+    mock.method(topic, 'publish', () => Promise.reject(new Error('the broker is down')))
+  const failing = await openOutbox(client, { topics: [placed, steps] })
+  await transaction(async (tx) => {
+    await failing.publish(tx, placed, 'failed')
+    for (const event of ['failed step', 'leased step'])
+      await failing.publish(tx, steps, event, { key: '订单-1' })
+  })
+  while ((await runSql(url, 'select 1 from fenbu_event where attempts > 0')).length < 2) await sleep(10)
+  await failing.close()
+
+  const outbox = await openOutbox(client, { topics: Object.values(destinations), relay: false })
   const headers = { tenant: '租户' }
   await transaction(async (tx) => {
     await outbox.publish(tx, placed, 'plain 键盘')
@@ -57,13 +57,65 @@ export async function writeEvents(release, url) {
     return span.spanContext().traceId
   })
 
-  await Promise.all([app.close(), close()])
+  await Promise.all([outbox.close(), app.close()])
+  await close()
   for (const api of [trace, context, propagation]) api.disable()
-  const rows = await runSql(
-    url,
-    'select message_id, event from fenbu_outbox union all select message_id, event from fenbu_event',
-  )
-  return { traceId, ids: Object.fromEntries(rows.map((row) => [JSON.parse(row.event), `${row.message_id}`])) }
+  return { traceId, ids: await eventIds(url) }
+}
+
+/**
+ * Leaves the events of two services with topics of the same names, as the relay of `shop` does if it is killed while it publishes.
+ * It holds the leases of all its events except the last one, which was stored later.
+ */
+export async function writeLeasedEvents(release, url) {
+  const { openOutbox } = await importFrom(release, 'fenbu/transaction')
+  const { client, transaction, close } = openClient('driver', url)
+  let finish
+  const finished = new Promise((resolve) => (finish = resolve))
+  const publish = mock.fn(() => finished)
+  const topics = [
+    { name: 'placed', publish },
+    { name: 'steps', ordered: true, publish },
+  ]
+  const [placed, steps] = topics
+
+  const shop = await openOutbox(client, { topics, service: 'shop', relay: false })
+  const billing = await openOutbox(client, { topics, service: 'billing', relay: false })
+  await transaction(async (tx) => {
+    await billing.publish(tx, placed, 'of billing')
+    await shop.publish(tx, placed, 'leased')
+    for (const event of ['first step', 'second step']) await shop.publish(tx, steps, event, { key: '订单-1' })
+  })
+  const relay = await openOutbox(client, { topics, service: 'shop' })
+  while (publish.mock.callCount() < 2) await sleep(10)
+  await transaction((tx) => shop.publish(tx, steps, 'later step', { key: '订单-1' }))
+  const written = { ids: await eventIds(url), dump: dumpSql(url) }
+
+  finish()
+  await Promise.all([relay, shop, billing].map((outbox) => outbox.close()))
+  await close()
+  return written
+}
+
+/** The message id of each stored event, by the event. */
+async function eventIds(url) {
+  const rows = await runSql(url, 'select message_id, event from fenbu_event')
+  return Object.fromEntries(rows.map((row) => [JSON.parse(row.event), `${row.message_id}`]))
+}
+
+/** Leaves the rows of one call of each function of `inboxCalls`. */
+export async function writeInbox(release, url) {
+  const fenbu = {
+    ...(await importFrom(release, 'fenbu/transaction')),
+    ...(await importFrom(release, 'fenbu')),
+  }
+  const { client, transaction, close } = openClient('driver', url)
+  const work = mock.fn(async () => new Map([['键盘', 2n]]))
+  const { calls, close: closeInbox } = await inboxCalls(fenbu, { client, transaction }, work)
+  for (const call of Object.values(calls)) await call('first')
+  assert.equal(work.mock.callCount(), Object.keys(calls).length)
+  await closeInbox()
+  await close()
 }
 
 /** The rows of `fenbu_part` for the callers `c/1/1`, which has committed, and `c/1/2`, which has rolled back. */

@@ -17,7 +17,7 @@ export async function expectTablesOpenWhole(release, { log, urls }, orders, stoc
   )
 
   const hasEventOptions = releasesSince('cb9c403').includes(release)
-  if (hasEventOptions) for (const database of [orders, stock]) await postponeDelayedEvent(database)
+  if (hasEventOptions) for (const database of [orders, stock]) await postponeDelayedEvent(release, database)
 
   const hasFailures = releasesSince('ee3025e4').includes(release)
   if (hasFailures) await expectRecordedFailures(urls)
@@ -60,7 +60,7 @@ export async function expectTablesOpenWhole(release, { log, urls }, orders, stoc
       ['订单-1', 'created'],
       ['订单-1', 'paid'],
     ])
-  // The options of these events show that the release had leased them, so the broker may have a copy.
+  // The rows of these events show that the release had leased them, so the broker may have a copy.
   if (hasFailures) expect(duplicateFlags).toEqual([true, true])
 }
 
@@ -97,8 +97,16 @@ export async function renewRows(database) {
 }
 
 /** The stored time has passed since the fixture was written: this moves it to tomorrow. */
-async function postponeDelayedEvent(database) {
+async function postponeDelayedEvent(release, database) {
+  const tomorrowMs = Date.now() + 86_400_000
+  if (releasesSince('f7a939bc').includes(release)) {
+    await database.query(
+      `update fenbu_event set deliver_at_ms = ${tomorrowMs} where deliver_at_ms is not null`,
+    )
+    return
+  }
+
   const [{ options }] = await rowsOf(database, `select options from fenbu_event where key_hash is null`)
-  const later = String(options).replace(/\d{13}/, `${Date.now() + 86_400_000}`)
+  const later = String(options).replace(/\d{13}/, `${tomorrowMs}`)
   await database.query(`update fenbu_event set options = '${later}' where key_hash is null`)
 }

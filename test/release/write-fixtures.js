@@ -1,5 +1,5 @@
 // node test/release/write-fixtures.js URL…: lets the latest release write each fixture that fixtures/COMMIT lacks.
-// "Checks" in docs/reference/formats.md lists the engines and programs that it needs.
+// "Adding a release" in README.md lists the engines and programs that it needs.
 import assert from 'node:assert/strict'
 import { execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,7 +16,9 @@ import { capture, dumpSql, newDatabase, runSql, SQL_DIALECTS } from './engine-du
 import {
   writeEtcd,
   writeFence,
+  writeHeldLock,
   writeIds,
+  writeLimiter,
   writeLiveRows,
   writeLocks,
   writeNacos,
@@ -29,7 +31,7 @@ import { FEATURE_SERVERS } from './feature-state.js'
 import { openShards, SHARD_KEYS } from './plain-layout.js'
 import { buildRelease, commandOf, importFrom, importModule, LATEST_RELEASE } from './released-build.js'
 import { frequentSnapshots, spawnServer } from './server-process.js'
-import { writeShardChanges, writeShardGuards } from './shard-fixtures.js'
+import { writeShardChanges, writeShardGuards, writeShardInterruptions } from './shard-fixtures.js'
 import {
   CLUSTER_MEMBERS,
   CLUSTER_PORTS,
@@ -42,7 +44,7 @@ import {
   USERS,
 } from './stored-state.js'
 import { subscriptionTopology } from './subscription-topology.js'
-import { writeEvents, writeRemoteBranches } from './transaction-fixtures.js'
+import { writeEvents, writeInbox, writeLeasedEvents, writeRemoteBranches } from './transaction-fixtures.js'
 import {
   writeDiskAlarm,
   writeMysqlPosition,
@@ -50,7 +52,7 @@ import {
   writePosition,
   writeStatus,
 } from './wire-fixtures.js'
-import { writeFailedRuns, writeRuns } from './workflow-fixtures.js'
+import { writeFailedRuns, writeQueuedRuns, writeRuns } from './workflow-fixtures.js'
 
 const ENGINES = ['postgres', 'mysql', 'redis', 'etcd', 'consul', 'nacos']
 const urls = Object.fromEntries(process.argv.slice(2).map((url) => [url.split(':')[0], url]))
@@ -94,6 +96,7 @@ await archive('znode-log', writeZnodeLog)
 await archive('mysql-log', writeMysqlLog)
 await archive('saga', writeSaga)
 await archive('server-records', writeServerRecords)
+await archive('first-writes', writeFirstWrites)
 await archive('key-log', writeKeyLog)
 await archive('fixed-worker', writeFixedWorker)
 await archive('commit-records', writeCommitRecords)
@@ -101,14 +104,20 @@ await archive('mysql-position', () => writeMysqlPosition(release, urls.mysql))
 await archive('disk-alarm', () => writeDiskAlarm(release))
 await archive('status', () => writeStatus(release, join(scratch, 'status-server')))
 await archive('mysql-live-rows', () => writeLiveRows(release, urls.mysql))
-await archive('nacos', () => writeNacos(release, urls.nacos))
 await archiveOn('events', SQL_DIALECTS, writeEvents)
+await archiveOn('leased-events', SQL_DIALECTS, writeLeasedEvents)
+await archiveOn('inbox', SQL_DIALECTS, writeInbox)
 await archiveOn('runs', SQL_DIALECTS, writeRuns)
+await archiveOn('queued-runs', SQL_DIALECTS, writeQueuedRuns)
 await archiveOn('remote-branches', SQL_DIALECTS, writeRemoteBranches)
 await archiveOn('fences', SQL_DIALECTS, writeFence)
 await archiveOn('sessions', [...SQL_DIALECTS, 'redis'], writeSessions)
 await archiveOn('ids', [...SQL_DIALECTS, 'redis', 'etcd'], writeIds)
 await archiveOn('locks', ['postgres', 'mysql', 'etcd'], writeLocks)
+await archive('held-locks', () =>
+  byEngine(['postgres', 'mysql', 'redis', 'etcd'], (url) => writeHeldLock(release, url)),
+)
+await archiveOn('limiter', ['redis'], writeLimiter)
 await archiveOn('rules', ['redis', 'etcd', 'consul'], writeRules)
 await archive('shard-changes', () =>
   byEngine(SQL_DIALECTS, (url) => writeShardChanges(release, url, scratch)),
@@ -116,6 +125,10 @@ await archive('shard-changes', () =>
 await archive('shard-guards', () =>
   byEngine(['postgres', 'mysql'], (url) => writeShardGuards(release, url, scratch)),
 )
+await archive('shard-interruptions', () =>
+  byEngine(['postgres', 'mysql'], (url) => writeShardInterruptions(release, url)),
+)
+await archive('nacos', () => writeNacos(release, urls.nacos))
 rmSync(scratch, { recursive: true })
 
 /** Packs what `write` leaves in a directory, with its result as `expected.json`. */
@@ -286,6 +299,7 @@ async function writeTombstones(directory) {
   const clock = mock.method(Date, 'now', () => Date.UTC(2100, 0))
   const sessions = await (await importFrom(release, 'fenbu/session')).connect(
     `sqlite:${directory}/sessions.db`,
+    { namespace: 'default' },
   )
   for (const [id, data] of Object.entries({ session: { userId: 7 }, marker: { isLoggedOut: true } })) {
     await sessions.store().set(id, data)
@@ -366,6 +380,20 @@ async function writeServerRecords(directory) {
   await server.stop()
   await locks.close()
   return { process: `localhost:${process.pid}` }
+}
+
+/** A log without a snapshot: the first write to a CP data set, which sets the first version, and the window of a limiter. */
+async function writeFirstWrites(directory) {
+  const server = spawnServer(release, ['--port', '0', '--data', join(directory, 'data')])
+  try {
+    const url = await server.ready
+    const dataSets = (await importFrom(release, 'fenbu/kv')).connectDataSets(url)
+    const { version } = await dataSets.open('balances').put('键盘', { left: 3 })
+    await dataSets.close()
+    return { version, ...(await writeLimiter(release, url)) }
+  } finally {
+    await server.stop()
+  }
 }
 
 async function writeKeyLog(directory) {
