@@ -1,13 +1,12 @@
 // The first rule of compatibility: the programs in the manual of the last release work on this version, after the steps of the changelog.
 
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { programFolder } from '../built-package.ts'
 import { codeBlocks, outputOf, pages } from '../docs/markdown.ts'
 import { PROGRAMS_TIMEOUT_MS, runPrograms } from '../docs/run-programs.ts'
-import { sharedPostgres, sharedRabbitMq } from '../interop/shared-engines.ts'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { ts } from './compiler.js'
 import { STEPS } from './manual-steps.ts'
@@ -56,13 +55,6 @@ const isNest = ({ code, output }) =>
   code.includes("'@nestjs/core'") &&
   !/process\.env|'@nestjs\/testing'|'class-validator'/.test(code)
 
-/** The programs of an outbox or inbox that the present manual writes with `app.outbox` and `app.inbox`. */
-const rewritten = programs.filter(
-  ({ page, code }) =>
-    ['README.md', 'docs/guide/adopting.md', 'docs/guide/adopting-mikro-orm.md'].includes(page) &&
-    /open(Outbox|Inbox)\(/.test(code),
-)
-
 const present = pages()
   .filter((page) => PAGES.includes(page) || page.startsWith('docs/guide/'))
   .flatMap((page) => codeBlocks(page))
@@ -75,12 +67,6 @@ const isPresent = ({ code, output, language }) =>
 
 /** A program that imports another file of its page may get another one in the present manual. */
 const needsRun = (program) => !isPresent(program) || /['"]\.\//.test(program.code)
-
-/** These pages had examples for several terminals, which are only compiled. `readme.long.test.ts` runs that of Getting started. */
-const WALKTHROUGHS = ['docs/guide/mq.md', 'docs/guide/rpc.md']
-
-/** MikroORM 7 needs Node 22.17. npm installs this binary on Linux x64; elsewhere the tests must run on such a Node. */
-const NODE_24 = resolve('test/interop/node_modules/node-24/bin/node')
 
 /** A fragment such as a single method is no valid file, and one syntax error would stop all checks of types. */
 const isCompiled = ({ file, code }) =>
@@ -129,7 +115,7 @@ it('every program compiles, and every fragment uses fenbu correctly', () => {
   const isExpected = (error) =>
     OF_A_FRAGMENT.test(error) && !programs.some((each) => isStandalone(each) && error.startsWith(each.file))
 
-  expect(programs.filter(isCompiled).length).toBeGreaterThan(180)
+  expect(programs.filter(isCompiled).length).toBeGreaterThan(170)
   expect(errors.filter((error) => !isExpected(error))).toEqual([])
 })
 
@@ -153,27 +139,6 @@ it.each(programs.filter(isNest).filter(needsRun))(
   },
 )
 
-it('the programs that open their own outbox or inbox print the same', async () => {
-  const [postgres, rabbit] = await Promise.all([sharedPostgres(), sharedRabbitMq()])
-  // The exchanges and queues have fixed names. RabbitMQ gives the creator of a virtual host all permissions on it.
-  const created = await fetch(`http://127.0.0.1:${rabbit.managementPort}/api/vhosts/released-manual`, {
-    method: 'PUT',
-    headers: { authorization: `Basic ${btoa('guest:guest')}` },
-  })
-  expect(created.ok).toBe(true)
-  symlinkSync(resolve('test/interop/node_modules'), join(folder, 'docs/guide/adopting.md/node_modules'))
-  const env = { DATABASE_URL: postgres.url, AMQP_URL: `${rabbit.url}/released-manual` }
-
-  expect(rewritten).toHaveLength(4)
-  for (const program of rewritten) {
-    const node = program.page.includes('mikro-orm') && existsSync(NODE_24) ? NODE_24 : process.execPath
-    const options = { cwd: folder, env, encoding: 'utf8', timeout: 120_000 }
-    // The README shows no output.
-    const expected = { status: 0, stdout: program.output ?? '{ orderId: 1 }\n', stderr: '' }
-    expect(spawnSync(node, [compiledFile(program)], options), program.title).toMatchObject(expected)
-  }
-})
-
 // These need the engines and the setup of their own pages' tests, which run the present manual. If you change one of them,
 // list its step in `manual-steps.ts`, or run its released form here.
 it('the programs that need an engine or a further package are in the present manual, with the same output', () => {
@@ -181,8 +146,6 @@ it('the programs that need an engine or a further package are in the present man
     (each) =>
       !isStandalone(each) &&
       !isNest(each) &&
-      !rewritten.includes(each) &&
-      !WALKTHROUGHS.includes(each.page) &&
       (each.output !== undefined || each.isNamed || each.page === 'README.md'),
   )
 

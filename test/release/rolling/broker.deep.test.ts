@@ -149,7 +149,7 @@ it('a released leader adds a current member to a cluster with topic permissions'
   await expect.poll(() => publishAt(addedPort, 'other.paid')).toBe(403)
 })
 
-it('a cluster keeps its messages while it waits to store policies, and then takes no released member', async () => {
+it('a cluster applies its policies through its upgrade, whichever version leads', async () => {
   const file = join(temporaryDirectory(), 'definitions.json')
   writeFileSync(file, JSON.stringify(policyDefinitions()))
   const { addresses, upgrade } = await startReleasedCluster(['--definitions', file])
@@ -170,27 +170,14 @@ it('a cluster keeps its messages while it waits to store policies, and then take
 
   await upgrade(0)
   await leadOn(0)
+  await expect
+    .poll(async () => (await apiAt(ports[0])('POST definitions', policyDefinitions())).status)
+    .toBe(204)
   await upgrade(1)
-  const refused = await apiAt(ports[0])('POST definitions', policyDefinitions())
-  expect([refused.status, refused.body.reason]).toEqual([400, expect.stringContaining(addresses[2])])
-  expect([await keptAt(0), await keptAt(2)]).toEqual([1, 2])
+  expect([await keptAt(0), await keptAt(2)]).toEqual([2, 4])
 
   await upgrade(2)
-  expect([await keptAt(0), await keptAt(1), await keptAt(2)]).toEqual([4, 6, 8])
-
-  const port = await freePort()
-  const address = `127.0.0.1:${port}`
-  const flags = [
-    '--port',
-    `${port}`,
-    '--data',
-    temporaryDirectory(),
-    '--cluster',
-    [...addresses, address].join(),
-  ]
-  server('released', flags).ready.catch(() => undefined)
-  await expect.poll(() => askServer(address, { ask: 'report' }, { timeoutMs: SLOW_MS })).toBeDefined()
-  await expect(ask(2, { ask: 'add', address })).rejects.toThrow('does not support policies')
+  expect([await keptAt(0), await keptAt(1), await keptAt(2)]).toEqual([6, 8, 10])
 })
 
 function newMachine({ Broker, BrokerMachine, resolveBrokerOptions }) {

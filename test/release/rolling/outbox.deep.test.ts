@@ -3,7 +3,7 @@ import { closing, openShop } from '../../sql/clients/databases.ts'
 import { inCents, openDeliveries, withDefault } from '../../transaction/changed-schemas.ts'
 import { inRequest, startSdk } from '../../transaction/tracing.ts'
 import { eventDestinations } from '../stored-state.js'
-import { connect, load } from './versions.ts'
+import { BOTH_WAYS, connect, load } from './versions.ts'
 
 const MODULES = {
   released: await load('released', 'fenbu/transaction'),
@@ -33,8 +33,7 @@ it.each(['postgres', 'mysql'])(
     /** Starts a process whose writers order without a pause. */
     async function start(version, writers = WRITERS) {
       const { client, transaction } = await another()
-      const service = version === 'current' && { service: 'shop' }
-      const outbox = await closing(MODULES[version].openOutbox(client, { topics, ...service }))
+      const outbox = await closing(MODULES[version].openOutbox(client, { topics, service: 'shop' }))
       const order = (sku) =>
         transaction(async (tx) => {
           // The row lock numbers the orders of a key in the order of their commits.
@@ -70,12 +69,7 @@ it.each(['postgres', 'mysql'])(
       }
     }
     await deploy('current')
-
-    // The way back: one relay of this version stays until no event has a destination.
-    const stopLastRelay = await start('current', 0)
     await deploy('released')
-    await expect.poll(() => query('select 1 from fenbu_event where destination is not null')).toEqual([])
-    await stopLastRelay()
     await stage()
     for (const stop of stops) await stop()
 
@@ -88,9 +82,7 @@ it.each(['postgres', 'mysql'])(
   },
 )
 
-describe('a released process and a current relay', () => {
-  const [writer, relay] = ['released', 'current']
-
+describe.each(BOTH_WAYS)('a %s process and a %s relay', (writer, relay) => {
   it.each(['postgres', 'mysql', 'sqlite'])(
     'share the traced events of topics, routes and queues on %s',
     async (dialect) => {

@@ -1,7 +1,6 @@
 // A deploy and its rollback on the tables of the last release, by an account that has only that release's documented privileges.
 import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
@@ -77,8 +76,7 @@ it.each(Object.keys(DIALECTS))('every order is delivered and booked once on %s',
     )
     const publish = async (id, { messageId }) => void (await deliver(id, { messageId }))
     const topic = { name: 'placed', ordered: true, publish }
-    const service = version === 'current' && { service: 'shop' }
-    const outbox = await opened(openOutbox(pool, { topics: [topic], pollMs: 20, ...service }))
+    const outbox = await opened(openOutbox(pool, { topics: [topic], pollMs: 20, service: 'shop' }))
     const workflows = await opened(openWorkflows(pool, { pollMs: 20 }))
     const fulfil = workflows.define(
       'fulfil',
@@ -113,12 +111,8 @@ it.each(Object.keys(DIALECTS))('every order is delivered and booked once on %s',
 
   const before = await open('released')
   await stage(before)
-  await expect(open('current')).rejects.toMatchObject({
-    code: 'ENGINE_TABLE_MISSING',
-    message: expect.stringContaining('fenbu schema migrate'),
-  })
 
-  // The account gets no privilege on the tables that the migration adds.
+  // The account gets no privilege on any table that the migration adds.
   await migrate('current')
   await stage(before)
   const upgraded = await open('current')
@@ -129,9 +123,7 @@ it.each(Object.keys(DIALECTS))('every order is delivered and booked once on %s',
 
   const after = await open('released')
   await stage(upgraded, after)
-  await expect.poll(() => query('select 1 from fenbu_event where destination is not null')).toEqual([])
   await upgraded.close()
-  await query(/update fenbu_workflow[^;]+/.exec(readFileSync('docs/operating/upgrading.md', 'utf8'))[0])
   await stage(after)
   for (const id of orders.slice(STAGE_ORDERS)) await after.fulfil.signal(id, 'paid', true)
 

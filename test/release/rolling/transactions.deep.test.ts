@@ -89,26 +89,6 @@ it.each(BOTH_WAYS.flatMap((versions) => KILLS.map((kill) => [...versions, ...kil
   },
 )
 
-it.each([
-  ['before', [100, 100]],
-  ['after', [90, 110]],
-])(
-  'a current process settles the branch of a released one that was killed %s the commit of its last agent',
-  async (when, expected) => {
-    const { urls, left, right, balances, prepared } = await openMixedBank(server, mariadb.url)
-    const program = `${PACKAGES.released}/test/transaction/dying-coordinator.mjs`
-    const plan = { lastAgent: 'left', dies: '^insert into public.fenbu_decision', when }
-    const [, signal] = await once(fork(program, [urls.left, urls.right, JSON.stringify(plan)]), 'exit')
-    expect([signal, await prepared()]).toEqual(['SIGKILL', 1])
-
-    await left.query(`update fenbu_coordinator set lease_ends = now() - interval '1 s'`)
-    const { connect } = await load('current', 'fenbu/transaction')
-    await using _ = await connect({ log: urls.left, databases: { left, right }, leaseMs: 1_000 })
-    await expect.poll(prepared).toBe(0)
-    expect(await balances()).toEqual(expected)
-  },
-)
-
 it.each(BOTH_WAYS)(
   'a %s caller commits and rolls back the branch of a %s participant',
   async (caller, callee) => {

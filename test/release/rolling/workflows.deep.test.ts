@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { sharedPostgres } from '../../interop/shared-engines.ts'
@@ -95,7 +94,7 @@ it('workers of both versions share a backlog, and the released one continues res
       await flow.sleep('pause', 10)
       const retry = {
         attempts: 1,
-        ...(flow.id === 'stuck' && version === 'current' && { exhausted: 'stuck' }),
+        exhausted: flow.id === 'stuck' ? 'stuck' : 'fail',
       }
       return flow.step('mail', () => (isFixed ? version : Promise.reject(new Error('typo'))), { retry })
     })
@@ -161,11 +160,8 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
       }
       const ids = ['a1', 'a2', 'b1']
       const before = await worker(first)
-      // A released worker on MySQL takes the runs of one batch in any order.
-      for (const id of ids) {
-        await before.sync.start(id, id[0])
-        await before.workflows.advance(1)
-      }
+      await before.sync.startAll(ids.map((id) => [id, id[0]]))
+      await before.workflows.advance(1)
       await before.workflows.close()
 
       const { workflows, sync } = await worker('current')
@@ -186,50 +182,29 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     },
   )
 
-  it('a released worker keeps a delay, and executes a run with a priority after the statement for a rollback', async () => {
-    const { client, query } = await openShop('driver', dialect)
-    const earlier = await workflowsOf('released', client)
-    const starter = (await workflowsOf('current', client)).handle('job')
-    await starter.start('delayed', 1, { delayMs: HOUR_MS })
-    for (const id of ['urgent', 'signalled']) await starter.start(id, 1, { priority: 1 })
-    const job = earlier.define('job', () => {})
-    const states = () =>
-      Promise.all(['delayed', 'urgent', 'signalled'].map(async (id) => (await job.status(id)).state))
+  it.each(BOTH_WAYS)(
+    'the runs that a %s process starts keep their priorities, delays and deadlines on a %s worker',
+    async (first, second) => {
+      const { client } = await openShop('driver', dialect)
+      const starter = (await workflowsOf(first, client)).handle('job')
+      await starter.start('delayed', 'delayed', { delayMs: HOUR_MS })
+      await starter.start('expired', 'expired', {
+        delayMs: HOUR_MS,
+        deadline: new Date(Date.now() + HOUR_MS / 2),
+      })
+      await starter.start('ordinary', 'ordinary')
+      await starter.start('urgent', 'urgent', { priority: 1 })
 
-    await job.signal('signalled', 'go', true)
-    await earlier.advance(1_000)
-    expect(await states()).toEqual(['waiting', 'queued', 'completed'])
-    expect((await starter.status('signalled')).priority).toBe(1)
-
-    const [rollback] = /update fenbu_workflow[^;]+/.exec(readFileSync('docs/operating/upgrading.md', 'utf8'))
-    await query(
-      dialect === 'sqlite'
-        ? rollback.replace(/concat\(.*?\)/, `format || ' ' || version || ' ' || name`)
-        : rollback,
-    )
-    await earlier.advance(HOUR_MS)
-    expect(await states()).toEqual(['completed', 'completed', 'completed'])
-  })
-
-  it('a released process neither executes nor changes a run with a deadline, and its own runs get onAbort', async () => {
-    const { client } = await openShop('driver', dialect)
-    const run = (flow) => flow.waitFor('paid')
-    const earlier = await workflowsOf('released', client)
-    const workflows = await workflowsOf('current', client)
-    await workflows.handle('purchase').start(1, 1, { deadline: new Date(Date.now() + HOUR_MS) })
-    const purchase = earlier.define('purchase', run)
-    await purchase.start(2, 2)
-    await earlier.advance(MINUTE_MS)
-    await earlier.close()
-    await expect(purchase.cancel(1)).rejects.toMatchObject({ code: 'WORKFLOW_RECORD_UNREADABLE' })
-    await purchase.cancel(2)
-
-    const released = []
-    workflows.define('purchase', run, { onAbort: (id) => void released.push(id) })
-    await workflows.advance(2 * HOUR_MS)
-    expect([...new Set(released)]).toEqual([2, 1])
-    expect(await purchase.status(1)).toMatchObject({ state: 'cancelled' })
-  })
+      const workflows = await workflowsOf(second, client, { concurrency: 1 })
+      const [begun, aborted] = [new Set(), new Set()]
+      workflows.define('job', (_, id) => void begun.add(id), { onAbort: (id) => void aborted.add(id) })
+      await workflows.advance(MINUTE_MS)
+      expect([...begun]).toEqual(['urgent', 'ordinary'])
+      await workflows.advance(2 * HOUR_MS)
+      expect([[...begun], [...aborted]]).toEqual([['urgent', 'ordinary', 'delayed'], ['expired']])
+      expect(await starter.status('expired')).toMatchObject({ state: 'cancelled', isExpired: true })
+    },
+  )
 })
 
 it.each(['postgres', 'mysql'])(
@@ -273,8 +248,9 @@ it('processes of both versions share an outbox, an inbox and workflows on MySQL'
       await Promise.all(processes.map((each) => each.handle(id, { messageId })))
     }
     const topic = { name: 'placed', ordered: true, publish }
-    const own = { topics: [topic], ...(fenbu === current && { service: 'shop' }) }
-    const outbox = await closing(fenbu.openOutbox(client, { ...own, pollMs: 20, ...options }))
+    const outbox = await closing(
+      fenbu.openOutbox(client, { topics: [topic], service: 'shop', pollMs: 20, ...options }),
+    )
     const workflows = await closing(fenbu.openWorkflows(client, { pollMs: 20, concurrency: 2, ...options }))
     const order = workflows.define('order', async (flow, id) => {
       await flow.waitFor('paid')
