@@ -56,11 +56,12 @@ const BUNDLED = /\.sim(\.long|\.deep)?\.test\.ts$/
 
 /**
  * Most code of an integration test runs too briefly to repay its optimisation, so V8 waits ten times as long before it optimises
- * a function. That would slow the many simulations of `npm test`. The V8 of a later Node does not have this flag.
+ * a function. That would slow the many quick and slower simulations. The V8 of a later Node does not have this flag.
  */
 const V8_FLAGS = process.versions.node.startsWith('20.') ? ['--interrupt-budget=700000'] : []
 
-const IS_NPM_TEST = process.argv.includes('--reporter=minimal')
+/** `scripts/test.js` runs the quick and the slower files with this reporter. */
+const IS_UNIT_RUN = process.argv.includes('--reporter=minimal')
 
 /** Id of a mutant to apply to the source. */
 const MUTANT = process.env['FENBU_MUTANT']
@@ -121,7 +122,7 @@ export default defineConfig({
     // Not threads: the tests of hostile peers measure the memory of their process.
     pool: 'forks',
     // Many tests cause a process warning on purpose, and Node prints those whatever the reporter is.
-    execArgv: IS_NPM_TEST ? ['--no-warnings'] : V8_FLAGS,
+    execArgv: IS_UNIT_RUN ? ['--no-warnings'] : V8_FLAGS,
     experimental: { fsModuleCache: true },
     maxWorkers: availableParallelism(),
     testTimeout: TIMEOUT_MS,

@@ -1,7 +1,40 @@
-// Assigns each test file to a level by its suffix and to an area by its path, and runs a list of files.
+// Assigns each test file to a level by its suffix and its recorded time, and to an area by its path, and runs a list of files.
 // CONTRIBUTING.md describes the levels.
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { globSync } from './glob.js'
+
+/** The longest time in `test/durations.json` at which a file is quick. */
+const QUICK_SECONDS_MAX = 0.7
+
+/** The end-to-end file of each module and of the shop, below `test`. It counts as quick, whatever its time and its suffix. */
+export const END_TO_END = {
+  app: 'app/messages.test.ts',
+  cli: 'tools/cli/zk.test.ts',
+  coordination: 'coordination/behaviour.test.ts',
+  dal: 'dal/plain-layout.test.ts',
+  dubbo: 'dubbo/governed.test.ts',
+  governance: 'rpc/governance.long.test.ts',
+  id: 'app/locks-and-ids.test.ts',
+  kv: 'kv/example.test.ts',
+  lock: 'app/locks-and-ids.test.ts',
+  mq: 'mq/client-ways-in.test.ts',
+  nestjs: 'nestjs/module.test.ts',
+  platform: 'platform/host/connection.test.ts',
+  protocols: 'protocols/consensus/fail-over.sim.test.ts',
+  registry: 'registry/merged.test.ts',
+  rpc: 'rpc/provide.test.ts',
+  server: 'server/broker/behaviour.test.ts',
+  session: 'session/sqlite.test.ts',
+  shop: 'shop/crash-points.crash.test.ts',
+  'spring-cloud': 'spring-cloud/spring-cloud.test.ts',
+  testing: 'testing/publisher-faults.test.ts',
+  tools: 'tools/cli/url.test.ts',
+  transaction: 'transaction/transactions.test.ts',
+  workflow: 'workflow/steps.test.ts',
+}
+
+const RECORDED_SECONDS = JSON.parse(readFileSync(new URL('../test/durations.json', import.meta.url), 'utf8'))
 
 /** The directory that groups a module with others. The rest of `server` is an area of its own. */
 const GROUP =
@@ -21,9 +54,20 @@ export function areaOf(path) {
   return AREA_OF_CLIENT[name] ?? name
 }
 
-/** The test files of a level: `unit`, `integration` or `deep`. */
-export function testFiles(level) {
-  return globSync('test', (path) => path.endsWith('.test.ts') && levelOf(path) === level)
+/** The level of a test file: `quick`, `slower`, `integration` or `deep`. A file without a recorded time can be quick. */
+export function levelOf(path) {
+  if (Object.values(END_TO_END).some((file) => path === `test/${file}`)) return 'quick'
+  if (path.endsWith('.deep.test.ts')) return 'deep'
+  if (/\.(interop|crash|long)\.test\.ts$/.test(path)) return 'integration'
+  return (RECORDED_SECONDS[path] ?? 0) <= QUICK_SECONDS_MAX ? 'quick' : 'slower'
+}
+
+/** The files that a command runs with these names as its arguments: `unit` is `npm test`, and `integration` the other script. */
+export function filesOfCommand(command, names) {
+  const unitLevels = names.length === 0 ? ['quick'] : ['quick', 'slower']
+  const levels = command === 'unit' ? unitLevels : ['slower', 'integration']
+  const files = globSync('test', (path) => path.endsWith('.test.ts') && levels.includes(levelOf(path)))
+  return selectFiles(files, names)
 }
 
 /** The files of the named areas, or all without a name. A name that is no area selects the paths that contain it. */
@@ -56,9 +100,4 @@ export function vitestArguments(files, summaryPath, isBrief = false) {
     `--outputFile.summary=${summaryPath}`,
   ]
   return ['node_modules/vitest/vitest.mjs', 'run', ...files, ...reporters]
-}
-
-function levelOf(path) {
-  if (path.endsWith('.deep.test.ts')) return 'deep'
-  return /\.(interop|crash|long)\.test\.ts$/.test(path) ? 'integration' : 'unit'
 }

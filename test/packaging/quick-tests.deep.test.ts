@@ -39,7 +39,8 @@ it('npm test passes on Node 24 without root, openssl or any address but 127.0.0.
     ...['setpriv', `--reuid=${USER_ID}`, `--regid=${USER_ID}`, '--clear-groups'],
     ...['env', '-i', `HOME=${home}`, `PATH=${bin}`, 'npm_config_update_notifier=false'],
     ...[`CONNECTIONS_LOG=${log}`, `NODE_OPTIONS=--require ${clone}/test/packaging/log-connections.cjs`],
-    ...['npm', 'test'],
+    // This argument selects the slower files of every area too.
+    ...['npm', 'test', '--', 'test/'],
   ]
   const { error, output } = await new Promise((resolve) =>
     execFile('unshare', command, { cwd: clone }, (error, output) => resolve({ error, output })),
