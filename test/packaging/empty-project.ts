@@ -48,8 +48,14 @@ export function packCopy(folder: string): string {
 export function cloneWorkingTree(clone: string): void {
   const files = run('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']).split('\0')
   for (const file of files.filter(existsSync)) cpSync(file, join(clone, file))
+  commitFolder(clone)
+}
+
+/** Turns a folder into a repository whose only commit has all of its files. */
+export function commitFolder(folder: string): void {
   const settings = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false']
-  const git = (...args: string[]) => run('git', [...settings.flatMap((each) => ['-c', each]), ...args], clone)
+  const git = (...args: string[]) =>
+    run('git', [...settings.flatMap((each) => ['-c', each]), ...args], folder)
   git('init', '--quiet')
   git('add', '--all', '--force')
   git('commit', '--quiet', '--message', 'Working tree')

@@ -11,6 +11,7 @@ const CLONE = '/path/to/fenbu'
 export class PageCommands {
   #lines: string[]
   #started = new Set<string>()
+  #shortened = new Map<string, string>()
   #clone: string
   #env: NodeJS.ProcessEnv
 
@@ -26,6 +27,11 @@ export class PageCommands {
     return this.#lines.filter((line) => !this.#started.has(line))
   }
 
+  /** Runs only `rest` for this line, because its beginning has already run. */
+  shorten(line: string, rest: string): void {
+    this.#shortened.set(line, rest)
+  }
+
   /** Runs the one line that matches, expects it to succeed, and returns its standard output. */
   async run(pattern: RegExp, cwd: string, variables: NodeJS.ProcessEnv = {}): Promise<string> {
     const command = this.start(pattern, cwd, variables)
@@ -39,8 +45,9 @@ export class PageCommands {
     expect(lines, `the commands that match ${pattern}`).toHaveLength(1)
     const line = lines[0]!
     this.#started.add(line)
+    const command = (this.#shortened.get(line) ?? line).replaceAll(CLONE, this.#clone)
     // Like an interactive shell, this one outlives Ctrl-C and reports the exit code of its job.
-    const child = spawn('sh', ['-c', `trap : INT; ${line.replaceAll(CLONE, this.#clone)}`], {
+    const child = spawn('sh', ['-c', `trap : INT; ${command}`], {
       cwd,
       env: { ...this.#env, ...variables },
       stdio: ['ignore', 'pipe', 'pipe'],

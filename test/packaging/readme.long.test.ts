@@ -1,15 +1,31 @@
 // Follows the README, the getting-started guide and the pages of the install and the examples as a new user does. The Chinese
 // pages have the same commands (translation.test.ts). The tests run in order: later ones use the tarball and the projects of
-// earlier ones.
+// earlier ones. In the gate, which has just installed, compiled and packed its own clone, they use its results.
 import { createHash } from 'node:crypto'
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { codeBlocks } from '../docs/markdown.ts'
 import { repeatsInDeepRun } from '../effort.ts'
 import { clientOf } from '../tools/console/client.ts'
-import { cloneWorkingTree, expectDemoSucceeded, gateTarball, installedFiles, run } from './empty-project.ts'
+import {
+  cloneWorkingTree,
+  commitFolder,
+  expectDemoSucceeded,
+  gateTarball,
+  installedFiles,
+  run,
+} from './empty-project.ts'
 import { PageCommands } from './page-commands.ts'
 
 const GUIDE = 'docs/guide/getting-started.md'
@@ -17,33 +33,52 @@ const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
 const INSTALL = 'docs/guide/install.md'
 const EXAMPLES = 'docs/guide/examples.md'
 const PACK = 'npm ci && npm pack --quiet'
+const START = 'npm ci && npm start'
 
 /** For a command that installs the build tools and compiles the whole package, while other test files use both cores. */
 const COMPILES = { timeout: 900_000 }
 
 const home = mkdtempSync(join(tmpdir(), 'fenbu-readme-'))
 const clone = join(home, 'fenbu')
+const shopClone = gateTarball ? process.cwd() : clone
 const projects = { tarball: join(home, 'shop'), 'git URL': join(home, 'project') }
 const commands = new PageCommands(['README.md', GUIDE, INSTALL, EXAMPLES], clone, {
   XDG_CACHE_HOME: join(home, 'cache'),
   npm_config_prefer_offline: 'true',
 })
+if (gateTarball) commands.shorten(START, 'npm start')
 
 const lastLine = (stdout: string) => JSON.parse(stdout.trimEnd().split('\n').at(-1)!)
 
 const digests = (project: string) =>
-  installedFiles(project).map((path) => {
-    const content = readFileSync(join(project, 'node_modules/fenbu', path))
-    return `${path} ${createHash('sha256').update(content).digest('hex')}`
-  })
+  installedFiles(project)
+    .filter((path) => !gateTarball || path !== 'package.json')
+    .map((path) => {
+      const content = readFileSync(join(project, 'node_modules/fenbu', path))
+      return `${path} ${createHash('sha256').update(content).digest('hex')}`
+    })
 
-beforeAll(() => cloneWorkingTree(clone))
+/**
+ * Creates the repository of the git URL from the gate's tarball. It has no `dist` until the real `prepare` script has run its
+ * `prepack`, which copies the packed files instead of compiling them again.
+ */
+function commitPackedFiles(): void {
+  mkdirSync(clone)
+  run('tar', ['-xzf', gateTarball, '--strip-components=1'], clone)
+  renameSync(join(clone, 'dist'), join(clone, 'packed'))
+  cpSync('scripts/prepare.js', join(clone, 'scripts/prepare.js'))
+  run('npm', ['pkg', 'set', 'scripts.prepack=cp -R packed/. dist'], clone)
+  run('npm', ['pkg', 'delete', 'devDependencies', 'workspaces', 'scripts.postpack'], clone)
+  commitFolder(clone)
+}
+
+beforeAll(() => (gateTarball ? commitPackedFiles() : cloneWorkingTree(clone)))
 
 afterAll(() => rmSync(home, { recursive: true, force: true }))
 
-describe('in a clone that was never built', () => {
+describe('in a new clone', () => {
   it('npm start says that it is compiling, and runs the shop until Ctrl-C', COMPILES, async () => {
-    const shop = commands.start(/^npm ci && npm start$/, clone)
+    const shop = commands.start(/^npm ci && npm start$/, shopClone)
     const [, url] = await shop.printed(/curl .*(http:\/\/127\.0\.0\.1:\d+)\/orders/)
     expect(shop.stderr()).toMatch(/^compiling/im)
     expect(await (await fetch(url!)).text()).toContain('<html')
@@ -60,10 +95,10 @@ describe('in a clone that was never built', () => {
   })
 
   it('the shop takes 200 orders while providers are killed, and passes its audit', async () => {
-    const result = lastLine(await commands.run(/^npm start -- /, clone))
+    const result = lastLine(await commands.run(/^npm start -- /, shopClone))
     expect(result).toMatchObject({ accepted: 200, failed: 0 })
     expect(result.killed).not.toEqual([])
-    expect(lastLine(await commands.run(/^npm run shop:audit/, clone))).toMatchObject({
+    expect(lastLine(await commands.run(/^npm run shop:audit/, shopClone))).toMatchObject({
       stored: 200,
       missing: 0,
       duplicates: 0,
@@ -71,7 +106,7 @@ describe('in a clone that was never built', () => {
     })
   })
 
-  // The gate begins with this command in its own clone, and its tarball is installed below.
+  // The gate has run this command in its own clone, and its tarball is installed below.
   if (gateTarball) {
     beforeAll(() => cpSync(gateTarball, join(clone, `fenbu-${version}.tgz`)))
     return
@@ -177,6 +212,6 @@ describe('in an empty project', () => {
 it('every command of the four pages has run, except those that the gate runs itself', () => {
   expect(commands.notRun).toEqual(['npm ci && npm test', ...(gateTarball ? [PACK] : [])])
   const gate = readFileSync('.ci/run', 'utf8')
-  expect(gate).toContain(PACK)
+  expect(gate).toContain(`${START} -- --help >/dev/null && npm pack --quiet`)
   expect(gate).toMatch(/^\s*step 'npm test' npm test$/m)
 })
