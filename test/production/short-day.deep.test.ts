@@ -1,4 +1,4 @@
-// The short form: two events in a fixed order, on PostgreSQL and the RabbitMQ of the gate alone. Afterwards each check is shown to fail.
+// The short form: two events in a fixed order, on PostgreSQL and one RabbitMQ node alone. Afterwards each check is shown to fail.
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
