@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { repeatsInDeepRun } from '../effort.ts'
 import { sharedMariaDb, sharedPostgres, sharedRabbitMq, sharedZooKeeper } from '../interop/shared-engines.ts'
 import { describeAsyncOrders } from './async-orders.ts'
 import { type OpenShop, openShop } from './open-shop.ts'
@@ -31,7 +32,8 @@ describe('the shop on a real RabbitMQ, ZooKeeper and PostgreSQL', () => {
     await expectAuditPasses(folder.path, 140)
   })
 
-  describe('asynchronous orders', () => {
+  // open.long.test.ts has these cases on a fenbu server.
+  describe.each(repeatsInDeepRun('asynchronous orders'))('%s', () => {
     let shop: OpenShop
     beforeAll(async () => {
       shop = await openShop('--engines', engines)

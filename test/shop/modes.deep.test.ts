@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { lastLine, runShop, shopFolder } from './shop-process.ts'
 import { expectAuditPasses } from './stores.ts'
 
-/** Sagas between services are what all other tests use; xa is in `cluster.long` and `databases.deep`. */
+/** Sagas between services are what all other tests use; xa is in `engines.interop`, `cluster.deep` and `databases.deep`. */
 test.each([
   [
     'message',

@@ -13,36 +13,6 @@ export function consoleContract(kind: situations.WorldKind): void {
     return { world, page: await startConsole([...world.flags, '--write']) }
   }
 
-  it('reports a consumer whose messages all go to their retries', async () => {
-    const world = await situations.openWorld(kind)
-    const queue = world.app.mq.queue('invoices')
-    await queue.consume(() => Promise.reject(new Error('no such column')), { retryDelaysMs: [600_000] })
-    for (let id = 0; id < 5; id++) await queue.send({ id })
-
-    // A new console judges at once, whereas a running one waits for the end of its period.
-    const firstProblems = async () => {
-      const page = await startConsole(world.flags)
-      const { problems } = await dataWhere(page.watch('overview'), ({ pending }) => pending.length === 0)
-      await page.stop('SIGKILL')
-      return problems.items
-    }
-    await expect
-      .poll(firstProblems, { interval: 1_000 })
-      .toMatchObject([{ code: 'consumer-failing', queue: 'invoices', severity: 'critical', deliveries: 5 }])
-  })
-
-  it('names an ordered queue whose consumer may be failing', async () => {
-    const { world, page } = await open()
-    const queue = world.app.mq.queue('steps', { ordered: true })
-    await queue.consume(() => Promise.reject(new Error('no such column')), { retryDelaysMs: [60_000] })
-    await queue.send({}, { key: 'one' })
-    const overview = await dataWhere(
-      page.watch('overview'),
-      ({ undecidedQueues }) => undecidedQueues.total > 0,
-    )
-    expect(overview.undecidedQueues.items).toEqual(['steps'])
-  })
-
   it('lists the problems of queues worst first, and replays dead letters group by group', async () => {
     const { world, page } = await open()
     await expect.poll(page.problems).toEqual([])
@@ -176,8 +146,38 @@ export function consoleContract(kind: situations.WorldKind): void {
     await Promise.all([lease, ...readers].map((held) => held.close()))
   })
 
-  // The gate does this on SQLite. The console uses the same functions for every database.
+  // The gate runs the cases below on a fenbu server and SQLite. The console uses the same functions for every engine.
   if (kind !== 'fenbu' && effort < 1) return
+
+  it('reports a consumer whose messages all go to their retries', async () => {
+    const world = await situations.openWorld(kind)
+    const queue = world.app.mq.queue('invoices')
+    await queue.consume(() => Promise.reject(new Error('no such column')), { retryDelaysMs: [600_000] })
+    for (let id = 0; id < 5; id++) await queue.send({ id })
+
+    // A new console judges at once, whereas a running one waits for the end of its period.
+    const firstProblems = async () => {
+      const page = await startConsole(world.flags)
+      const { problems } = await dataWhere(page.watch('overview'), ({ pending }) => pending.length === 0)
+      await page.stop('SIGKILL')
+      return problems.items
+    }
+    await expect
+      .poll(firstProblems, { interval: 1_000 })
+      .toMatchObject([{ code: 'consumer-failing', queue: 'invoices', severity: 'critical', deliveries: 5 }])
+  })
+
+  it('names an ordered queue whose consumer may be failing', async () => {
+    const { world, page } = await open()
+    const queue = world.app.mq.queue('steps', { ordered: true })
+    await queue.consume(() => Promise.reject(new Error('no such column')), { retryDelaysMs: [60_000] })
+    await queue.send({}, { key: 'one' })
+    const overview = await dataWhere(
+      page.watch('overview'),
+      ({ undecidedQueues }) => undecidedQueues.total > 0,
+    )
+    expect(overview.undecidedQueues.items).toEqual(['steps'])
+  })
 
   it('resolves a transaction in doubt and a stuck step, and retries an outbox event', async () => {
     const { world, page } = await open()

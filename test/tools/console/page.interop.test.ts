@@ -125,7 +125,7 @@ it('shows the values of a run only after a click, and no field whose name contai
   await page.getByText(input.mail).waitFor({ state: 'detached' })
 })
 
-it.each(['postgres', 'mysql', ...repeatsInDeepRun('sqlite')])(
+it.each(['postgres', ...repeatsInDeepRun('mysql', 'sqlite')])(
   'on %s, counts, filters and cancels the runs that wait for a limit, and searches all runs',
   async (dialect) => {
     const { url, query } = await openLimitedRuns(dialect)
@@ -234,19 +234,19 @@ describe('the overview', () => {
     await verdict(page).getByText('Partly unknown').waitFor()
   })
 
-  it.each([
-    ['PostgreSQL', 'postgres'],
-    ['MariaDB', 'mysql'],
-  ])('reports the outbox in the database of --url on %s', async (_, dialect) => {
-    const { url, query } = await openDatabase(dialect)
-    const topics = [{ name: 'a', publish: async () => {} }]
-    await (await openOutbox(await openDriver(url), { service: 'shop', topics })).close()
-    await query(insertEvents('#.queue.mails', `select '1', '{}', 1`, 'message_id, event, due_ms'))
-    const { page } = await openConsole(['--url', url])
+  it.each([['PostgreSQL', 'postgres'], ...repeatsInDeepRun(['MariaDB', 'mysql'])])(
+    'reports the outbox in the database of --url on %s',
+    async (_, dialect) => {
+      const { url, query } = await openDatabase(dialect)
+      const topics = [{ name: 'a', publish: async () => {} }]
+      await (await openOutbox(await openDriver(url), { service: 'shop', topics })).close()
+      await query(insertEvents('#.queue.mails', `select '1', '{}', 1`, 'message_id, event, due_ms'))
+      const { page } = await openConsole(['--url', url])
 
-    await followProblem(page, 'Outbox stuck', '→ queue mails')
-    await row(page, 'queue mails').waitFor()
-  })
+      await followProblem(page, 'Outbox stuck', '→ queue mails')
+      await row(page, 'queue mails').waitFor()
+    },
+  )
 })
 
 describe('on each kind of registry', () => {
@@ -259,17 +259,17 @@ describe('on each kind of registry', () => {
     stopped(startRealEtcd({ cert: `${CERTIFICATES}/server.crt`, key: `${CERTIFICATES}/server.key` }))
 
   it.each([
-    ['a fenbu server', async () => (await openWorld('fenbu')).server, { hasLocks: true }],
     ['etcd with TLS', etcdWithTls, { hasLocks: true, ca: `${CERTIFICATES}/ca.crt` }],
-    ['Consul', () => stopped(startRealConsul()), {}],
-    ['Nacos', () => stopped(startNacosStandIn()), {}],
-    ['PostgreSQL', sharedPostgres, { hasLocks: true, lacksRules: true }],
-    // `console.interop.test.ts` has the locks of these, and the services on ZooKeeper. MariaDB has the registry of PostgreSQL.
+    // `console.long.test.ts` and `console.interop.test.ts` read the locks of each engine, and the services of the first two.
     ...repeatsInDeepRun(
+      ['a fenbu server', async () => (await openWorld('fenbu')).server, { hasLocks: true }],
       ['ZooKeeper', sharedZooKeeper, { hasLocks: true }],
+      ['Consul', () => stopped(startRealConsul()), {}],
+      ['Nacos', () => stopped(startNacosStandIn()), {}],
+      ['PostgreSQL', sharedPostgres, { hasLocks: true, lacksRules: true }],
       ['MariaDB', sharedMariaDb, { hasLocks: true, lacksRules: true }],
+      ['Redis', sharedRedis, { hasLocks: true }],
     ),
-    ['Redis', sharedRedis, { hasLocks: true }],
   ])(
     'shows a provider on %s, and the process that holds a lock',
     async (_, start, { hasLocks, lacksRules, ca }) => {

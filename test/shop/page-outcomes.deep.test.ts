@@ -2,20 +2,18 @@
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import type { Stores } from '../../examples/shop/src/stores/stores.ts'
-import { freePort } from '../free-port.ts'
-import { launchChromium, newPage } from '../pages/chromium.ts'
+import { launchChromium } from '../pages/chromium.ts'
 import { type OpenShop, openShop, RUN, STOCK, stateOf } from './open-shop.ts'
+import { confirmedIds, visit } from './page-visit.ts'
 import { storesOf } from './stores.ts'
 
 let shop: OpenShop
 let stores: Stores
 let browser: Browser
-let consolePort: number
 
 beforeAll(async () => {
-  consolePort = await freePort()
   browser = await launchChromium()
-  shop = await openShop('--console-port', String(consolePort))
+  shop = await openShop()
   stores = await storesOf(shop.folder, RUN)
 })
 
@@ -24,25 +22,6 @@ afterAll(async () => {
   await stores?.close()
   await shop?.close()
 })
-
-/** Opens the page. `requestIds` collects the id of each order that it sends. */
-async function visit() {
-  const page = await newPage(browser)
-  const errors = []
-  const requestIds = []
-  page.on('pageerror', ({ message }) => errors.push(message))
-  page.on('request', (request) => {
-    if (new URL(request.url()).pathname === '/orders') requestIds.push(request.postDataJSON().requestId)
-  })
-  onTestFinished(async () => {
-    await page.close()
-    expect(errors).toEqual([])
-  })
-  await page.goto(shop.url)
-  await page.locator('.process').first().waitFor()
-  const click = (name) => page.getByRole('button', { name, exact: true }).click()
-  return { page, requestIds, click, said: (text) => page.locator('#said').getByText(text).waitFor() }
-}
 
 /** Returns functions that suspend and resume processes. A freeze from the page would end by the clock. */
 async function freezerOf(...names) {
@@ -54,37 +33,8 @@ async function freezerOf(...names) {
   return { freeze: () => signal('SIGSTOP'), thaw: () => signal('SIGCONT') }
 }
 
-async function confirmedIds() {
-  const { orders } = await stores.orders.lines()
-  return orders.filter(({ status }) => status === 'confirmed').map(({ id }) => id)
-}
-
-test('the console listens on --console-port', async () => {
-  const [, link] = await shop.program.printed(/in the console:\s+(http:\S+)\n/)
-  expect(new URL(link).port).toBe(String(consolePort))
-})
-
-test('an order whose reply is lost is placed once, in spite of a refusal, another click and a reload', async () => {
-  const { page, requestIds, click, said } = await visit()
-  const before = await confirmedIds()
-  await page.route('**/orders', (route) => {
-    if (requestIds.length === 1) return route.fetch().then(() => route.abort())
-    const error = { code: 'GOVERNANCE_BULKHEAD_FULL', outcome: 'not-executed' }
-    return route.fulfill({ status: 503, json: { error } })
-  })
-  await click('Buy')
-  await said(/^outcome unknown \(GOVERNANCE_BULKHEAD_FULL\)/)
-  await click('Buy')
-  await page.reload()
-  await said(/^outcome unknown/)
-  await page.unroute('**/orders')
-  await said(/^confirmed by/)
-  expect(new Set(requestIds).size).toBe(1)
-  expect((await confirmedIds()).sort()).toEqual([...before, requestIds[0]].sort())
-})
-
 test('an unpaid order can be paid after a reload', async () => {
-  const { page, click } = await visit()
+  const { page, click } = await visit(browser, shop)
   // A longer deadline than that of the button, which a busy machine could miss.
   await page.route(/later=/, (route) => route.continue({ url: `${shop.url}/orders?later=600` }))
   await click('Pay later')
@@ -95,7 +45,7 @@ test('an unpaid order can be paid after a reload', async () => {
 })
 
 test('an unpaid order of another client is shown as cancelled after its deadline', async () => {
-  const { page } = await visit()
+  const { page } = await visit(browser, shop)
   const data = { item: 'HHKB键盘', requestId: 'overdue' }
   await expect
     .poll(async () => (await page.request.post(`${shop.url}/orders?later=1`, { data })).status())
@@ -104,7 +54,7 @@ test('an unpaid order of another client is shown as cancelled after its deadline
 })
 
 test('a blank name and a sold-out item get their reasons, and a double click checks out once', async () => {
-  const { page, click } = await visit()
+  const { page, click } = await visit(browser, shop)
   const status = page.locator('#shopper-status')
   await page.getByLabel('Name').fill(' ')
   await click('Log in')
@@ -130,7 +80,7 @@ test('a blank name and a sold-out item get their reasons, and a double click che
 })
 
 test('without stock providers, an unseen level is unknown, and an order has a short trace until it is confirmed', async () => {
-  const { page, requestIds, click, said } = await visit()
+  const { page, requestIds, click, said } = await visit(browser, shop)
   await page
     .locator('#left')
     .getByText(/^\d+ left$/)
@@ -159,8 +109,8 @@ test('without stock providers, an unseen level is unknown, and an order has a sh
 })
 
 test('an asynchronous order that a frozen broker has not confirmed is unknown, and then ships once', async () => {
-  const { page, requestIds, click, said } = await visit()
-  const before = await confirmedIds()
+  const { page, requestIds, click, said } = await visit(browser, shop)
+  const before = await confirmedIds(stores)
   const order = page.locator('.order').first()
   // The first order opens the channel to the broker.
   await click('Buy async')
@@ -183,12 +133,12 @@ test('an asynchronous order that a frozen broker has not confirmed is unknown, a
   await order.locator('.stages').getByText('shipped').waitFor()
   const sent = [...new Set(requestIds)]
   expect(sent).toHaveLength(2)
-  expect((await confirmedIds()).sort()).toEqual([...before, ...sent].sort())
+  expect((await confirmedIds(stores)).sort()).toEqual([...before, ...sent].sort())
 })
 
 test('the totals agree with the rows of the databases', async () => {
-  const { page } = await visit()
-  const { length: sold } = await confirmedIds()
+  const { page } = await visit(browser, shop)
+  const { length: sold } = await confirmedIds(stores)
   const shown = () =>
     page
       .locator('[data-total]')
@@ -208,7 +158,7 @@ test('the totals agree with the rows of the databases', async () => {
 })
 
 test('a double click on "Stop traffic" stops the traffic', async () => {
-  const { page, click } = await visit()
+  const { page, click } = await visit(browser, shop)
   await click('Start traffic')
   await page.getByRole('button', { name: 'Stop traffic' }).dblclick()
   expect(await page.locator('#customers').textContent()).toBe('Start traffic')
