@@ -19,20 +19,25 @@ import { describeBacklogTools } from './client-tools.ts'
 /** The client's contract, which every RabbitMQ-compatible broker must satisfy. */
 export function describeClientBehaviour(name: string, startBroker: () => Promise<ConfigurableBroker>): void {
   const scene = clientScene(startBroker)
-  describeQueues(name, scene)
-  describeFailedMessages(name, scene)
-  describeAttempts(name, scene)
-  describeRedeliveries(name, scene)
-  describeDeadLetters(name, scene)
+
+  // Neighbouring suites with `concurrent` run at the same time, so they stand together, the longest first.
   describeLostConnections(name, scene)
-  describeTopics(name, scene)
-  describeSubscriptions(name, scene)
-  describeExistingTopology(name, scene)
-  describePartitions(name, scene)
-  describeRequests(name, scene)
-  describeConnections(name, scene)
   describeClientFeatures(name, scene)
+  describeExistingTopology(name, scene)
+  describeRedeliveries(name, scene)
+  describePartitions(name, scene)
+  describeDeadLetters(name, scene)
+  describeFailedMessages(name, scene)
+  describeTopics(name, scene)
+  describeRequests(name, scene)
+  describeAttempts(name, scene)
+
+  // These spy on the process, depend on short expiry times, or restart the broker.
+  describeQueues(name, scene)
+  describeSubscriptions(name, scene)
   describeBacklogTools(name, scene)
+  describeConnections(name, scene)
+
   // Last, because the short timeout stays in force.
   describeConsumerTimeout(name, scene)
 }

@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, it } from 'vitest'
 import type { MessageContext, MqClient } from '../../src/mq/index.ts'
 import { gate } from '../rpc/fixture.ts'
 import type { ClientScene } from './client-behaviour/scene.ts'
@@ -9,7 +9,7 @@ const YEAR_MS = 366 * 24 * 3_600_000
 
 /** The part of the client's contract on replication, order, delays and backlogs. */
 export function describeClientFeatures(name: string, scene: ClientScene): void {
-  const { open, fresh, count, take } = scene
+  const { open, fresh, count, take, expect, onTestFinished } = scene
   const declare = async (queue: string, args: Record<string, string>) =>
     (await open().channel()).call('queue.declare', {
       queue,
@@ -17,7 +17,7 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
       arguments: new Map(Object.entries(args)),
     })
 
-  describe(`${name}: replicated`, () => {
+  describe.concurrent(`${name}: replicated`, () => {
     it('makes a queue, a subscription and their dead letters quorum queues', async () => {
       const mq = open()
       const [queue, topic] = [
@@ -43,7 +43,7 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
     })
   })
 
-  describe.each([false, true])(`${name}: an ordered queue (replicated: %s)`, (replicated) => {
+  describe.concurrent.each([false, true])(`${name}: an ordered queue (replicated: %s)`, (replicated) => {
     const options = { ordered: true, partitions: 4, replicated }
 
     it('keeps the order of each key while consumers join, fail, leave and crash', async () => {
@@ -135,7 +135,7 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
     })
   })
 
-  describe(`${name}: an ordered topic`, () => {
+  describe.concurrent(`${name}: an ordered topic`, () => {
     it('keeps the order of each key in each subscription, whatever its partitions', async () => {
       const topic = open().topic<number>(fresh(), { ordered: true })
       const seen = new Map<string, number[]>()
@@ -160,7 +160,7 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
     })
   })
 
-  describe(`${name}: a delay`, () => {
+  describe.concurrent(`${name}: a delay`, () => {
     it('is never short, and is held back neither by a longer one nor by a full queue', async () => {
       const mq = open()
       const [queue, topic] = [mq.queue<string>(fresh()), mq.topic<string>(`${fresh()}.due`)]
@@ -215,7 +215,7 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
     )
   })
 
-  describe.each([false, true])(`${name}: a bounded queue (replicated: %s)`, (replicated) => {
+  describe.concurrent.each([false, true])(`${name}: a bounded queue (replicated: %s)`, (replicated) => {
     it('refuses messages when it is full', async () => {
       const queue = open().queue<number>(fresh(), { replicated, maxLength: 2 })
       const accepted: number[] = []
@@ -245,7 +245,7 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
     })
   })
 
-  describe.each([false, true])(`${name}: a consumer (ordered: %s)`, (ordered) => {
+  describe.concurrent.each([false, true])(`${name}: a consumer (ordered: %s)`, (ordered) => {
     const filled = async (length: number) => {
       const mq = open()
       const queue = mq.queue<number>(fresh(), ordered ? { ordered, partitions: 1 } : {})
@@ -313,7 +313,7 @@ export function describeClientFeatures(name: string, scene: ClientScene): void {
     })
   })
 
-  describe(`${name}: a subscription`, () => {
+  describe.concurrent(`${name}: a subscription`, () => {
     it('takes a batch that is not full after batchWaitMs, and is bounded', async () => {
       const mq = open()
       const topic = mq.topic<number>(fresh())

@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, it, vi } from 'vitest'
 import { nonRetryable, retryAfter } from '../../../src/mq/index.ts'
 import { gate } from '../../rpc/fixture.ts'
 import type { ClientScene } from './scene.ts'
@@ -9,7 +9,7 @@ const KINDS = ['a queue', 'an ordered queue', 'batches', 'a subscription']
 
 /** The part of the client's contract on a handler that controls its attempt, and on messages that expire in a consumer. */
 export function describeAttempts(name: string, scene: ClientScene): void {
-  const { open, fresh, take } = scene
+  const { open, fresh, take, expect, onTestFinished } = scene
 
   /** Starts a consumer of that kind, whose `handle` gets single messages. */
   async function start(kind, handle, options) {
@@ -29,7 +29,7 @@ export function describeAttempts(name: string, scene: ClientScene): void {
     return { dead, deadLetters: mq.queue(`${name}.dead`), send }
   }
 
-  describe.each(KINDS)(`${name}: the handler of %s`, (kind) => {
+  describe.concurrent.each(KINDS)(`${name}: the handler of %s`, (kind) => {
     it('sets the next delay with retryAfter, and ends the retries with nonRetryable', async () => {
       const [attempts, error] = [[], new Error('no such order')]
       const handle = (_, { attempt }) => {

@@ -1,11 +1,11 @@
-import { beforeAll, describe, expect, it } from 'vitest'
+import { beforeAll, describe, it } from 'vitest'
 import type { MessageHandler } from '../../../src/mq/index.ts'
 import { defaultBuild } from '../../interop/conda.ts'
 import { type ClientScene, RESTART_MS_MAX } from './scene.ts'
 
 /** The part of the client's contract on the broker's consumer timeout. */
 export function describeConsumerTimeout(name: string, scene: ClientScene): void {
-  const { open, fresh } = scene
+  const { open, fresh, expect } = scene
 
   describe(`${name}: a consumer timeout`, () => {
     beforeAll(() => scene.broker.setConsumerTimeout(1_000), RESTART_MS_MAX)
@@ -28,7 +28,7 @@ export function describeConsumerTimeout(name: string, scene: ClientScene): void 
         expect(patient.aborted).toBe(false)
       })
 
-    it.each([
+    it.concurrent.each([
       ['heeds its signal', [10], ['long#1', 'long#2', 'short#1']],
       ['never returns', [], ['long#1', 'short#1']],
     ])('counts as an attempt of a handler that %s', async (how, retryDelaysMs, expected) => {

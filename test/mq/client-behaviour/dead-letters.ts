@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, it } from 'vitest'
 import { z } from 'zod'
 import { gate } from '../../rpc/fixture.ts'
 import { startCrashableClient } from '../crashing-consumer.ts'
@@ -13,7 +13,7 @@ function decline(body): never {
 
 /** The part of the client's contract on `deadLetters`, `replayDead` and `dropDead`. */
 export function describeDeadLetters(name: string, scene: ClientScene): void {
-  const { open, fresh, count, take } = scene
+  const { open, fresh, count, take, expect } = scene
 
   async function withDeadLetters(bodies, options = {}, mq = open()) {
     const queue = mq.queue(fresh(), options)
@@ -25,7 +25,7 @@ export function describeDeadLetters(name: string, scene: ClientScene): void {
   }
   const bodiesOf = async (handle, options?) => (await handle.deadLetters(options)).map(({ body }) => body)
 
-  describe(`${name}: dead letters from code`, () => {
+  describe.concurrent(`${name}: dead letters from code`, () => {
     it('has none for a queue that does not exist', async () => {
       const queue = open().queue(fresh())
       expect([await queue.deadLetters(), await queue.replayDead(), await queue.dropDead()]).toEqual([

@@ -1,5 +1,5 @@
 import Libsql from 'libsql'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, it } from 'vitest'
 import { openInbox, openOutbox } from '../../../src/transaction/index.ts'
 import { thirdPartyPackage } from '../../interop/third-party.ts'
 import { fenbu } from '../../tools/cli/command-line.ts'
@@ -23,8 +23,15 @@ const ROUTES = [
 
 /** The part of the client's contract on exchanges and queues that it shares with other programs, for which amqplib stands. */
 export function describeExistingTopology(name: string, scene: ClientScene): void {
-  const { open, fresh, count } = scene
+  const { open, fresh, count, expect, onTestFinished } = scene
   const url = () => `amqp://127.0.0.1:${scene.broker.port}`
+
+  // A command captures the output of this process, so only one runs at a time.
+  let lastCommand = Promise.resolve()
+  const replay = (queue) => {
+    lastCommand = lastCommand.then(() => fenbu('mq', 'replay', queue, '--url', url()))
+    return lastCommand
+  }
 
   async function openPeer() {
     const connection = await (await thirdPartyPackage('amqplib')).connect(url())
@@ -47,90 +54,93 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
     return { channel, publish, listen }
   }
 
-  describe.each(ROUTES)(`${name}: a topic on a %s exchange with %j`, (exchangeType, route, match, other) => {
-    /** A transient exchange with an argument, as another application has declared it. */
-    async function openExisting(more = {}) {
-      const peer = await openPeer()
-      const exchange = fresh()
-      await peer.channel.assertExchange(exchange, exchangeType, {
-        durable: false,
-        alternateExchange: fresh(),
-      })
-      const options = { exchange, exchangeType, declareExchange: false, ...route, ...more }
-      const topic = open().topic(fresh(), options)
-      const routingKey = route.routingKey ?? topic.name
-      return { peer, exchange, topic, routingKey, atPeer: await peer.listen(exchange, match) }
-    }
-
-    it('creates the exchange, and requires a subscriber', async () => {
-      const exchange = fresh()
-      const topic = open().topic(fresh(), { exchange, exchangeType, ...route })
-      await expect(topic.publish(1)).rejects.toMatchObject({ code: 'MQ_NO_ROUTE' })
-
-      const peer = await openPeer()
-      await peer.channel.assertExchange(exchange, exchangeType, { durable: true })
-      const atPeer = await peer.listen(exchange, match)
-      await topic.publish(2)
-      await expect.poll(() => atPeer).toEqual([[route.routingKey ?? topic.name, 2]])
-    })
-
-    it('exchanges events with other programs, also delayed ones and through the outbox', async () => {
-      const { peer, exchange, topic, routingKey, atPeer } = await openExisting()
-      const received = []
-      await topic.subscribe('ours', (event) => void received.push(event))
-      const db = new Libsql(':memory:')
-      const outbox = await openOutbox(db, { topics: [topic] })
-      onTestFinished(() => outbox.close())
-
-      if (other) await peer.publish(exchange, other, 'other')
-      await peer.publish(exchange, match, 'theirs')
-      await topic.publish('now')
-      await topic.publish('delayed', { delayMs: 1 })
-      db.exec('begin')
-      await outbox.publish(db, topic, 'stored')
-      await outbox.publish(db, topic, 'stored with headers', { headers: { tenant: 'a' } })
-      db.exec('commit')
-
-      const ours = ['delayed', 'now', 'stored', 'stored with headers']
-      await expect.poll(() => received.toSorted()).toEqual([...ours, 'theirs'])
-      await expect
-        .poll(() => atPeer.filter(([, event]) => event !== 'theirs').sort())
-        .toEqual(ours.map((event) => [routingKey, event]))
-    })
-
-    it('returns a retry and a replayed dead letter only to the subscription that failed', async () => {
-      const { peer, exchange, topic, atPeer } = await openExisting()
-      const attempts = []
-      const failTwice = (_event, { attempt, routingKey, exchange }) => {
-        if (attempts.push([attempt, routingKey, exchange]) <= 2) throw new Error('not yet')
+  describe.concurrent.each(ROUTES)(
+    `${name}: a topic on a %s exchange with %j`,
+    (exchangeType, route, match, other) => {
+      /** A transient exchange with an argument, as another application has declared it. */
+      async function openExisting(more = {}) {
+        const peer = await openPeer()
+        const exchange = fresh()
+        await peer.channel.assertExchange(exchange, exchangeType, {
+          durable: false,
+          alternateExchange: fresh(),
+        })
+        const options = { exchange, exchangeType, declareExchange: false, ...route, ...more }
+        const topic = open().topic(fresh(), options)
+        const routingKey = route.routingKey ?? topic.name
+        return { peer, exchange, topic, routingKey, atPeer: await peer.listen(exchange, match) }
       }
-      const { queue } = await topic.subscribe('failing', failTwice, { retryDelaysMs: [1], onDead() {} })
 
-      await peer.publish(exchange, match, 'first')
-      await expect.poll(() => attempts).toHaveLength(2)
-      await expect.poll(() => count(`${queue}.dead`).catch(() => 0)).toBe(1)
-      expect(await fenbu('mq', 'replay', queue, '--url', url())).toMatchObject({ exitCode: 0 })
-      await expect.poll(() => attempts).toEqual([1, 2, 1].map((attempt) => [attempt, match.key, exchange]))
+      it('creates the exchange, and requires a subscriber', async () => {
+        const exchange = fresh()
+        const topic = open().topic(fresh(), { exchange, exchangeType, ...route })
+        await expect(topic.publish(1)).rejects.toMatchObject({ code: 'MQ_NO_ROUTE' })
 
-      await peer.publish(exchange, match, 'last')
-      await expect.poll(() => atPeer.map(([, event]) => event)).toEqual(['first', 'last'])
-    })
-
-    it('keeps the order of a key, and accepts messages without one', async () => {
-      const { peer, exchange, topic } = await openExisting({ ordered: true, partitions: 2 })
-      const received = {}
-      await topic.subscribe('ours', (event, { key = 'none' }) => {
-        received[key] = [...(received[key] ?? []), event]
+        const peer = await openPeer()
+        await peer.channel.assertExchange(exchange, exchangeType, { durable: true })
+        const atPeer = await peer.listen(exchange, match)
+        await topic.publish(2)
+        await expect.poll(() => atPeer).toEqual([[route.routingKey ?? topic.name, 2]])
       })
 
-      if (other) await peer.publish(exchange, other, 'other')
-      await peer.publish(exchange, match, 'theirs')
-      for (const event of [1, 2, 3]) for (const key of ['a', 'b']) await topic.publish(event, { key })
-      await expect.poll(() => received).toEqual({ a: [1, 2, 3], b: [1, 2, 3], none: ['theirs'] })
-    })
-  })
+      it('exchanges events with other programs, also delayed ones and through the outbox', async () => {
+        const { peer, exchange, topic, routingKey, atPeer } = await openExisting()
+        const received = []
+        await topic.subscribe('ours', (event) => void received.push(event))
+        const db = new Libsql(':memory:')
+        const outbox = await openOutbox(db, { topics: [topic] })
+        onTestFinished(() => outbox.close())
 
-  describe(`${name}: an exchange that does not fit the options`, () => {
+        if (other) await peer.publish(exchange, other, 'other')
+        await peer.publish(exchange, match, 'theirs')
+        await topic.publish('now')
+        await topic.publish('delayed', { delayMs: 1 })
+        db.exec('begin')
+        await outbox.publish(db, topic, 'stored')
+        await outbox.publish(db, topic, 'stored with headers', { headers: { tenant: 'a' } })
+        db.exec('commit')
+
+        const ours = ['delayed', 'now', 'stored', 'stored with headers']
+        await expect.poll(() => received.toSorted()).toEqual([...ours, 'theirs'])
+        await expect
+          .poll(() => atPeer.filter(([, event]) => event !== 'theirs').sort())
+          .toEqual(ours.map((event) => [routingKey, event]))
+      })
+
+      it('returns a retry and a replayed dead letter only to the subscription that failed', async () => {
+        const { peer, exchange, topic, atPeer } = await openExisting()
+        const attempts = []
+        const failTwice = (_event, { attempt, routingKey, exchange }) => {
+          if (attempts.push([attempt, routingKey, exchange]) <= 2) throw new Error('not yet')
+        }
+        const { queue } = await topic.subscribe('failing', failTwice, { retryDelaysMs: [1], onDead() {} })
+
+        await peer.publish(exchange, match, 'first')
+        await expect.poll(() => attempts).toHaveLength(2)
+        await expect.poll(() => count(`${queue}.dead`).catch(() => 0)).toBe(1)
+        expect(await replay(queue)).toMatchObject({ exitCode: 0 })
+        await expect.poll(() => attempts).toEqual([1, 2, 1].map((attempt) => [attempt, match.key, exchange]))
+
+        await peer.publish(exchange, match, 'last')
+        await expect.poll(() => atPeer.map(([, event]) => event)).toEqual(['first', 'last'])
+      })
+
+      it('keeps the order of a key, and accepts messages without one', async () => {
+        const { peer, exchange, topic } = await openExisting({ ordered: true, partitions: 2 })
+        const received = {}
+        await topic.subscribe('ours', (event, { key = 'none' }) => {
+          received[key] = [...(received[key] ?? []), event]
+        })
+
+        if (other) await peer.publish(exchange, other, 'other')
+        await peer.publish(exchange, match, 'theirs')
+        for (const event of [1, 2, 3]) for (const key of ['a', 'b']) await topic.publish(event, { key })
+        await expect.poll(() => received).toEqual({ a: [1, 2, 3], b: [1, 2, 3], none: ['theirs'] })
+      })
+    },
+  )
+
+  describe.concurrent(`${name}: an exchange that does not fit the options`, () => {
     it.each([
       ['another type', { durable: true }, {}, 'exchangeType'],
       ['other flags', { durable: false }, { exchangeType: 'fanout' }, 'declareExchange: false'],
@@ -160,7 +170,7 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
     })
   })
 
-  describe(`${name}: bindings`, () => {
+  describe.concurrent(`${name}: bindings`, () => {
     const CONSUMERS = {
       'a queue': (mq, bindings, handler) => mq.queue(fresh(), { bindings }).consume(handler),
       'an ordered queue': (mq, bindings, handler) =>
@@ -216,7 +226,7 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
     })
   })
 
-  describe(`${name}: a shared exchange or queue`, () => {
+  describe.concurrent(`${name}: a shared exchange or queue`, () => {
     it('delivers the delayed events of a topic while those of another have no subscriber', async () => {
       const mq = open()
       const options = { exchange: fresh(), exchangeType: 'headers', routingKey: '', requireSubscriber: false }
@@ -305,12 +315,12 @@ export function describeExistingTopology(name: string, scene: ClientScene): void
       await consumer.resume()
       await expect.poll(() => received).toHaveLength(1)
 
-      expect(await fenbu('mq', 'replay', queue.name, '--url', url())).toMatchObject({ exitCode: 0 })
+      expect(await replay(queue.name)).toMatchObject({ exitCode: 0 })
       await expect.poll(() => received).toEqual([2, 1].map((body) => [body, exchange]))
     })
   })
 
-  describe(`${name}: an inbox`, () => {
+  describe.concurrent(`${name}: an inbox`, () => {
     it('skips the duplicates of messages without an id or a content type, by a business key', async () => {
       const peer = await openPeer()
       const inbox = await openInbox(new Libsql(':memory:'))

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, it } from 'vitest'
 import { z } from 'zod'
 import type { ConsumeOptions, MessageContext } from '../../../src/mq/index.ts'
 import { type ClientScene, QUORUM } from './scene.ts'
@@ -10,12 +10,12 @@ const FULL = { 'x-max-length': 0, 'x-overflow': 'reject-publish' }
 
 /** The part of the client's contract on retries and dead letters. */
 export function describeFailedMessages(name: string, scene: ClientScene): void {
-  const { open, fresh, publishRaw, count, take } = scene
+  const { open, fresh, publishRaw, count, take, expect } = scene
   /** The headers of the queue's first dead letter. */
   const deadHeaders = (mq: ReturnType<typeof open>, queue: string) =>
     new Promise((resolve) => void mq.queue(`${queue}.dead`).consume((_, { headers }) => resolve(headers)))
 
-  describe(`${name}: a handler that fails`, () => {
+  describe.concurrent(`${name}: a handler that fails`, () => {
     it('gets the message again after the delay, flagged as redelivered', async () => {
       const queue = open().queue<string>(fresh())
       const attempts: unknown[] = []
@@ -96,7 +96,7 @@ export function describeFailedMessages(name: string, scene: ClientScene): void {
     })
   })
 
-  describe(`${name}: a failed message`, () => {
+  describe.concurrent(`${name}: a failed message`, () => {
     const failBad = (seen: string[]) => (body: string) => {
       seen.push(body)
       if (body.startsWith('bad')) throw new Error('no such customer')

@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, it, vi } from 'vitest'
 import { startCrashableClient } from '../crashing-consumer.ts'
 import { type ClientScene, QUORUM } from './scene.ts'
 
@@ -8,7 +8,7 @@ const LOSSES = 6
 
 /** The part of the client's contract on connections that a living consumer loses, as in a rolling restart of a cluster. */
 export function describeLostConnections(name: string, scene: ClientScene): void {
-  const { open, fresh, publishRaw } = scene
+  const { open, fresh, publishRaw, expect, onTestFinished } = scene
 
   /** A process whose handlers run until their signal aborts, or until `seen.isUp`. */
   async function startWorker(queue, args, kind, seen) {
@@ -34,7 +34,7 @@ export function describeLostConnections(name: string, scene: ClientScene): void 
     return worker
   }
 
-  describe(`${name}: lost connections in a row`, () => {
+  describe.concurrent(`${name}: lost connections in a row`, () => {
     it.each([
       ['messages', 1, {}],
       ['batches', 1, {}],
@@ -68,7 +68,7 @@ export function describeLostConnections(name: string, scene: ClientScene): void 
     })
   })
 
-  describe(`${name}: a crash marker that release 0.2.0 has left`, () => {
+  describe.concurrent(`${name}: a crash marker that release 0.2.0 has left`, () => {
     it('counts its runs as attempts, and is deleted with the message', async () => {
       const [queue, marker] = ['marked-by-0.2.0', 'marked-by-0.2.0.run.1de6bbfd85b5']
       const confirmed = vi.fn()

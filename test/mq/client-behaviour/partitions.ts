@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { it } from 'vitest'
 import { findQueue, measureQueue } from '../../../src/mq/admin/find.ts'
 import { partitionOf } from '../../../src/mq/internal.ts'
 import type { ClientScene } from './scene.ts'
@@ -7,8 +7,8 @@ const PARTITIONS = 4
 const KEYS = Array.from({ length: 32 }, (_, at) => `${at}`)
 
 /** The part of the client's contract on the balancing of partitions. */
-export function describePartitions(name: string, { open, fresh }: ClientScene): void {
-  it(`${name}: each consumer of an ordered queue gets a partition, although two could hold them all`, async () => {
+export function describePartitions(name: string, { open, fresh, expect }: ClientScene): void {
+  it.concurrent(`${name}: each consumer of an ordered queue gets a partition, although two could hold them all`, async () => {
     const options = { ordered: true, replicated: true, partitions: PARTITIONS }
     const mq = open()
     const queue = mq.queue(fresh(), options)

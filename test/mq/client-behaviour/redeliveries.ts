@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, it } from 'vitest'
 import { getMessages } from '../../../src/mq/admin/index.ts'
 import type { MessageHandler, QueueOptions } from '../../../src/mq/index.ts'
 import { gate } from '../../rpc/fixture.ts'
@@ -7,9 +7,9 @@ import { type ClientScene, QUORUM } from './scene.ts'
 
 /** The part of the client's contract on consumer crashes and delivery limits. */
 export function describeRedeliveries(name: string, scene: ClientScene): void {
-  const { open, fresh, count, take } = scene
+  const { open, fresh, count, take, expect } = scene
 
-  describe(`${name}: a consumer that crashes`, () => {
+  describe.concurrent(`${name}: a consumer that crashes`, () => {
     it.each([
       ['classic', {}, { concurrency: 1, prefetch: 10 }],
       ['classic', {}, { concurrency: 4 }],
@@ -76,7 +76,7 @@ export function describeRedeliveries(name: string, scene: ClientScene): void {
     })
   })
 
-  describe(`${name}: a delivery limit`, () => {
+  describe.concurrent(`${name}: a delivery limit`, () => {
     const limits = [
       ['of RabbitMQ 4', QUORUM, 23],
       ['of the queue', { ...QUORUM, 'x-delivery-limit': 2 }, 5],

@@ -1,12 +1,12 @@
-import { describe, expect, it, vi } from 'vitest'
+import { describe, it, vi } from 'vitest'
 import { FenbuError, nonRetryable } from '../../../src/mq/index.ts'
 import type { ClientScene } from './scene.ts'
 
 /** The part of the client's contract on requests and replies. */
 export function describeRequests(name: string, scene: ClientScene): void {
-  const { open, fresh } = scene
+  const { open, fresh, expect } = scene
 
-  describe(`${name}: a request`, () => {
+  describe.concurrent(`${name}: a request`, () => {
     it('resolves with what the handler returns', async () => {
       const name = fresh()
       await open()

@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, expect, onTestFinished, vi } from 'vitest'
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { afterAll, aroundEach, beforeAll, vi } from 'vitest'
 import {
   type ConsumeOptions,
   connect,
@@ -13,7 +14,10 @@ export const RESTART_MS_MAX = 180_000
 
 export type ClientScene = ReturnType<typeof clientScene>
 
-/** Runs a broker for the tests of a file, and returns the helpers of the client's contract. */
+/**
+ * Runs a broker for the tests of a file, and returns the helpers of the client's contract. Concurrent tests must use the scene's
+ * `expect` and `onTestFinished`, because those that Vitest exports do not know which test is calling them.
+ */
 export function clientScene(startBroker: () => Promise<ConfigurableBroker>) {
   let broker: ConfigurableBroker
   let names = 0
@@ -22,6 +26,14 @@ export function clientScene(startBroker: () => Promise<ConfigurableBroker>) {
     broker = await startBroker()
   })
   afterAll(() => broker.stop())
+
+  const running = new AsyncLocalStorage()
+  aroundEach((runTest, context) => running.run(context, runTest))
+  afterAll(() => running.disable())
+  const expect = new Proxy((...args) => running.getStore().expect(...args), {
+    get: (_, name) => running.getStore().expect[name],
+  })
+  const onTestFinished = (cleanUp) => running.getStore().onTestFinished(cleanUp)
 
   const open = (options: MqClientOptions = {}, url = `amqp://127.0.0.1:${broker.port}`): MqClient => {
     const mq = connect(url, { drainTimeoutMs: 5_000, ...options })
@@ -47,6 +59,31 @@ export function clientScene(startBroker: () => Promise<ConfigurableBroker>) {
     return messageCount
   }
 
+  /** Consumes exactly `count` messages. */
+  async function take<Body>(queue: Queue<Body>, count: number, options?: ConsumeOptions): Promise<Body[]> {
+    const bodies: Body[] = []
+    const consumer = await queue.consume((body) => void bodies.push(body), options)
+    await expect.poll(() => bodies.length).toBe(count)
+    await consumer.close()
+    return bodies
+  }
+
+  /**
+   * Subscribes with a short `expiresMs`. That time also runs between the declaration of the queue and the start of its consumer,
+   * so a slow disk can let the queue expire first. The subscription is then made again.
+   */
+  async function subscribeTemporarily(topic, ...args) {
+    let consumer: { close(): Promise<void> } | undefined
+    await expect
+      .poll(async () => {
+        consumer = await topic.subscribe(...args).catch((error) => error)
+        return consumer.code
+      })
+      .not.toBe('MQ_NOT_FOUND')
+    if (consumer instanceof Error) throw consumer
+    return consumer
+  }
+
   return {
     get broker() {
       return broker
@@ -56,30 +93,8 @@ export function clientScene(startBroker: () => Promise<ConfigurableBroker>) {
     publishRaw,
     count,
     take,
+    subscribeTemporarily,
+    expect,
+    onTestFinished,
   }
-}
-
-/** Consumes exactly `count` messages. */
-async function take<Body>(queue: Queue<Body>, count: number, options?: ConsumeOptions): Promise<Body[]> {
-  const bodies: Body[] = []
-  const consumer = await queue.consume((body) => void bodies.push(body), options)
-  await expect.poll(() => bodies.length).toBe(count)
-  await consumer.close()
-  return bodies
-}
-
-/**
- * Subscribes with a short `expiresMs`. That time also runs between the declaration of the queue and the start of its consumer,
- * so a slow disk can let the queue expire first. The subscription is then made again.
- */
-export async function subscribeTemporarily(topic, ...args) {
-  let consumer: { close(): Promise<void> } | undefined
-  await expect
-    .poll(async () => {
-      consumer = await topic.subscribe(...args).catch((error) => error)
-      return consumer.code
-    })
-    .not.toBe('MQ_NOT_FOUND')
-  if (consumer instanceof Error) throw consumer
-  return consumer
 }

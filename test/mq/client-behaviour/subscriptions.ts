@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { logged } from '../../server/logged.ts'
-import { type ClientScene, subscribeTemporarily } from './scene.ts'
+import type { ClientScene } from './scene.ts'
 
 const CONFLICT = { code: 'MQ_SUBSCRIPTION_CONFLICT', outcome: 'not-executed' }
 
 /** The part of the client's contract on the queues of subscriptions. */
 export function describeSubscriptions(name: string, scene: ClientScene): void {
-  const { open, fresh } = scene
+  const { open, fresh, subscribeTemporarily } = scene
 
   /** Each subscription has a client and a handler of its own, as in different processes. */
   async function subscribe(topic, subscriber, options = {}) {

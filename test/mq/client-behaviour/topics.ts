@@ -1,12 +1,12 @@
-import { describe, expect, it } from 'vitest'
+import { describe, it } from 'vitest'
 import type { MessageContext } from '../../../src/mq/index.ts'
-import { type ClientScene, subscribeTemporarily } from './scene.ts'
+import type { ClientScene } from './scene.ts'
 
 /** The part of the client's contract on topics. */
 export function describeTopics(name: string, scene: ClientScene): void {
-  const { open, fresh } = scene
+  const { open, fresh, subscribeTemporarily, expect } = scene
 
-  describe(`${name}: a topic`, () => {
+  describe.concurrent(`${name}: a topic`, () => {
     it('delivers a copy to each subscriber, including late and offline ones', async () => {
       const topic = open().topic<string>(`order.${fresh()}`)
       const received: string[] = []
