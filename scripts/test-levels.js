@@ -28,6 +28,7 @@ export const END_TO_END = {
   session: 'session/sqlite.test.ts',
   shop: 'shop/crash-points.crash.test.ts',
   'spring-cloud': 'spring-cloud/spring-cloud.test.ts',
+  sql: 'sql/clients/clients.test.ts',
   testing: 'testing/publisher-faults.test.ts',
   tools: 'tools/cli/url.test.ts',
   transaction: 'transaction/transactions.test.ts',
