@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { globSync } from './glob.js'
 
 /** The longest time in `test/durations.json` at which a file is quick. */
-const QUICK_SECONDS_MAX = 0.7
+const QUICK_SECONDS_MAX = 0.5
 
 /** The end-to-end file of each module and of the shop, below `test`. It counts as quick, whatever its time and its suffix. */
 export const END_TO_END = {
@@ -28,7 +28,7 @@ export const END_TO_END = {
   rpc: 'rpc/provide.test.ts',
   server: 'server/broker/behaviour.test.ts',
   session: 'session/sqlite.test.ts',
-  shop: 'shop/crash-points.crash.test.ts',
+  shop: 'shop/monolith.test.ts',
   'spring-cloud': 'spring-cloud/spring-cloud.test.ts',
   sql: 'sql/clients/clients.test.ts',
   testing: 'testing/publisher-faults.test.ts',
