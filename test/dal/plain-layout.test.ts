@@ -10,7 +10,7 @@ import { shards } from '../../src/dal/shards/index.ts'
 import { EXIT, fenbu } from '../tools/cli/command-line.ts'
 import { databases, failure } from './databases.ts'
 
-it.each(['shards/index.ts', 'sharding/rebalance.ts', 'sharding/verify.ts'])(
+it.each(['shards/index.ts', 'sharding/resharding/rebalance.ts', 'sharding/resharding/verify.ts'])(
   '%s loads without Kysely',
   async (file) => {
     const packages = new Set()
