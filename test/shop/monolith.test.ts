@@ -1,16 +1,15 @@
 // The shop's end-to-end file of `npm test`. The shape with a process for each role takes several times as long to start.
 import { expect, onTestFinished, test } from 'vitest'
-import { lastLine, runShop, shopFolder } from './shop-process.ts'
+import { runShop, shopFolder } from './shop-process.ts'
 import { expectAuditPasses } from './stores.ts'
 
-const ORDERS = 10
-
-test('the shop in one process sells, ships and passes its audit', async () => {
+test('the shop in one process sells directly and through the queue, and passes its audit', async () => {
   const folder = await shopFolder()
   onTestFinished(() => folder.remove())
 
-  const ended = await runShop(folder.path, '--shape', 'monolith', '--orders', `${ORDERS}`, '--exit').ended
+  const ended = await runShop(folder.path, '--shape', 'monolith', '--burst', '5', '--concurrency', '5').ended
   expect(ended.code, ended.stdout + ended.stderr).toBe(0)
-  expect(lastLine(ended)).toMatchObject({ shape: 'monolith', accepted: ORDERS, failed: 0 })
-  await expectAuditPasses(folder.path, ORDERS)
+
+  // Five orders warm the shop up, and each of the two bursts has five more.
+  await expectAuditPasses(folder.path, 15)
 })
