@@ -274,16 +274,3 @@ describe('onAbort', () => {
     expect(() => workflows.schedule('b', '0 0 * * *', () => {}, { onAbort() {} })).toThrow('onAbort')
   })
 })
-
-it('a run has format 4 only while an earlier reader could execute it wrongly', async () => {
-  const db = memoryDatabase()
-  const workflows = await open(db)
-  const order = workflows.define('order', (flow) => flow.waitFor('end'))
-  await order.start('1 plain')
-  await workflows.handle('other').start('2 of a handle')
-  await order.startAll([['3 deadline'], ['4 completed']], within(HOUR_MS))
-  await order.signal('4 completed', 'end', true)
-  await workflows.advance(0)
-  const rows = db.prepare('select format from fenbu_workflow order by id').all()
-  expect(rows.map(({ format }) => format)).toEqual([1, 1, 4, 1])
-})

@@ -182,16 +182,6 @@ it.each([
   expect(run).toHaveBeenCalledOnce()
 })
 
-it('a run has format 3 only until its end', async () => {
-  const db = memoryDatabase()
-  const workflows = await open(db)
-  const { start, end } = defineSync(workflows, 1)
-  await start('a1', 'a2')
-  await end('a1')
-  const rows = db.prepare('select format from fenbu_workflow where length(name) > 0 order by id').all()
-  expect(rows.map(({ format }) => format)).toEqual([1, 3])
-})
-
 it.each([
   [{ perKey: { key: () => 1 } }, 'perKey.limit'],
   [{ perKey: { key: () => 1, limit: 1_001 } }, 'perKey.limit'],

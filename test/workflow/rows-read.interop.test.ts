@@ -119,13 +119,13 @@ it.each([
   const store = new RunStore(database)
   const operator = await WorkflowOperator.open(client, undefined)
   const monitor = await closing(new Monitor(database, () => ['report']))
-  const sourceOf = (name, takes, kind = 1) => ({
+  const sourceOf = (name, takes, kind = 4) => ({
     name,
     version: 1,
     takes,
     queue: queueOf({ name, version: 1 }, kind),
   })
-  const queues = ['mail', 'asleep', 'unused'].map((name) => queueOf({ name, version: 1 }, 1))
+  const queues = ['mail', 'asleep', 'unused'].map((name) => queueOf({ name, version: 1 }, 4))
 
   // The metrics count the parked runs.
   await within(3 * 3_000 + 200, () => monitor.check(signal))
@@ -204,7 +204,7 @@ it.each([
   // The sweep finds the free place of the parked runs. The admission of the new ones takes one batch.
   for (const [name, kind] of [
     ['sync', 'keyed'],
-    ['import', 1],
+    ['import', 4],
     ['ranked', undefined],
   ]) {
     const admission = new Admission(database, name)

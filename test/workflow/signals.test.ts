@@ -142,7 +142,7 @@ it.each([
   ['a completed call', true, {}, (flow) => flow.call('book', { name: 'child', version: 1 })],
   ['a step', true, { key: 1 }, (flow) => flow.step('book', () => {})],
   ['a wait', false, { key: 1 }, () => {}],
-  ['a wait in format 1', true, {}, () => {}],
+  ['a wait without a signal key', true, {}, () => {}],
 ])('after %s and a cancellation, a signal has isRead: %s', async (_, isRead, options, next) => {
   const { workflows, order } = await started(async (flow) => {
     await flow.waitFor('paid')

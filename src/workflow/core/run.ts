@@ -1,7 +1,9 @@
 // The stored form of a run: one row of `fenbu_workflow`. All times are in ms since 1970, by the database's clock.
 
-/** The versions of `RunRecord`. A process claims only rows with a format that it knows. */
-export const RECORD_FORMATS: readonly number[] = [1, 2, 3, 4]
+/** The version of `RunRecord` that every write stores. */
+export const RECORD_FORMAT = 4
+/** The versions that are read. A process claims only rows with a format that it knows. */
+export const RECORD_FORMATS: readonly number[] = [1, 2, 3, RECORD_FORMAT]
 /** The due time of a run that only a signal, a cancellation or an operator can wake. */
 export const NEVER_MS: number = Number.MAX_SAFE_INTEGER
 /** Time after its due time from which a run is reported as overdue, in ms. */
@@ -239,25 +241,11 @@ export interface Problem extends Defect {
 /** `unread` is a finished run with a signal that it never read. */
 export type RowState = 'live' | 'stuck' | 'done' | 'unread'
 
-/** A run has a later format only while it uses a feature that a reader of an earlier one would execute wrongly. */
-export function formatOf(record: RunRecord): number {
-  if (needsFormat4(record)) return 4
-  if (record.place) return 3
-  return needsFormat2(record) ? 2 : 1
-}
-
-/** Of the finished runs, only a failed one can be executed again. */
-function needsFormat4(record: RunRecord): boolean {
-  const { onAbort, outcome, endedMs } = record
-  if (endedMs !== undefined && outcome?.type !== 'failed') return false
-  return hasUsedDeadline(record) || (onAbort !== undefined && onAbort !== 'unknown')
-}
-
 function hasUsedDeadline({ deadlineMs, journal }: RunRecord): boolean {
   return deadlineMs !== undefined || journal.some(({ kind }) => kind === 'clearDeadline')
 }
 
-function needsFormat2({ parent, continued, journal, signals }: RunRecord): boolean {
+function hasRelativesOrSignalKeys({ parent, continued, journal, signals }: RunRecord): boolean {
   const hasChildren = journal.some(({ children }) => children !== undefined)
   return Boolean(parent || continued) || hasChildren || signals.some(({ key }) => key !== undefined)
 }
@@ -354,8 +342,8 @@ function couldActOnWait(record: RunRecord, index: number): boolean {
   const isUndone = outcome.type === 'cancelled' || (outcome.type === 'failed' && later.length > 0)
   if (!isUndone) return true
 
-  // In format 1 a later sleep or wait also counts. The stored state of finished runs rests on that rule.
-  if (!needsFormat2(record) && !hasUsedDeadline(record))
+  // In a run without these features, a later sleep or wait also counts. The stored state of finished runs rests on that rule.
+  if (!hasRelativesOrSignalKeys(record) && !hasUsedDeadline(record))
     return later.some(({ kind, state }) => kind !== 'transaction' || state === 'completed')
   return later.some((entry) => mayHaveEffect(entry) || (entry.children && entry.state === 'completed'))
 }

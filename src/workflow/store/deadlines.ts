@@ -1,5 +1,5 @@
 // Cancels the runs whose deadlines have passed. That needs no definition, so every worker does it for all workflows.
-import { expired, NEVER_MS, RECORD_FORMATS, type Run } from '../core/index.ts'
+import { expired, NEVER_MS, RECORD_FORMAT, type Run } from '../core/index.ts'
 import { lockRows, replaceLocked } from './bulk-changes.ts'
 import type { WorkflowDatabase } from './database.ts'
 import { RUN_SQL } from './dialects.ts'
@@ -39,6 +39,6 @@ export async function expireRuns(database: WorkflowDatabase, signal: AbortSignal
 }
 
 function pending({ dialect, table }: WorkflowDatabase): string {
-  const isKnown = unindexed(`format <= ${RECORD_FORMATS.at(-1)}`)
+  const isKnown = unindexed(`format <= ${RECORD_FORMAT}`)
   return `${table} ${RUN_SQL[dialect].using(INDEXES.deadline.name)} where deadline_ms is not null and ${isKnown}`
 }

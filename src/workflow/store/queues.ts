@@ -28,6 +28,7 @@ export function queueOf({ name, version }: Version, kind: number | Kind): string
   return `${kind} ${version} ${name}`
 }
 
+/** A run stays in the queue of an earlier format until its next write. */
 export function ordinaryQueuesOf(version: Version): readonly string[] {
   return RECORD_FORMATS.map((format) => queueOf(version, format))
 }

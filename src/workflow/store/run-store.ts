@@ -6,7 +6,7 @@ import {
   NEVER_MS,
   notRestartable,
   parentToWake,
-  RECORD_FORMATS,
+  RECORD_FORMAT,
   type Run,
   type RunKey,
   restarted,
@@ -374,10 +374,8 @@ export class RunStore {
     const isDue = `due_ms <= ${claimable.dueByMs}`
     const isEligible = { due: isDue, admitted: `${isDue} and seq is null`, waiting: '1 = 1' }[source.takes]
 
-    const ordinary = (format: number): string =>
-      `when ${format} then ${parameters.of(queueOf(source, format))}`
     const endsWait = isBySeq
-      ? `, queue = case format ${RECORD_FORMATS.map(ordinary).join(' ')} end, priority_rank = 0, run_key = null, key_hash = null,
+      ? `, queue = ${parameters.of(queueOf(source, RECORD_FORMAT))}, priority_rank = 0, run_key = null, key_hash = null,
   state = case when state = 'stuck' then state else 'live' end`
       : ''
 

@@ -6,11 +6,11 @@ import type { AddedIndex, ModuleTables } from '../../sql/index.ts'
 import { indexed, inEachDialect, MYSQL_NOW_US, STATEMENT_US } from '../../sql/index.ts'
 import { TABLE_SQL } from '../../sql/internal.ts'
 import {
-  formatOf,
   hasExpired,
   isParked,
   mutexOf,
   pendingDeadlineOf,
+  RECORD_FORMAT,
   RECORD_FORMATS,
   type Run,
   type RunKey,
@@ -63,7 +63,7 @@ export const WORKFLOW_TABLES: ModuleTables = inEachDialect((dialect) => {
   const upgrade = {
     release: '0.7.0',
     columns: [
-      // The default marks the rows whose writer does not know the column, so that an admission finds them.
+      // The default marks the rows that were stored before the column, so that an admission finds them.
       'seq bigint default 0',
       'priority_rank integer not null default 0',
       `run_key ${text}`,
@@ -102,7 +102,7 @@ export interface RunRow extends RunKey {
 export function runOf(row: RunRow): Run {
   const record = recordOf(row)
 
-  // A process that does not know the column `seq` leaves it as it is when it claims or cancels a run.
+  // The migration gives the default of `seq` to claimed and cancelled runs too.
   const isWaiting = row.owner === null && record.outcome === undefined
   const waitsFor = isWaiting ? waitsForOf(row) : undefined
   const run: Run = {
@@ -158,15 +158,14 @@ export interface RowUpdate {
 
 /** The columns that a write replaces. `state`, `outcome`, `queue`, `mutex` and `deadline_ms` repeat parts of the record for the sake of queries. */
 export function changingColumnsOf(run: Run): RowUpdate['columns'] {
-  const format = formatOf(run.record)
   const { place } = run.record
   const { run_key, key_hash } = keyColumnsOf(run.name, run.key)
   return {
     version: run.version,
-    format,
+    format: RECORD_FORMAT,
     state: isParked(run) && !run.record.problem ? 'parked' : stateOf(run.record),
     outcome: run.record.outcome?.type,
-    queue: run.record.endedMs === undefined ? unfinishedQueueOf(run, format) : failureKeyOf(run),
+    queue: run.record.endedMs === undefined ? unfinishedQueueOf(run) : failureKeyOf(run),
     due_ms: run.dueMs,
     owner: run.owner,
     stamp: run.stamp,
@@ -277,10 +276,10 @@ export function placeMutexOf(keyHash: string, index: number): string {
 }
 
 /** The column `queue` of an unfinished run. */
-export function unfinishedQueueOf(run: Run, format: number = formatOf(run.record)): string {
+export function unfinishedQueueOf(run: Run): string {
   if (run.waitsFor) return queueOf(run, run.waitsFor === 'perKey' ? 'keyed' : 'admitted')
   if (hasExpired(run.record)) return queueOf(run, 'expired')
-  return run.record.priority ? priorityQueueOf(run, run.record.priority) : queueOf(run, format)
+  return run.record.priority ? priorityQueueOf(run, run.record.priority) : queueOf(run, RECORD_FORMAT)
 }
 
 /** The condition for the runs with a `reportedFailureMs` from `sinceMs` on. It is one range of the index on `queue`. */
@@ -333,7 +332,7 @@ export class Parameters {
 
 function recordOf(row: RunRow): RunRecord {
   if (!RECORD_FORMATS.includes(Number(row.format))) {
-    const text = `${runLabel(row)} has the format ${row.format}, and this version of fenbu reads 1 to ${RECORD_FORMATS.at(-1)}: upgrade it`
+    const text = `${runLabel(row)} has the format ${row.format}, and this version of fenbu reads 1 to ${RECORD_FORMAT}: upgrade it`
     throw workflowError('WORKFLOW_RECORD_UNREADABLE', text)
   }
   try {
