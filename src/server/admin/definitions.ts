@@ -52,12 +52,11 @@ import {
   hasOnlyKeysWithoutEffect,
   keysWithoutEffect,
   OPERATOR_COMPONENT,
-  onlyLiftsDeliveryLimit,
   operatorParameter,
   policiesWith,
   readPolicy,
 } from './policy-entries.ts'
-import { policyRecords, whyPoliciesMustWait } from './policy-routes.ts'
+import { policyRecords } from './policy-routes.ts'
 import {
   bindingDefinition,
   bindingsOf,
@@ -153,9 +152,8 @@ async function beginImport(call: Call): Promise<ImportPlan> {
   if (call.bodyBytes > limit.bytes) throw invalid(`the definitions exceed ${limit.text}`)
 
   const document = call.fields()
-  const policyProblem = policySections(document) && (await whyPoliciesMustWait(call))
   return await call.change((track) => {
-    const checked = new ImportPlan(call, document, policyProblem)
+    const checked = new ImportPlan(call, document)
     for (const change of checked.accounts.splice(0)) call.broker.changes.changeAccount(change, track())
     return checked
   })
@@ -175,15 +173,8 @@ async function runImport(call: Call): Promise<ManagementResponse> {
   return warnings.length === 0 ? NO_CONTENT : ok({ warnings })
 }
 
-/** Returns the part of a definitions file that has its policies and operator policies, or undefined if it has none. */
-export function policySections({ policies, parameters }: Fields): Fields | undefined {
-  const ordinary = Array.isArray(policies) ? policies : []
-  const operator = Array.isArray(parameters) ? parameters.filter(isOperatorPolicy) : []
-  return ordinary.length + operator.length > 0 ? { policies: ordinary, parameters: operator } : undefined
-}
-
-function isOperatorPolicy(parameter: Fields | null): boolean {
-  return parameter?.['component'] === OPERATOR_COMPONENT
+function isOperatorPolicy(parameter: Fields): boolean {
+  return parameter['component'] === OPERATOR_COMPONENT
 }
 
 interface PlannedBinding {
@@ -225,8 +216,7 @@ class ImportPlan {
   /** The `keyOf` each skipped entry. */
   readonly #skipped = new Set<string>()
 
-  /** `policyProblem` is the reason why no policy can be stored now. */
-  constructor(call: Call, document: Fields, policyProblem: string | undefined) {
+  constructor(call: Call, document: Fields) {
     this.#call = call
     const entries = Object.values(document).reduce(
       (sum: number, list) => sum + (Array.isArray(list) ? list.length : 0),
@@ -259,7 +249,7 @@ class ImportPlan {
           true,
         )
     })
-    this.#checkPolicies(policyProblem)
+    this.#checkPolicies()
 
     const ignore = (section: string, effect = '', reason = ''): void => {
       const labels: string[] = []
@@ -552,19 +542,11 @@ class ImportPlan {
     }
   }
 
-  #checkPolicies(problem: string | undefined): void {
+  #checkPolicies(): void {
     const plans = [...this.#hosts.values()].filter(({ policies }) => policies.length > 0)
     const isFirstAtStart = this.#call instanceof ServerCall && !this.#call.broker.state.usesPolicies
     const changes = plans.map(({ host, policies }) => ({ host, all: policiesWith(host, policies) ?? [] }))
-    if (isFirstAtStart && problem === undefined) checkFirstPolicies(changes)
-    if (problem === undefined) return
-
-    const areNeeded = !plans.every(({ policies }) => policies.every(onlyLiftsDeliveryLimit))
-    for (const { policies } of plans) policies.length = 0
-    if (!areNeeded) return
-    // A refused start would stop the rolling upgrade that removes the problem. That member imports its policies later.
-    if (this.#call instanceof ServerCall) this.warnings.push(`the policies are not in effect yet: ${problem}`)
-    else throw invalid(`${problem}. Nothing was imported`)
+    if (isFirstAtStart) checkFirstPolicies(changes)
   }
 
   #kept(label: string): void {

@@ -1,5 +1,4 @@
 export { type ManagementResponse, refused as refusedManagementRequest } from './call.ts'
-export { policySections } from './definitions.ts'
 export { answer as answerManagementRequest, type ManagementRequest } from './management-request.ts'
 export {
   ManagementServer,

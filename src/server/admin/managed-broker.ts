@@ -13,8 +13,6 @@ export interface ManagedBroker {
   }
   /** Measures free disk space now, and raises or clears the alarm. */
   measureDisk(): Promise<void>
-  /** Resolves with the addresses of the members that keep the first policy from being stored. */
-  membersWithoutPolicies(): Promise<readonly string[]>
   hashPassword(password: string): PasswordHash
   /** Writes a warning to the server's log. */
   warn(message: string): void

@@ -67,12 +67,6 @@ function isWithoutEffect(key: string): boolean {
   return key !== 'alternate-exchange' && !QUEUE_POLICY_KEYS.has(key)
 }
 
-/** True for a policy like that of `mq.definitions`. This broker has no default limit to lift. */
-export function onlyLiftsDeliveryLimit({ definition }: Policy): boolean {
-  const { 'delivery-limit': limit, ...others } = definition
-  return typeof limit === 'number' && (limit < 0 || limit >= 2 ** 31 - 1) && Object.keys(others).length === 0
-}
-
 /**
  * Returns the policies of a virtual host after `added` have replaced those of the same names, or undefined if that changes
  * nothing. Throws the error for status 400 if they are too large.

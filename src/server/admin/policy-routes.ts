@@ -31,13 +31,6 @@ export function policyRecords(
   )
 }
 
-/** Resolves with the reason why no policy can be stored now. A member that cannot read its log entry would stop. */
-export async function whyPoliciesMustWait({ server }: Call): Promise<string | undefined> {
-  const members = await server.membersWithoutPolicies()
-  if (members.length === 0) return undefined
-  return `a cluster stores its first policy only when every member is up and runs fenbu 0.7.0 or later; start or upgrade ${members.join(', ')}`
-}
-
 function policyAt(call: Call, isOperator: boolean): Policy | undefined {
   return call.host().policies.all.find((one) => one.isOperator === isOperator && one.name === call.path.name)
 }
@@ -46,8 +39,6 @@ async function putPolicy(call: Call, isOperator: boolean): Promise<ManagementRes
   const policy = readPolicy(call.fields(), isOperator)
   const keys = keysWithoutEffect(policy)
   if (keys.length > 0) throw invalid(`fenbu does not apply ${keys.join(', ')}`)
-  const problem = await whyPoliciesMustWait(call)
-  if (problem !== undefined) throw invalid(problem)
 
   return await call.change((track) => {
     const host = call.host()

@@ -38,8 +38,6 @@ export class BrokerInstance {
   readonly rates: MessageRates
   /** Measures free disk space now, and raises or clears the alarm. */
   measureDisk: () => Promise<void> = async () => undefined
-  /** Resolves with the addresses of the members that keep the first policy from being stored. */
-  membersWithoutPolicies: () => Promise<readonly string[]> = async () => []
   readonly warn: (message: string) => void
   readonly hashPassword: (password: string) => PasswordHash = hashPassword
   maxImportedObjects: number = BROKER_DEFAULTS.maxObjects

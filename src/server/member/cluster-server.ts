@@ -217,7 +217,6 @@ export class ClusterServer extends BaseServer {
     this.#hasJoined = true
     if (this.#cluster.waitForMajority) await this.#caughtUp(node, isNew)
     if (definitions) await this.#import(definitions)
-    this.#mq?.importPoliciesLater()
     if (this.#mq) await this.#reportUsers(this.#mq)
   }
 
@@ -329,7 +328,6 @@ export class ClusterServer extends BaseServer {
         ],
         files: this.folder.files,
       },
-      usesPolicies: () => this.#mq?.broker.usesPolicies ?? false,
       written: () => log.status().batches,
       pendingSyncMs: () => log.pendingSyncMs,
       onGroup: (name, replica) => this.#catchUp.add(name, replica),

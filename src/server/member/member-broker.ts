@@ -1,4 +1,4 @@
-import { BackgroundTask, type FenbuError, Semaphore, type World } from '../../platform/base/index.ts'
+import { type FenbuError, Semaphore, type World } from '../../platform/base/index.ts'
 import {
   Listener,
   type ListenerOptions,
@@ -6,14 +6,11 @@ import {
   type Service,
   type TlsOptions,
 } from '../../platform/host/index.ts'
-import { TaskLog } from '../../platform/telemetry/index.ts'
-import { checkImported, definitionsRequest } from '../accounts/start-definitions.ts'
 import {
   answerManagementRequest,
   type ManagementRequest,
   type ManagementResponse,
   ManagementServer,
-  policySections,
   refusedManagementRequest,
 } from '../admin/index.ts'
 import { ClusterBroker } from '../broker/internal.ts'
@@ -28,9 +25,6 @@ const PEER_CONNECTIONS = 32
 const MANAGEMENT_REQUESTS_MAX = PEER_CONNECTIONS / 2
 /** Longest wait of a further request, in ms. */
 const MANAGEMENT_WAIT_MS = 10_000
-/** Delay between two checks whether all members can store the policies of this member's definitions, in ms. */
-const POLICY_POLL_MS = 2_000
-const POLICY_IMPORT_TIMEOUT_MS = 30_000
 
 export interface MemberBrokerSetup {
   readonly world: World
@@ -44,7 +38,6 @@ export class MemberBroker {
   readonly broker: ClusterBroker
   readonly #options: ResolvedServerOptions
   readonly #managementPermits: Semaphore
-  readonly #policyImport: BackgroundTask
   #amqp: Listener | undefined
   #management: ManagementServer | undefined
 
@@ -61,13 +54,6 @@ export class MemberBroker {
       coordination.requireAuth !== undefined && mq.users === undefined && !tls?.requireClientCertificate
     this.#options = options
     this.#managementPermits = new Semaphore(setup.world.timers, MANAGEMENT_REQUESTS_MAX)
-    this.#policyImport = new BackgroundTask(setup.world, {
-      run: () => this.#importPolicies(setup.node),
-      timeoutMs: POLICY_IMPORT_TIMEOUT_MS,
-      backoffMs: POLICY_POLL_MS,
-      backoffMsMax: POLICY_IMPORT_TIMEOUT_MS,
-      reporter: new TaskLog('import of the policies in the definitions'),
-    })
     this.broker = new ClusterBroker({
       ...setup,
       folder: MQ_FOLDER,
@@ -129,29 +115,11 @@ export class MemberBroker {
     }
   }
 
-  /** The import at the start leaves out the policies while a member is down or cannot read them. This completes it. */
-  importPoliciesLater(): void {
-    if (this.#options.definitions) this.#policyImport.schedule(POLICY_POLL_MS)
-  }
-
   setManagementTls(tls: TlsOptions): void {
     this.#management?.setTls(tls)
   }
 
   async closePorts(drainTimeoutMs: number): Promise<void> {
-    void this.#policyImport.stop()
     await Promise.all([this.#amqp?.close({ drainTimeoutMs }), this.#management?.close({ drainTimeoutMs })])
-  }
-
-  /** Resolves with the delay before the next attempt, if one is needed. */
-  async #importPolicies(node: ClusterNode): Promise<number | undefined> {
-    const sections = policySections({ ...this.#options.definitions })
-    // Policies that were stored meanwhile may be newer than this member's.
-    if (sections === undefined || this.broker.usesPolicies) return undefined
-    if ((await node.membersWithoutPolicies()).length > 0) return POLICY_POLL_MS
-
-    checkImported(await this.manage(definitionsRequest(sections)))
-    // The leader asks the members again, and may have got no answer from one.
-    return POLICY_IMPORT_TIMEOUT_MS
   }
 }

@@ -1,10 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { table } from '../broker/client.ts'
 import { startBrokerCluster } from '../broker/cluster-broker.ts'
-import { logged } from '../logged.ts'
 import { apiAt, channelAt, startManaged } from './api.ts'
 import { policy } from './policies.ts'
 
@@ -83,23 +82,21 @@ it('applies a later limit to stored messages at the start', async () => {
   await expect.poll(() => ordersAt(server.port)).toBe(1)
 })
 
-it('a serving member keeps the messages, and stores its first policy once the queue is purged', async () => {
-  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-  onTestFinished(() => warnings.mockRestore())
-  const failures = logged('task.failed')
+it('a member starts with its first policy only once the queue is purged', async () => {
   const cluster = await startBrokerCluster()
   onTestFinished(() => cluster.stop())
-  const api = apiAt(cluster.port)
+  const definitions = withPolicy({ 'max-length': 1 })
   await storeThreeOrders(cluster.port)
   await cluster.transferTo(1)
-  await cluster.stopMember(2)
   await cluster.stopMember(0)
-  await cluster.startMember(0, { definitions: withPolicy({ 'max-length': 1 }) })
-  await cluster.startMember(2)
 
-  const reasons = () => failures.map(({ error }) => String(error?.message ?? error)).join()
-  await expect.poll(reasons, { timeout: 20_000 }).toContain('queue "orders"')
+  await expect(cluster.startMember(0, { definitions })).rejects.toThrow('queue "orders"')
+  await cluster.startMember(0)
   expect(await ordersAt(cluster.port)).toBe(3)
+
+  const api = apiAt(cluster.port)
   await api('DELETE queues/%2F/orders/contents')
-  await expect.poll(async () => (await api('GET policies')).body.length, { timeout: 20_000 }).toBe(1)
+  await cluster.stopMember(0)
+  await cluster.startMember(0, { definitions })
+  expect((await api('GET policies')).body).toHaveLength(1)
 })

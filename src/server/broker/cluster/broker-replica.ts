@@ -21,7 +21,6 @@ const UNCOMMITTED_BYTES_MAX = 16 * 2 ** 20
 export interface BrokerReplicaSetup extends BrokerStoreSetup {
   readonly network: Peers
   readonly agreement: Required<Pick<BrokerReplication, 'createLog' | 'peers'>>
-  readonly membersWithoutPolicies: BrokerInstance['membersWithoutPolicies']
   /** Called after each tick of the log. */
   onTick(): void
 }
@@ -159,7 +158,6 @@ export class BrokerReplica {
     const { current, pages } = this.#store
     current.log.replica = this.#logIn(epoch, current)
     current.holdsLease = () => this.#store.current === current && this.#lease!.isHeld
-    current.membersWithoutPolicies = this.#setup.membersWithoutPolicies
     current.broker.replicas = () => this.#replica.status().members.voters.length
     current.broker.serve(world.clock.wallMs(), true)
     // Only now are all entries applied that free the pages of deleted files.

@@ -116,7 +116,6 @@ export class ClusterBroker {
         ...this.#setup,
         network: node.peers,
         agreement: agreementOf(firstMembers, LOG_OPTIONS),
-        membersWithoutPolicies: () => node.membersWithoutPolicies(),
         onTick: () => this.#routeAll(),
       })
       this.#member.store.setUsers(this.#options)
@@ -161,11 +160,6 @@ export class ClusterBroker {
 
   get diskShortage(): DiskShortage | undefined {
     return this.#member?.diskShortage
-  }
-
-  /** True if this member has applied a log entry with policies. */
-  get usesPolicies(): boolean {
-    return this.#member?.store.current.broker.state.usesPolicies ?? false
   }
 
   /** The stored state, for a backup. Undefined until the group is open. */

@@ -17,7 +17,6 @@ import {
   askServer,
   type GroupReport,
   handleAdminRequest,
-  membersOf,
   type NodeName,
   type NodeReport,
 } from './admin.ts'
@@ -62,13 +61,10 @@ export interface ClusterNodeSetup {
   readonly peers?: PeerOptions
   /** The optional groups that this server can run, and the data directory that records which of them exist. */
   readonly optionalGroups?: { readonly supported: readonly string[]; readonly files: Files }
-  /** True once the broker's log has an entry with policies, which every member must then be able to apply. */
-  readonly usesPolicies?: () => boolean
 }
 
-const POLICIES = 'policies'
-/** The first two are required too: a member of 0.6.0 stores no such account change while another member's report lacks its name. */
-const CAPABILITIES = ['topic-permissions', 'default-queue-type', POLICIES]
+/** A member of 0.7.0 stores the broker's first policy only if every other member reports this capability. */
+const CAPABILITIES = ['policies']
 /** Delay between two polls of the seeds. */
 const RETRY_MS = 250
 const REPORT_TIMEOUT_MS = 2_000
@@ -178,21 +174,6 @@ export class ClusterNode implements AsyncClosable {
   /** The members that keep an optional group from being created: they do not respond, or do not support it. */
   awaitedBy(name: string): readonly NodeName[] {
     return this.#optional?.awaited(name) ?? []
-  }
-
-  /** Resolves with the addresses of the members that keep the broker from storing its first policy: they lack support, or do not respond. */
-  async membersWithoutPolicies(): Promise<string[]> {
-    // All members supported them at the first use, and `#checkNewcomer` has refused other servers since.
-    if (this.#setup.usesPolicies?.()) return []
-
-    const members = [...this.#groups.values()].flatMap((replica) => membersOf(replica.status().members))
-    const others = new Map(members.map(({ id, address }) => [id, address]))
-    others.delete(this.peers.identity.nodeId)
-    const lacking = [...others].map(async ([id, address]) => {
-      const report = await this.#reportOf({ id, address })
-      return report?.capabilities?.includes(POLICIES) ? [] : [address]
-    })
-    return (await Promise.all(lacking)).flat()
   }
 
   /** Opens the optional groups that exist by now. */
@@ -363,11 +344,6 @@ export class ClusterNode implements AsyncClosable {
       throw clusterError(
         'CLUSTER_REJECTED',
         `${address} cannot run the cluster's group ${lacking}; start it with the version and features of the other members`,
-      )
-    if (this.#setup.usesPolicies?.() && !newcomer.capabilities?.includes(POLICIES))
-      throw clusterError(
-        'CLUSTER_REJECTED',
-        `${address} does not support policies, which the cluster's broker uses; start it with the version of the other members`,
       )
   }
 

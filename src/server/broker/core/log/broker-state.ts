@@ -18,7 +18,7 @@ export class BrokerState {
   /** Kept so that the broker's totals never fall. */
   deletedHostCounters: MessageCounters = new MessageCounters()
   nextQueueId = 1
-  /** True from the first policy on, even after its deletion: the log of some member may still have that entry. */
+  /** True from the first policy on, even after its deletion. Until then, a start refuses policies that would discard stored data. */
   usesPolicies = false
   /** The first never-delivered message of each backlog, if the previous process shut down cleanly. */
   undelivered: readonly Undelivered[] = []

@@ -37,7 +37,7 @@ import {
 // Pages that share their content have the same share number, from 1; other pages have 0. Version 1 lacks expires and share.
 // Version 3 adds account, delays, and the exchange types beyond AMQP's.
 // Version 4 adds topic permissions and default queue types.
-// Version 5 adds policies. It is written only once the broker has had one, so that members which read up to version 4 can catch up.
+// Version 5 adds policies. It is written only once the broker has had one, so the version also stores `usesPolicies`.
 
 export const RECORD = {
   START: 1,
