@@ -100,8 +100,7 @@ export function openPeerSession(address: string, options: AdminOptions): Promise
 }
 
 export async function askInSession(session: AdminSession, request: AdminRequest): Promise<NodeReport> {
-  // A ZAB or Paxos server of 0.6.0 refuses a request without `version`.
-  const payload = new TextEncoder().encode(JSON.stringify({ ...request, version: 2 }))
+  const payload = new TextEncoder().encode(JSON.stringify(request))
   return decodeReport(await session.request(payload))
 }
 
