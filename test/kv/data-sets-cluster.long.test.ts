@@ -1,12 +1,11 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
 import { connectDataSets, type DataSets } from '../../src/kv/index.ts'
 import { restoreData } from '../../src/server/backup/restoration.ts'
 import { askServer } from '../../src/server/cluster/peers/index.ts'
-import { CpReplica } from '../../src/server/data-sets/cp-replica.ts'
 import { type FenbuServer, startServer } from '../../src/server/index.ts'
 import { loopbackHosts } from '../server/cluster/processes/hosts.ts'
 import { apContract } from './ap-contract.ts'
@@ -56,28 +55,12 @@ describe('on a cluster that requires passwords', () => {
     await rm(folder, { recursive: true })
   })
 
-  it('refuses the first write while a member is unknown, because versions would count from 1', async () => {
+  it('takes its first version from the clock, whichever members get the first writes, also while one is down', async () => {
     await Promise.all(servers.map((server) => server.close()))
     await Promise.all([start(0), start(1)])
     onTestFinished(() => start(2))
-    const set = clientOf(0).open('first')
-    await set.get('key')
 
-    // The client repeats a refused write until its time limit, so the test watches the server's answers.
-    const write = vi.spyOn(CpReplica.prototype, 'write')
-    onTestFinished(() => write.mockRestore())
-    const stop = new AbortController()
-    const putting = set.put('key', 1, { signal: stop.signal }).catch(() => {})
-    await expect
-      .poll(() => write.mock.settledResults.map(({ value }) => value?.message))
-      .toContainEqual(expect.stringContaining('needs every member'))
-    stop.abort()
-    await putting
-    expect(await set.get('key')).toBeUndefined()
-  })
-
-  it('takes its first version from the clock, whichever member gets the first write', async () => {
-    const written = await Promise.all(clients.map((client) => client.open('first').put('key', 1)))
+    const written = await Promise.all([0, 1].map((member) => clientOf(member).open('first').put('key', 1)))
     for (const { version } of written) expect(version).toBeGreaterThan(2 ** 40)
   })
 

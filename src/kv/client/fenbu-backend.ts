@@ -92,7 +92,7 @@ export class FenbuBackend implements DataBackend, ApBackend {
         } as const
         const page = this.#saw(await this.#client.call(request, 'page', { timeoutMs, signal }))
 
-        // Empty servers without feature level 2 count their versions from 1 again, and may have passed this watch's already.
+        // Another cluster may have issued this watch's version too, and would then accept it.
         clusterId ??= this.#client.clusterId
         if (clusterId !== this.#client.clusterId) throw replaced(name)
         version = page.version

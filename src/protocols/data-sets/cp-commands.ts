@@ -32,7 +32,7 @@ export interface CpCommands {
   readonly declare: { readonly ticket: number; readonly set: string; readonly kind: number }
   /** Carries only the replicated time of its entry, so that keys expire while no client writes. */
   readonly clock: { readonly ticket: number }
-  /** Sets the version after which the first write counts. Has no effect once there is a version. Needs feature level 2. */
+  /** Sets the version after which the first write counts. Has no effect once there is a version. */
   readonly begin: { readonly ticket: number; readonly version: number }
 }
 

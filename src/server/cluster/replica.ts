@@ -448,15 +448,10 @@ export class Replica<Output> implements AsyncClosable {
     this.#setup.onTick?.()
   }
 
-  /** The highest feature level that all members support. Undefined until each has announced its own. */
-  get commonLevel(): number | undefined {
-    return this.#peers ? this.#peers.commonLevel() : this.#setup.machine.level
-  }
-
   /** Raises the feature level with a log entry once every member supports it, so that all switch at the same index. */
   #raiseLevel(): void {
     const { machine } = this.#setup
-    const common = this.commonLevel
+    const common = this.#peers ? this.#peers.commonLevel() : machine.level
     if (common === undefined || !machine.raiseTo || common <= (machine.levelInForce ?? common)) return
     if (this.#isRaising || this.#closing || this.#log.status().role !== 'leader') return
     this.#isRaising = true

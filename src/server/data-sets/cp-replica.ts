@@ -20,7 +20,7 @@ import {
 import { Replica, type ReplicaPeers, type StoredGroup } from '../cluster/index.ts'
 import type { WriteAheadLog } from '../storage/index.ts'
 import { SnapshotStore } from '../storage/internal.ts'
-import { BEGIN_LEVEL, CpMachine, type CpOutput, Freshness, firstVersionAt } from './core/index.ts'
+import { CpMachine, type CpOutput, Freshness, firstVersionAt } from './core/index.ts'
 import { Proposer } from './proposer.ts'
 import { DATA_GROUP } from './streams.ts'
 import { Waiters } from './waiters.ts'
@@ -183,22 +183,8 @@ export class CpReplica {
     await this.#replica.close()
   }
 
-  /**
-   * Stores the first version. Beside a member that cannot read that command, versions count from 1. While the level of a member
-   * is unknown, the write is refused instead, because a watch could then resume at a position of lost data. The client repeats it.
-   */
+  /** Stores the first version. If this server is only lagging, the command has no effect. */
   async #begin(): Promise<void> {
-    const isUndecided = (): boolean => this.#replica.commonLevel === undefined && this.machine.version === 0
-
-    // This server may only be lagging.
-    if (isUndecided()) await this.#barrier()
-    if (isUndecided())
-      throw kvError(
-        'KV_UNAVAILABLE',
-        "the cluster's first write to a CP data set needs every member, and one has not answered: start it, or remove it with fenbu cluster remove",
-      )
-    if (this.machine.version > 0 || (this.#replica.commonLevel ?? 0) < BEGIN_LEVEL) return
-
     const version = firstVersionAt(this.#world.clock.wallMs())
     await this.#proposer
       .execute(COMMAND_BYTES, (entry, ticket) =>

@@ -46,9 +46,6 @@ const FIRST_VERSION_MAX = 2 ** 52
 /** The name of a data set without keys, whose version is that of the last `begin` or restore. No client can use an empty name. */
 const BEGINNING = ''
 
-/** The feature level that adds the command `begin`. */
-export const BEGIN_LEVEL = 2
-
 /**
  * The version with which servers begin at this time. It advances faster than writes do, so servers that have lost their data
  * issue no version again, and can tell a watch's position that is not theirs.
@@ -64,7 +61,8 @@ export function firstVersionAt(wallMs: number): number {
  * node expires a key at the same index, whatever its own clock shows.
  */
 export class CpMachine implements ReplicatedStateMachine<CpOutput> {
-  readonly level: number = BEGIN_LEVEL
+  /** A member of 0.7.0 proposes the command `begin` only if every member announces this level. */
+  readonly level = 2
   #state = new CpState()
   #history = new ChangeHistory()
 
