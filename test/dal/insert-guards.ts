@@ -253,7 +253,6 @@ export function insertGuards(engine) {
       expect((await two(['rebalance', '--dry-run'])).stdout).toContain(
         `note: ds0 gets insert guards${definer}`,
       )
-      expect((await two(['rebalance', '--guard'])).stderr).toContain("unknown option '--guard'")
 
       expect(await two(['rebalance'], /clean +\[/)).toMatchObject({ signal: 'SIGKILL' })
       expect(await two(['rebalance', '--writers-stopped'])).toMatchObject({ code: 0 })

@@ -579,21 +579,18 @@ describe('call modes', () => {
     expect(traces.every(({ attempts }) => attempts.length === 1)).toBe(true)
   })
 
-  it.each([
-    ['failsafe', 'set fallback'],
-    ['failback', 'publish it to a queue'],
-    ['forking', 'set hedge'],
-  ])('%s is refused before any call, with its alternative', (mode, alternative) => {
+  it('an unknown mode is refused before any call', () => {
+    const mode = 'failsafe'
     const client = callFrom(new MemoryRegistry())
     const refusal = expect.objectContaining({
       code: 'OPTION_INVALID',
-      message: expect.stringContaining(alternative),
+      message: expect.stringContaining('failfast'),
     })
     expect(() => client.service('shelf', { mode })).toThrow(refusal)
     expect(() => client.service('shelf', { methods: { look: { mode } } })).toThrow(refusal)
   })
 
-  it('the fallback that the refusal of failsafe names gives an empty result', async () => {
+  it('a fallback with the value undefined gives an empty result', async () => {
     const fallback = { type: 'value', value: undefined } as const
     expect(
       await callFrom(new MemoryRegistry()).service<Shelf>('shelf', { fallback }).look('x'),

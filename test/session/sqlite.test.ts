@@ -304,7 +304,6 @@ describe('connecting', () => {
     [undefined, {}, 'OPTION_INVALID'],
     [{ redis: { evalSha() {} } }, {}, 'OPTION_INVALID'],
     [url, { ttl: 60 }, 'OPTION_UNKNOWN'],
-    [url, { requirePrimary: true }, 'OPTION_UNKNOWN'],
     [url, { namespace: '' }, 'OPTION_INVALID'],
     [url, { idleTimeoutMs: 0 }, 'OPTION_INVALID'],
     [url, { maxSessionsPerUser: '3' }, 'OPTION_INVALID'],

@@ -47,14 +47,6 @@ describe('the log in an SQLite file', () => {
     expect((await decisions.acquire()).name).not.toBe(first.name)
     expect((await decisions.acquireExpired([], [])).map(epochOf)).toEqual([epochOf(first) + LEASE_MS + 1])
   })
-
-  it('refuses the option lastAgent', async () => {
-    const { start } = await openFileBank()
-    await expect(start({ lastAgent: 'left' })).rejects.toMatchObject({
-      code: 'OPTION_UNKNOWN',
-      message: expect.stringMatching(/no option .lastAgent/),
-    })
-  })
 })
 
 describe('the log in the tree of fenbu', () => {

@@ -36,16 +36,6 @@ export type ServiceMode = Exclude<(typeof CALL_MODES)[number], 'broadcast'>
 
 const SERVICE_MODES: readonly ServiceMode[] = CALL_MODES.filter((mode) => mode !== 'broadcast')
 
-/** Cluster modes of Dubbo that fenbu does not have, each with its alternative. */
-const MODE_ALTERNATIVES: ReadonlyMap<unknown, string> = new Map([
-  [
-    'failsafe',
-    "to get an empty result instead of an error, set fallback: { type: 'value', value: undefined }",
-  ],
-  ['failback', 'to have a failed call retried in the background, publish it to a queue'],
-  ['forking', 'to call a second instance in parallel, set hedge, such as hedge: { delayMs: 10 }'],
-])
-
 /** The substitute that a caller receives instead of an error. */
 export type FallbackAnswer =
   | { readonly type: 'value'; readonly value: unknown }
@@ -156,7 +146,7 @@ export function resolveChoices(
   const { mode, hedge, limit, bulkhead, breaker, retryBudget, fallback, priority, local } = choices
   return {
     ...base,
-    mode: modeOption(where, mode, base.mode),
+    mode: oneOfOption(where, 'mode', mode, base.mode, SERVICE_MODES),
     local: oneOfOption(where, 'local', local, base.local, LOCAL_CHOICES),
     priority:
       priority === undefined ? base.priority : oneOfOption(where, 'priority', priority, 'normal', PRIORITIES),
@@ -192,13 +182,6 @@ export function withRules(choices: ResolvedChoices, rules: EffectiveRules): Reso
     ...(timeoutMs !== undefined && { timeoutMs }),
     ...(mock && { mock }),
   }
-}
-
-function modeOption(where: string, mode: ServiceMode | undefined, base: ServiceMode): ServiceMode {
-  const alternative = MODE_ALTERNATIVES.get(mode)
-  if (alternative !== undefined)
-    throw invalidOption(where, 'mode', mode, `${SERVICE_MODES.join(', ')}; ${alternative}`)
-  return oneOfOption(where, 'mode', mode, base, SERVICE_MODES)
 }
 
 function limitsOf(
