@@ -43,7 +43,7 @@ import { ownerOf } from './part-owner.ts'
 
 const { raw, value } = ast
 
-/** The version of an entry that has `fills` or `after`. Any other has version 1, and no field for it. */
+/** Version 1 has no field for its version, and neither `fills` nor `after`. */
 const ENTRY_VERSION = 2
 
 /** The `table` of raw SQL that names none. Unlike a schema or a type, it may need tables, so a rebalance must not replay it. */
@@ -408,10 +408,8 @@ function nextSeq(entries: readonly Entry[]): number {
   return Math.max(Date.now(), (entries.at(-1)?.seq ?? 0) + 1)
 }
 
-/** An entry without the fields of version 2 has version 1, which is stored without a marker. */
 function entryOf(change: Change): string {
-  const version = (change.fills ?? change.after) === undefined ? undefined : ENTRY_VERSION
-  return JSON.stringify({ version, ...change })
+  return JSON.stringify({ version: ENTRY_VERSION, ...change })
 }
 
 export function renderChange(change: Change, { suffix }: Shard): Statement {
