@@ -60,10 +60,10 @@ async function open(): Promise<LoggedBank> {
   }
 }
 
-// Release 0.6.0 can leave one branch unprepared, and commit it together with a decision that lists only the other databases.
-describe('a decision that is inserted within a branch', () => {
-  /** Leaves an expired lease, `right` prepared, and `left` open with the decision. */
-  async function leaveOpen(databases: string) {
+// Release 0.6.0 could commit one unprepared branch together with a decision that lists only the other databases.
+describe('a decision that was inserted within a branch', () => {
+  /** Leaves an expired lease, `right` prepared, and `left` committed with the decision. */
+  async function leaveDecided(databases: string) {
     const opened = await server.open()
     const bank = { ...opened, log: postgresLogOf(opened) }
     await crash(bank, { dies: DECIDE, when: 'before' })
@@ -73,36 +73,26 @@ describe('a decision that is inserted within a branch', () => {
     await bank.left.query(`rollback prepared '${rows[0].gid}'`)
     const [transaction] = rows[0].gid.match(/\w+\/\d+\/\d+/)
 
-    const branch = await bank.left.connect()
-    onTestFinished(() => branch.release(true))
-    await branch.query(`begin; ${TAKE}; insert into fenbu_decision (transaction, databases, coordinator)
-      values ('${transaction}', '${databases}', (select name from fenbu_coordinator for key share))`)
+    await bank.left.query(`${TAKE}; insert into fenbu_decision (transaction, databases, coordinator)
+      values ('${transaction}', '${databases}', (select name from fenbu_coordinator))`)
     await bank.log.expireLeases()
-    return { bank, branch }
+    return bank
   }
 
-  it.each([
-    ['commit', DONE],
-    ['rollback', [100, 100]],
-  ])('keeps the lease from a takeover until that branch ends with %s', async (end, balances) => {
-    const { bank, branch } = await leaveOpen('{right}')
-    const { urls, left, right } = bank
-    // Connecting runs a recovery scan.
-    await (await connect({ log: urls.left, databases: { left, right } })).close()
+  it('commits the other branch', async () => {
+    const bank = await leaveDecided('{right}')
     expect(await bank.prepared()).toBe(1)
 
-    await branch.query(end)
     await recovered(bank)
-    expect(await bank.balances()).toEqual(balances)
+    expect(await bank.balances()).toEqual(DONE)
   })
 
   it('is deleted if it lists no database', async () => {
-    const { bank, branch } = await leaveOpen('{}')
+    const bank = await leaveDecided('{}')
     const { rows } = await bank.right.query(
       'select gid from pg_prepared_xacts where database = current_database()',
     )
     await bank.right.query(`rollback prepared '${rows[0].gid}'`)
-    await branch.query('commit')
     expect((await bank.left.query('table fenbu_decision')).rowCount).toBe(1)
 
     await recovered(bank)

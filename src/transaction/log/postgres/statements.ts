@@ -4,10 +4,7 @@ import { CLOCK_MS, STATEMENT_MS } from '../../../sql/index.ts'
 import { isReusableSql, nextEpochSql } from '../epochs.ts'
 import { SAGA_COLUMNS, type SagaSql } from '../saga-table.ts'
 
-/**
- * A null `lease_ends` means released with nothing to recover. The unique index makes the epoch a key for row locks: a process of
- * 0.6.0 may insert a decision within a branch, and its `for key share` must then see a takeover that its snapshot does not show.
- */
+/** A null `lease_ends` means released with nothing to recover. */
 export const LOG_TABLES: readonly TableDefinition[] = [
   {
     name: 'fenbu_coordinator',
@@ -19,7 +16,6 @@ export const LOG_TABLES: readonly TableDefinition[] = [
   lease_ends timestamptz,
   lease_ms bigint
 )`,
-      'create unique index if not exists fenbu_coordinator_epoch on fenbu_coordinator (name, epoch)',
     ],
   },
   {
