@@ -32,7 +32,7 @@ const postgres: Ddl = {
     if (SCHEMA_NAME.test(named)) await createSchema(session, named)
 
     const statements = [
-      // Some modules of 0.6.0 create all their tables under the lock of the first.
+      // `createTablesSql` creates all tables of a module under the lock of the first.
       `perform ${creationLock(first)}`,
       ...(schema === undefined ? [] : [`set local search_path to ${schema}`]),
       create.join(';\n').replace('create table if not exists', 'create table'),
