@@ -1,8 +1,6 @@
 // Converts the event rows of the versions 1 to 5, which docs/reference/formats.md describes. No other file knows them.
 //
-// Processes of 0.6.0 keep storing such rows during a rolling deploy. They share `fenbu_event` and its key hashes with this
-// version, so neither relay lets an event overtake one of the other version. Their rows are converted as they are read, and
-// stay valid for those processes. The rows of `fenbu_outbox` are first moved to `fenbu_event`.
+// The rows of `fenbu_event` are converted as they are read. Those of `fenbu_outbox` are first moved to `fenbu_event`.
 import { dueSql, IS_READABLE } from '../../sql/internal.ts'
 import { topicNameIn } from '../destinations/destination.ts'
 import {
@@ -19,7 +17,7 @@ import { type EventRow, keyHashOf, type StoredOptions } from './stored-event.ts'
 
 /** The columns that `converted` needs. */
 export const OLD_COLUMNS: readonly string[] = ['topic', 'options']
-/** The values of those columns in a new row. They cannot be null, and no relay of 0.6.0 selects this topic. */
+/** The values of those columns in a new row. They cannot be null, and the empty topic marks the present version. */
 export const OLD_COLUMN_VALUES = `'', '{}'`
 
 export interface OldColumns {
@@ -163,7 +161,7 @@ export class OldRows {
     return [{ name, source: name }, ...(this.#table ? [this.#table] : [])]
   }
 
-  /** Looks for `fenbu_outbox`. A process of 0.6.0 may create it at any time, and an operator may drop it. */
+  /** Looks for `fenbu_outbox`. An operator may restore or drop it at any time. */
   async find(signal?: AbortSignal): Promise<void> {
     this.#table = await tableOf(this.#store, 'fenbu_outbox', signal)
   }
@@ -180,7 +178,7 @@ export class OldRows {
 
   /**
    * Moves a batch of due events of these topics out of `fenbu_outbox`, and returns whether more may be left. It leases them
-   * first, so that no other relay publishes them from there. Other topics may belong to a service that still runs 0.6.0.
+   * first, so that no other relay publishes them from there. The events of other topics stay for the relays that have them.
    */
   async moveDue(topics: readonly string[], workLeaseMs: number, signal: AbortSignal): Promise<boolean> {
     if (this.#table === undefined || topics.length === 0) return false
