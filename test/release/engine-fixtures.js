@@ -124,7 +124,8 @@ export async function writeNacos(release, url) {
   const registry = await (await importFrom(release, 'fenbu/registry')).openRegistry(url, {
     cacheFolder: false,
   })
-  for (const instance of INSTANCES) await registry.register(instance)
+  // r-nacos can keep the first weight of the address, so the instance with the larger one comes first.
+  for (const instance of INSTANCES.toReversed()) await registry.register(instance)
 
   const nacos = await importModule(release, 'platform/engines/nacos/index.js')
   const engine = new nacos.NacosEngine(url)

@@ -11,6 +11,7 @@ import { closing, openDatabase } from '../sql/clients/databases.ts'
 import { fenbu } from '../tools/cli/command-line.ts'
 import { openSql, runSql } from './engine-dump.js'
 import { recorded, releasesWith } from './fixture-directory.ts'
+import { releasesSince } from './released-build.js'
 import { dumpsOf, engineWith, expectLastPermit, expectRules } from './restored-engine.ts'
 import { checkFence, FAR_FUTURE_MS, INSTANCES } from './stored-state.js'
 
@@ -74,6 +75,8 @@ it.each(releasesWith('mysql-live-rows'))(
     await using locks = connectLocks(url)
     await locks.ready()
     await expect(locks.lock('held', { timeoutMs: 0 })).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
+    if (releasesSince('f7a939bc').includes(release))
+      expect((await fenbu('locks', 'held', '--url', url)).stdout).toMatch(/localhost:\d+/)
   },
 )
 

@@ -39,7 +39,8 @@ it.each(releasesSince('f7a939bc'))(
     const { directory, expected } = await unpack(release, 'key-log', onTestFinished)
     setClock(expected.nowMs)
     const replies = await keyedReplies({ ...rpc, openRegistry }, join(directory, 'keys'), 'current', 'west')
-    expect(replies).toEqual(Array(4).fill(expect.stringContaining('RPC_KEY_REUSED')))
+    const refusals = [expect.stringContaining('RPC_KEY_REUSED'), { error: 'RPC_KEY_REUSED' }]
+    expect(replies).toEqual([...refusals, ...refusals])
   },
 )
 

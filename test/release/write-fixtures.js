@@ -115,7 +115,7 @@ await archiveOn('sessions', [...SQL_DIALECTS, 'redis'], writeSessions)
 await archiveOn('ids', [...SQL_DIALECTS, 'redis', 'etcd'], writeIds)
 await archiveOn('locks', ['postgres', 'mysql', 'etcd'], writeLocks)
 await archive('held-locks', () =>
-  byEngine(['postgres', 'mysql', 'redis', 'etcd'], (url) => writeHeldLock(release, url)),
+  byEngine(['postgres', 'redis', 'etcd'], (url) => writeHeldLock(release, url)),
 )
 await archiveOn('limiter', ['redis'], writeLimiter)
 await archiveOn('rules', ['redis', 'etcd', 'consul'], writeRules)
