@@ -37,12 +37,12 @@ describe('the journal of schema changes', () => {
     expect([second, first.length]).toEqual([first, 1])
   })
 
-  it('gives a version only to an entry with new fields, and refuses a later version', async () => {
+  it('writes version 2, and refuses a later version', async () => {
     const [db, first, second] = await open()
     await migrateHalf(db, second, 'sqlite')
     expect(await entriesOf(first)).toEqual([
       ['applied', 2],
-      ['started', undefined],
+      ['started', 2],
     ])
     await first.updateTable('fenbu_ddl').set({ entry: '{"version":3}' }).execute()
     expect(await failure(db.schema.dropTable('orders'))).toMatchObject({ code: 'DAL_LAYOUT_MISMATCH' })

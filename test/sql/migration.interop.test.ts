@@ -89,7 +89,7 @@ describe.each(['postgres', 'mysql', 'sqlite'])('on %s', (dialect) => {
     expect(await layoutOf(dialect, database)).toEqual(await freshLayout(dialect))
   })
 
-  it('upgrades the table that a process of 0.6.0 creates after the catalog was read', async () => {
+  it('upgrades an earlier form of the table that another process creates after the catalog was read', async () => {
     const database = await openDatabase(dialect)
     const start = await openStarter(database.url)
     const open = start.database.open.bind(start.database)
