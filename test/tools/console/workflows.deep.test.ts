@@ -1,7 +1,7 @@
 // Further stories of workflows in Chromium. page.interop.test.ts has their actions and their hidden values.
 import { expect, it } from 'vitest'
 import { launchChromium } from '../../pages/chromium.ts'
-import { closing } from '../../platform/orm/databases.ts'
+import { closing } from '../../sql/clients/databases.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
 import { openFailures, openRuns } from '../workflow-runs.ts'
 import { startConsole } from './client.ts'
