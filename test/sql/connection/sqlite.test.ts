@@ -40,7 +40,7 @@ describe('a connection to an SQLite file, whatever the driver', () => {
   })
 
   it('reads no freed memory when it is closed', () => {
-    const program = `import { sqliteOf } from './dist/platform/engines/sqlite/index.js'
+    const program = `import { sqliteOf } from './dist/sql/connection/sqlite/index.js'
       const { connect } = await sqliteOf('sqlite:' + process.argv[1])
       for (const connection of Array.from({ length: 200 }, connect)) connection.close()`
     const folder = mkdtempSync(join(tmpdir(), 'fenbu-sqlite-'))
