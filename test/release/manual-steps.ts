@@ -10,4 +10,4 @@ interface Step {
 }
 
 /** A release empties this list. */
-export const STEPS: readonly Step[] = []
+export const STEPS: readonly Step[] = Object.freeze([])
