@@ -111,7 +111,8 @@ function idOf(declaration): string {
     if (name !== undefined) path = (ts.isParameter(node) ? `(${name})` : `.${name}`) + path
   }
   const [module] = relative(`${CURRENT}dist`, declaration.getSourceFile().fileName).split('/')
-  return `${module} ${path.slice(1)}`
+  // The tables have the outbox and the inbox under the entry point that exports them.
+  return `${module.replace(/^(?:outbox|inbox)$/, 'transaction')} ${path.slice(1)}`
 }
 
 function nameOf(node): string | undefined {

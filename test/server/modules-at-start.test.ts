@@ -49,6 +49,6 @@ function expectDiskThreads(found: readonly Modules[], count: number): void {
   expect(found.length).toBe(count)
   for (const modules of found) {
     expect(modules).toContain('platform/host/disk/disk-thread-main.js')
-    expect(modules.length).toBeLessThan(36)
+    expect(modules.length).toBeLessThan(38)
   }
 }

@@ -33,10 +33,10 @@ export const reasons = {
   ],
   'it belongs to a driver or a framework, whose failures the tests of that engine cause': [
     'nestjs FenbuTransport.listen(callback)',
-    'platform DriverConnection.*',
-    'platform PostgresClient.*',
+    'sql DriverConnection.*',
+    'sql PostgresClient.*',
     'platform RedisClient.*',
-    'platform Statement.*',
+    'sql Statement.*',
     'session Hono*',
     'transaction kafkaBatchProducer(kafka).producer',
     'transaction KafkaProducer.isIdempotent',
@@ -60,7 +60,7 @@ export const reasons = {
     'protocols *',
     'transaction File*',
     'transaction SqliteFile.write(action)',
-    'transaction Waiter.*',
+    'platform Waiter.*',
   ],
   "fenbu does not call it on an object of the application's": [
     'governance RuleSource.close',

@@ -58,7 +58,7 @@ export const reasons = {
     'registry ServiceWatch.close',
   ],
   'it closes a local file': [
-    'platform SqliteConnection.close',
+    'sql SqliteConnection.close',
     'server WriteAheadLog.*',
     'transaction FileWriter.close',
     'transaction Sqlite*',

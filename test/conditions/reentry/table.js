@@ -37,7 +37,7 @@ export const reasons = {
   'it is synchronous': [
     ...withoutRow(closing.reasons['it is synchronous']),
     'platform Connection.*',
-    'platform SqliteConnection.close',
+    'sql SqliteConnection.close',
     'transaction SqliteWriter.close',
   ],
   'its handle calls no function of the application': [

@@ -61,6 +61,7 @@ export const reasons = {
 
     'rpc ServiceDefinition.*',
     'server *',
+    'sql *',
 
     ...allOf('transaction', 'EventTopic KafkaProducer KyselyInstance MysqlPool Participant PostgresPool'),
     ...allOf('transaction', 'PreparedStore StepFunctions Wal'),

@@ -17,6 +17,7 @@ export const reasons = {
     'platform *',
     'rpc FallbackAnswer.value',
     'rpc declareOutcome(error)',
+    'sql *',
     'testing *',
     'transaction Inbox.guard*',
     'transaction Inbox.idempotent(context)',
