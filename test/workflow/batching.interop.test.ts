@@ -64,6 +64,9 @@ describe.each(['postgres', 'mysql'])('on %s', (dialect) => {
   it('a backlog of short jobs shares its commits and claims, within the concurrency', async () => {
     const { workflows, other, idsWhere } = await open({ concurrency: 8 })
     await other.handle('job').startAll(pairs(1_000))
+    // A worker claims ahead as many runs as have just ended, which on the real clock depends on the speed of the machine.
+    const nowMs = nodeClock.monotonicMs()
+    spyOn(nodeClock, 'monotonicMs').mockReturnValue(nowMs)
     const statements = ['commit', 'claim', 'replace'].map((method) => spyOn(RunStore.prototype, method))
     const begun = []
     let [running, most] = [0, 0]
